@@ -1,77 +1,90 @@
 /**
- * The contract of the consensus core: a pure, synchronous state machine. Inputs go in, effects come out; it knows no
- * clock, no I/O, no promise and no randomness but the numbers it is given.
+ * Interface of the consensus core: a synchronous state machine that turns inputs into effects. It
+ * has no clock, I/O or promises, and its only randomness comes from a seed.
  *
- * The caller's duties, in order (the shape of etcd's core with asynchronous storage writes):
+ * The caller drives it like etcd's raft with asynchronous storage writes:
  *
- *  1. Call inputs (`tick`, `step`, `propose`, …), all that wait, then `takeEffects`. Repeat while `hasEffects`.
- *  2. Send `effects.messages` now, in any order, possibly losing them.
- *  3. Hand `effects.writes` to the log: hard state and entries in this order, durably, writes in the order given.
- *     When it is durable call `storageDone(write.token)`; the replies that it releases come with the next effects.
- *  4. Apply `effects.committed` in order. Membership entries go to `applyMembership`. Then call `applied(index)`.
- *  5. When a snapshot was installed from a peer, call `installed(meta)`.
+ * 1. Deliver all waiting inputs (`tick`, `step`, `propose`, …), then call `takeEffects`. Repeat
+ *    while `hasEffects`.
+ * 2. Send `effects.messages`. They may be reordered or lost.
+ * 3. Store `effects.writes` in order, each with its hard state before its entries. When a write is
+ *    durable, call `storageDone(write.token)`. The replies that this releases come with the next
+ *    effects.
+ * 4. Apply `effects.committed` in order, passing membership entries to `applyMembership`. Then call
+ *    `applied(index)`.
+ * 5. After installing a snapshot from a peer, call `installed(meta)`.
  */
 import type { Entry, EntryKind, LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { Membership, MembershipEntry } from '../wire/membership.ts';
 import type { Message } from '../wire/message.ts';
 
-/** What must survive a crash beside the entries. Written before entries of its term (rule D1). */
+/**
+ * State that must survive a crash, besides the entries. It is written before the entries of its
+ * term (rule D1).
+ */
 export interface HardState {
   readonly term: Term;
-  /** Whom this replica voted for in `term`; 0 for nobody. */
+  /** The replica voted for in `term`; 0 if none. */
   readonly vote: ReplicaId;
-  /** A commit index known when it was written; only a hint, may lag. */
+  /** The commit index at the time of writing. It is only a hint and may lag. */
   readonly commit: LogIndex;
 }
 
-/** Sizes and times of one core. */
 export interface RaftLimits {
-  /** Ticks of silence after which a follower may campaign; the timeout is drawn from [electionTicks, 2 × electionTicks). */
+  /**
+   * Minimum election timeout. The actual timeout is random in [electionTicks, 2 × electionTicks).
+   */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Bytes of entries in one append. */
+  /** Maximum bytes of entries in one append message. */
   readonly maxAppendBytes: number;
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
-  /** Uncommitted bytes at the leader beyond which proposals are refused (rule R12). */
+  /** The leader rejects proposals beyond this many uncommitted bytes (rule R12). */
   readonly maxUncommittedBytes: number;
-  /** Bytes of one committed range given out. */
+  /** Maximum bytes of committed entries that are handed out but not yet applied. */
   readonly maxApplyBytes: number;
   readonly maxPendingReads: number;
 }
 
-/** What a core starts from: what its storage recovered. */
+/** The initial state of a core, as recovered from storage. */
 export interface RaftStart {
   readonly id: ReplicaId;
   readonly hardState: HardState;
   /** Index and term of the checkpoint; 0, 0 without one. Entries at or below it are applied. */
   readonly applied: { readonly index: LogIndex; readonly term: Term };
-  /** Entry just before the first one kept; entries between it and `applied.index` are still held for followers. */
+  /**
+   * The entry just before the first retained one. Entries from there to `applied.index` are
+   * retained for followers.
+   */
   readonly compacted: { readonly index: LogIndex; readonly term: Term };
   /** Membership as of `applied.index`. */
   readonly membership: Membership;
-  /** All durable entries behind `compacted.index`, ascending and gapless. */
+  /** All durable entries after `compacted.index`, ascending and contiguous. */
   readonly entries: readonly Entry[];
   readonly limits: RaftLimits;
-  /** Seed of the core's own generator, used only to draw election timeouts (rule E5). */
+  /** Seed for election timeouts (rule E5) and per-boot nonces. */
   readonly seed: number;
-  /** True while a relaxed-mode replica recovers from a lost boot: it neither votes nor campaigns nor counts (rule D12). */
+  /**
+   * True if an OS crash in a relaxed sync mode may have lost entries. The replica then does not
+   * vote, campaign or count towards a quorum (rule D12).
+   */
   readonly recovering: boolean;
 }
 
-/** One durable write. `entries`, when there are any, replace everything at and behind `entries[0].index`. */
+/** One storage write. Its `entries` replace the log from `entries[0].index` on. */
 export interface StorageWrite {
   readonly token: number;
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
-  /** False when nobody waits for it (only a commit hint changed): it need not be synced. */
+  /** False if only the commit hint changed, so nothing waits for a sync. */
   readonly mustSync: boolean;
 }
 
-/** What a replica is at the moment; a `preCandidate` asks whether it would win before it raises its term. */
+/** A `preCandidate` asks whether it could win before it increases its term. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** Who leads, as this replica sees it. */
+/** This replica's view of the leadership. It is not stored. */
 export interface SoftState {
   readonly role: Role;
   /** 0 when unknown. */
@@ -79,36 +92,42 @@ export interface SoftState {
   readonly term: Term;
 }
 
-/** An answered `readIndex`: what was asked with `context` may be read once `index` is applied. */
+/** The result of `readIndex(context)`: the read may run once `index` is applied. */
 export interface ReadGrant {
   readonly context: number;
   readonly index: LogIndex;
 }
 
-/** What the core wants done. The object and its arrays are reused by the next `takeEffects`. */
+/** Work for the caller. The next `takeEffects` reuses the object and its arrays. */
 export interface Effects {
   messages: Message[];
   /** Writes in order; usually none or one. */
   writes: StorageWrite[];
-  /** Newly committed entries that are also durable here, ascending; may be empty. */
+  /** Newly committed entries that are also durable locally, ascending. */
   committed: Entry[];
   reads: ReadGrant[];
-  /** `readIndex` contexts that will never be granted (leadership lost or unknown, transfer): retry. */
+  /**
+   * `readIndex` contexts that will never be granted (no leader, lost leadership, transfer). The
+   * caller retries them.
+   */
   readsDropped: number[];
   /** Set when role, leader or term changed. */
   softState: SoftState | null;
-  /** Followers that need a snapshot at or behind `index`: stream the newest checkpoint to them. */
+  /**
+   * Followers that need a snapshot at `index` or later. The caller streams the newest checkpoint to
+   * them.
+   */
   snapshots: { to: ReplicaId; index: LogIndex }[];
   /** Set when this replica learned that it was removed. */
   removedAt: LogIndex | null;
   /**
-   * Set when this recovering replica durably holds the entry that ends its recovery. The caller stores the new boot
-   * id, synced, and then calls `recovered()`.
+   * Set when a recovering replica has durably stored the entry that completes its recovery. The
+   * caller syncs the new boot id to storage, then calls `recovered()`.
    */
   recoveredAt: LogIndex | null;
 }
 
-/** Why a proposal was not appended; definite: nothing of it can ever take effect. */
+/** The reason why a proposal was not appended. Such a proposal can never take effect. */
 export type ProposeRefusal =
   | 'not-leader'
   | 'too-many-uncommitted'
@@ -117,7 +136,7 @@ export type ProposeRefusal =
   | 'not-caught-up'
   | 'invalid';
 
-/** What the leader knows of a follower. */
+/** The leader's view of one replica. */
 export interface ProgressView {
   readonly replica: ReplicaId;
   readonly match: LogIndex;
@@ -125,7 +144,7 @@ export interface ProgressView {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly active: boolean;
   readonly learner: boolean;
-  /** It recovers from a lost boot, so nothing of it counts (rule D12). */
+  /** It may have lost entries in a crash, so it does not count towards a quorum (rule D12). */
   readonly recovering: boolean;
 }
 
@@ -139,73 +158,91 @@ export interface Raft {
   readonly lastIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly membership: Membership;
-  /** Entries proposed and not yet committed, and their bytes (leader). */
+  /** On a leader, the bytes of entries that are not yet committed. */
   readonly uncommittedBytes: number;
   /** True on a leader that committed an entry of its own term (rule L1). */
   readonly ready: boolean;
-  /** Ticks since this replica last heard of a leader or granted a vote, and how many of them it bears; for showing only. */
+  /**
+   * Ticks since this replica last heard from a leader or granted a vote, and the current timeout.
+   * For display only.
+   */
   readonly electionElapsed: number;
   readonly electionTimeout: number;
 
   tick(): void;
   step(message: Message): void;
   /**
-   * Appends an entry as leader. `record` has `ENTRY_HEADER_BYTES` of room before the payload and belongs to the core
-   * from now on. Returns the entry, or why not.
+   * Appends an entry on the leader. `record` must have `ENTRY_HEADER_BYTES` of space before the
+   * payload, and the core takes ownership of it.
    */
   propose(record: Uint8Array, kind: EntryKind, flags?: number): Entry | ProposeRefusal;
-  /** Proposes a membership change (joint when a voter changes, rule M3); one at a time (rule M1). */
+  /**
+   * Proposes a membership change. Changes are serialised (rule M1), and a change of voters is joint
+   * (rule M3).
+   */
   proposeMembership(change: MembershipEntry): Entry | ProposeRefusal;
-  /** Applies a committed membership entry; returns the membership in force from now on. */
+  /** Applies a committed membership entry and returns the new membership. */
   applyMembership(entry: Entry): Membership;
-  /** Asks for a linearizable read point; answered by `reads` or `readsDropped` with the same context. */
+  /**
+   * Requests a read index for a linearizable read. `context` comes back in `reads` or
+   * `readsDropped`.
+   */
   readIndex(context: number): void;
   transferLeadership(to: ReplicaId): ProposeRefusal | null;
-  /** True when a transfer to `to` was under way and will not happen now: its target had not been asked yet. */
+  /**
+   * Cancels a transfer to `to`. Returns false if there is none, or if the target was already asked
+   * to campaign.
+   */
   withdrawTransfer(to: ReplicaId): boolean;
   campaign(): void;
   /**
-   * The connection to the leader closed: a pre-vote may start after a short jitter unless a message comes first (rule P8).
-   * `stops`: the leader said that it stops, so whoever still hears it may vote, too (rule P9).
+   * Reports that the connection to the leader closed. A pre-vote starts after a short delay, unless
+   * a message from the leader arrives first (rule P8). `stops` means that the leader announced its
+   * shutdown, so the campaign overrides its lease (rule P9).
    */
   leaderLost(stops?: boolean): void;
   storageDone(token: number): void;
   applied(index: LogIndex): void;
-  /** Entries up to `index` are in a checkpoint and no longer needed. */
+  /** Discards entries up to `index`, which a checkpoint covers. */
   compact(index: LogIndex): void;
   /**
-   * A snapshot was installed, durably (rules S2, S3). When `termAt(index)` was `term` just before, the log in storage is
-   * kept and compacted to `index`, else it is reset to (index, term); both between `setInstalling(true)` and this call,
-   * with no write under way.
+   * Reports that a snapshot was durably installed (rules S2, S3). If `termAt(index)` was `term`,
+   * the caller has compacted the stored log to `index`; otherwise it has reset the log to (index,
+   * term). It must do so between `setInstalling(true)` and this call, with no write in progress.
    */
   installed(snapshot: { index: LogIndex; term: Term; membership: Membership }): void;
-  /** The stream of a snapshot at `index` to `to` ended. Every snapshot asked for in effects is reported once. */
+  /**
+   * Reports the result of sending a snapshot. Call it once for each entry of `Effects.snapshots`.
+   */
   snapshotReport(to: ReplicaId, index: LogIndex, ok: boolean): void;
   unreachable(peer: ReplicaId): void;
-  /** `peer` began a new boot: its earlier acknowledgements are void (rule R8); `recovering` peers do not count. */
+  /**
+   * Reports that `peer` restarted, which voids its earlier acknowledgements (rule R8). A
+   * `recovering` peer does not count towards a quorum.
+   */
   peerRestarted(peer: ReplicaId, recovering: boolean): void;
   /**
-   * This replica is no longer recovering: after `recoveredAt`, or because the caller knows that nobody is left to
-   * recover from (the documented loss when a majority recovers; a founder whose peers are all pristine). It votes at
-   * once, and lets others stand for election first for `patience` ticks.
+   * Ends this replica's recovery. Call it after `recoveredAt`, or when there is no replica to
+   * recover from (a majority crashed, or all peers of a bootstrapping node are empty). The replica
+   * votes immediately, but postpones its own campaign by `delayTicks`.
    */
-  recovered(patience?: number): void;
+  recovered(delayTicks?: number): void;
   /**
-   * A snapshot is being put in place of the log and the state (rules E6, S11). While true this replica does not
-   * campaign, takes no appends and gives out no committed entries; `installed` ends it, or a call with false.
+   * While a snapshot is being installed, the replica does not campaign, accept appends or return
+   * committed entries (rules E6, S11). `installed` also clears this state.
    */
   setInstalling(installing: boolean): void;
-  /** The log's disk hangs (rule P7): stop leading; do not campaign while true. */
+  /** While the log's disk is stalled, the replica does not lead or campaign (rule P7). */
   setStorageStalled(stalled: boolean): void;
   /** Entries [from, to], for tests, the console and the checkpoint floor. */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): Entry[];
   termAt(index: LogIndex): Term | null;
   progress(): ProgressView[];
   /**
-   * Everything due. Call it once after a whole batch of inputs: appends, commit notices and read rounds are made here,
-   * so that all inputs since the last time share messages and one write.
+   * Returns all pending work. Call it once after a batch of inputs: appends, commit notices and
+   * read rounds are created here, so that the inputs share messages and one write.
    */
   takeEffects(): Effects;
-  /** Whether an input came since effects were last taken; they may still turn out to be empty. */
+  /** Whether there was an input since the last `takeEffects`. The effects may still be empty. */
   hasEffects(): boolean;
 }

@@ -1,7 +1,7 @@
 /**
- * The state of one consensus core, which all rules share. The rules live beside it, one file per concern, as functions
- * over this state: `step` (terms), `election`, `roles`, `replication` (leader), `follower`, `reads`, `transfer`,
- * `reconfigure`, `recovery`, `effects`.
+ * The mutable state of one Raft replica. `raft.ts` dispatches inputs to functions over this state,
+ * in `election.ts`, `roles.ts`, `replication.ts` (leader), `follower.ts`, `reads.ts`,
+ * `transfer.ts`, `reconfigure.ts` and `recovery.ts`.
  */
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
@@ -15,9 +15,9 @@ import type { Progress } from './progress.ts';
 import { isVoter } from './quorum.ts';
 import { Random } from './random.ts';
 import { ReadQueue } from './read-queue.ts';
-import { WriteQueue } from './writes.ts';
+import { WriteQueue } from './write-queue.ts';
 
-/** A leadership transfer under way (rule T5). */
+/** A leadership transfer in progress (rule T5). */
 export interface Transfer {
   readonly to: ReplicaId;
   elapsed: number;
@@ -25,7 +25,7 @@ export interface Transfer {
   asked: boolean;
 }
 
-/** Fields shared by the rules. Nothing outside `src/raft` sees this class. */
+/** Internal to `src/raft`. */
 export class Core {
   readonly id: ReplicaId;
   readonly limits: RaftLimits;
@@ -38,64 +38,70 @@ export class Core {
   role: Role = 'follower';
   /** 0 while unknown. */
   leader: ReplicaId = 0;
-  /** What storage was last given. */
+  /** The hard state last handed to storage. */
   written: HardState;
-  /** Up to here no committed membership entry waits for its commit hint to be written. */
+  /** No committed membership entry up to this index still needs its commit hint written. */
   hintChecked: LogIndex = 0;
-  /** Role, leader and term that the caller was last told. */
-  told: SoftState;
+  /** The soft state last returned to the caller. */
+  reported: SoftState;
 
   membership: Membership;
-  /** Index of the membership entry in force; 0 when it came with the checkpoint. */
+  /** Index of the current membership's entry; 0 if it came from the checkpoint. */
   membershipIndex: LogIndex = 0;
-  /** Everybody else in the membership, ascending: the order in which replicas are served. */
+  /** The other members, ascending. Messages are sent in this order. */
   peers: ReplicaId[] = [];
-  /** Replicas that were removed while this core ran, and at which index (rule M9). */
+  /** Replicas removed since this core started, with the index of the removal (rule M9). */
   readonly removed: Map<ReplicaId, LogIndex> = new Map();
 
   electionElapsed: number = 0;
-  /** Drawn from [electionTicks, 2 × electionTicks) on every change of state (rule E5). */
+  /** Randomized in [electionTicks, 2 × electionTicks) on every role change (rule E5). */
   electionTimeout: number;
   heartbeatElapsed: number = 0;
-  /** Ticks until a pre-vote because the connection to the leader closed (rule P8); 0 when it did not. */
+  /**
+   * Ticks until the pre-vote that follows a closed connection to the leader (rule P8); 0 if none is
+   * scheduled.
+   */
   leaderLostTicks: number = 0;
-  /** The leader that was lost said that it stops: its lease binds nobody in the next campaign (rule P9). */
-  released: boolean = false;
-  /** Answers of the current campaign. */
+  /** The last leader announced its shutdown, so the next campaign overrides its lease (rule P9). */
+  leaseReleased: boolean = false;
+  /** Responses in the current campaign. */
   readonly votes: Map<ReplicaId, boolean> = new Map();
-  /** Ticks for which a `timeoutNow` still counts that came before this replica could campaign (rule M10). */
+  /**
+   * Remaining validity of a `timeoutNow` that arrived before this replica could campaign (rule
+   * M10).
+   */
   forcedTicks: number = 0;
 
   /** Leader: one per replica in the membership, itself included. */
   progress: Map<ReplicaId, Progress> = new Map();
-  /** Leader: no membership change is proposed before everything up to here is applied (rule M1). */
+  /** Leader: no membership change is proposed until this index is applied (rule M1). */
   membershipPending: LogIndex = 0;
   uncommittedBytes: number = 0;
   transfer: Transfer | null = null;
-  /** Number of the last replication session begun. */
+  /** Id of the most recent replication session. */
   sessions: number = 0;
   readonly reads: ReadQueue = new ReadQueue();
 
-  /** Follower: session of the leader that feeds it. */
+  /** Follower: the current leader's replication session. */
   leaderSession: number = 0;
   readonly forwarded: ForwardedReads;
   storageStalled: boolean = false;
   installing: boolean = false;
 
   recovering: boolean;
-  /** Ties what this boot says about its recovery to this boot. */
+  /** Identifies this boot in messages about recovery. */
   readonly recoveryNonce: number;
-  /** Entry that ends the recovery, and the term it must have; 0 while unknown. */
+  /** Index and term of the entry that completes the recovery; 0 while unknown. */
   recoveryTarget: LogIndex = 0;
   recoveryTerm: Term = 0;
-  recoveryTold: boolean = false;
-  /** Peers that recover, as their handshakes told. */
+  recoveryReported: boolean = false;
+  /** Peers that reported in their handshake that they are recovering. */
   readonly recoveringPeers: Set<ReplicaId> = new Set();
 
   outbox: Message[] = [];
   granted: ReadGrant[] = [];
   dropped: number[] = [];
-  wantSnapshots: { to: ReplicaId; index: LogIndex }[] = [];
+  snapshotRequests: { to: ReplicaId; index: LogIndex }[] = [];
   removedAt: LogIndex | null = null;
   recoveredAt: LogIndex | null = null;
 
@@ -107,13 +113,13 @@ export class Core {
     this.term = start.hardState.term;
     this.vote = start.hardState.vote;
     this.written = start.hardState;
-    this.told = { role: 'follower', leader: 0, term: this.term };
+    this.reported = { role: 'follower', leader: 0, term: this.term };
     this.membership = start.membership;
     this.setPeers();
     this.recovering = start.recovering;
     this.recoveryNonce = this.random.next();
     this.forwarded = new ForwardedReads(this.random.next() * 1024);
-    this.electionTimeout = this.drawTimeout();
+    this.electionTimeout = this.randomElectionTimeout();
   }
 
   /** Whether this replica votes in either half of its configuration (rule M11). */
@@ -121,27 +127,25 @@ export class Core {
     return isVoter(this.membership, this.id);
   }
 
-  /** Draws an election timeout, in ticks. */
-  drawTimeout(): number {
+  randomElectionTimeout(): number {
     return this.limits.electionTicks + this.random.below(this.limits.electionTicks);
   }
 
-  /** Derives `peers` from the membership. */
   setPeers(): void {
     this.peers = replicasOf(this.membership).filter((replica) => replica !== this.id);
   }
 
-  /** A message of this replica's term, to be filled in and sent. */
+  /** Creates a message in the current term. */
   draft(type: MessageType, to: ReplicaId): Draft {
     return draft(type, this.id, to, this.term);
   }
 
-  /** Sends as soon as effects are taken. */
+  /** Sends with the next effects. */
   send(message: Message): void {
     this.outbox.push(message);
   }
 
-  /** Sends when everything that is known by now is durable (rules E1, D2). */
+  /** Sends once the current term, vote and log are durable (rules E1, D2). */
   sendDurable(message: Message): void {
     this.writes.hold(message);
   }

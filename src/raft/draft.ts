@@ -1,13 +1,15 @@
-/** Building messages: every message has every field, in one order, so that engines see one shape. */
+/**
+ * Message construction. Every message has all fields in the same order, so that JavaScript engines
+ * see one shape.
+ */
 import type { Entry, ReplicaId, Term } from '../wire/entry.ts';
 import type { Message, MessageType } from '../wire/message.ts';
 
-/** A message being filled in; never changed once it is sent. */
+/** A message under construction. It must not change after it is sent. */
 export type Draft = { -readonly [Field in keyof Message]: Message[Field] };
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-/** A message with nothing in it yet but its envelope. */
 export function draft(type: MessageType, from: ReplicaId, to: ReplicaId, term: Term): Draft {
   return {
     type,

@@ -1,7 +1,4 @@
-/**
- * When a follower stands for election, and who gets its vote: pre-vote, vote, lease of the leader (rules E1 to E10, P1
- * to P5).
- */
+/** Elections: pre-vote, vote and the leader lease (rules E1 to E10, P1 to P5). */
 import type { ReplicaId } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 import type { Core } from './core.ts';
@@ -10,39 +7,41 @@ import { isVoter, voteResult } from './quorum.ts';
 import { dropForwardedReads, expireForwardedReads } from './reads.ts';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './roles.ts';
 
-/** One tick of a replica that does not lead. */
+/** Handles a tick on a follower or candidate. */
 export function tickElection(core: Core): void {
   expireForwardedReads(core);
   core.electionElapsed++;
   if (core.forcedTicks > 0) core.forcedTicks--;
   const hinted = core.leaderLostTicks > 0 && --core.leaderLostTicks === 0;
   if (!hinted && core.electionElapsed < core.electionTimeout) return;
-  // Without a campaign the time goes on: a replica that may not campaign must not look as if it had heard the leader.
+  // The timer keeps running if no campaign starts. Resetting it would renew the leader's lease.
   campaign(core);
 }
 
-/** Starts a pre-vote, unless this replica leads (rule E7) or may not campaign now. */
+/** Starts a pre-vote, unless this replica is the leader (rule E7) or may not campaign now. */
 export function campaign(core: Core): void {
   if (core.role === 'leader' || !mayCampaign(core)) return;
-  // The word is good for one campaign: others may follow somebody new by the next.
-  const released = core.released && core.role === 'follower';
+  // A released lease applies to one campaign only. By the next one, peers may follow a new leader.
+  const released = core.leaseReleased && core.role === 'follower';
   becomePreCandidate(core);
-  core.released = released;
+  core.leaseReleased = released;
   core.votes.set(core.id, true);
   requestVotes(core, MessageType.preVote, released);
-  decide(core);
+  tallyVotes(core);
 }
 
-/** Campaigns without a pre-vote: the leader asked for it, so its lease is no obstacle (rules P3, T5). */
+/**
+ * Campaigns at the leader's request, without a pre-vote and overriding its lease (rules P3, T5).
+ */
 export function campaignForced(core: Core): void {
   if (core.role === 'leader') return;
   if (mayCampaign(core)) startElection(core, true);
   else core.forcedTicks = core.limits.electionTicks;
 }
 
-/** Something was applied: a campaign that the leader asked for may have become possible (rule M10), or votes count now. */
+/** Continues a campaign that waited for a membership entry to be applied (rule M10). */
 export function resumeCampaign(core: Core): void {
-  if (core.role === 'preCandidate' || core.role === 'candidate') decide(core);
+  if (core.role === 'preCandidate' || core.role === 'candidate') tallyVotes(core);
   else if (core.forcedTicks > 0 && core.role === 'follower' && mayCampaign(core)) {
     startElection(core, true);
   }
@@ -54,12 +53,15 @@ function mayCampaign(core: Core): boolean {
   return !isMembershipDue(core);
 }
 
-/** Whether another membership is committed than the one in force here. */
+/** Whether a membership entry is committed but not yet applied. */
 function isMembershipDue({ log }: Core): boolean {
   return log.holdsMembership(log.applied + 1, log.commit);
 }
 
-/** A new term: the own vote and the requests leave only when term, vote and log tail are durable (rule E1). */
+/**
+ * Starts a new term. The replica's own vote and its requests wait until term, vote and log are
+ * durable (rule E1).
+ */
 function startElection(core: Core, forced: boolean): void {
   becomeCandidate(core);
   const own = core.draft(MessageType.voteReply, core.id);
@@ -78,20 +80,20 @@ function requestVotes(
     request.index = core.log.last;
     request.logTerm = core.log.lastTerm;
     request.force = forced;
-    tellCommit(core, request);
+    attachCommit(core, request);
     if (type === MessageType.vote) {
       core.sendDurable(request);
       continue;
     }
-    // A pre-vote asks about the term it would start (rule P1).
+    // A pre-vote carries the term that it would start (rule P1).
     request.term = core.term + 1;
     core.send(request);
   }
 }
 
 /**
- * Whether a leader was heard of so recently that nobody else may disturb it (rule P3). A leader that campaigns itself
- * has come back from a crash and disturbs nobody.
+ * Whether the leader's lease forbids supporting `candidate` (rule P3). If the leader itself
+ * campaigns, it has restarted, and its lease is void.
  */
 export function inLease(core: Core, candidate: ReplicaId): boolean {
   const { leader, limits } = core;
@@ -99,8 +101,8 @@ export function inLease(core: Core, candidate: ReplicaId): boolean {
 }
 
 /**
- * Answers a request whose term is not lower than ours. Whoever is asked answers, member or not: a promoted learner
- * may not know that it is a voter yet (rule E10), nor its peers.
+ * Responds to a vote request of the current or a higher term. Learners and non-members respond too,
+ * because they may not yet know that they were promoted (rule E10).
  */
 export function handleVoteRequest(core: Core, request: Message): void {
   learnCommit(core, request);
@@ -113,8 +115,8 @@ export function handleVoteRequest(core: Core, request: Message): void {
   const type = pre ? MessageType.preVoteReply : MessageType.voteReply;
   const reply = core.draft(type, request.from);
   reply.reject = !granted;
-  tellCommit(core, reply);
-  // A grant names the term asked for, a refusal our own (rule P1).
+  attachCommit(core, reply);
+  // A grant carries the requested term, and a rejection the responder's term (rule P1).
   if (granted) reply.term = request.term;
   if (pre) {
     core.send(reply);
@@ -128,7 +130,7 @@ export function handleVoteRequest(core: Core, request: Message): void {
   core.sendDurable(reply);
 }
 
-/** Counts an answer to the campaign under way; answers to earlier ones change nothing (rule E8). */
+/** Counts a response to the current campaign, and ignores responses to earlier ones (rule E8). */
 export function handleVoteReply(core: Core, reply: Message): void {
   learnCommit(core, reply);
   const pre = reply.type === MessageType.preVoteReply;
@@ -136,19 +138,19 @@ export function handleVoteReply(core: Core, reply: Message): void {
   if (pre && !reply.reject && reply.term !== core.term + 1) return;
   if (reply.from !== core.id && !isVoter(core.membership, reply.from)) return;
   if (!core.votes.has(reply.from)) core.votes.set(reply.from, !reply.reject);
-  decide(core);
+  tallyVotes(core);
 }
 
-/** Adds the commit index and its term to a message about a vote. */
-export function tellCommit(core: Core, message: Draft): void {
+/** Adds the commit index and its term to a vote request or response. */
+export function attachCommit(core: Core, message: Draft): void {
   message.commit = core.log.commit;
   message.hintTerm = core.log.termAt(core.log.commit)!;
 }
 
 /**
- * Learns that an entry is committed from whoever says so with its term. Without this a replica that came back with an
- * old commit index could be stuck for good: in the configuration before the last it needs the vote of a replica
- * that is no voter any more and has a longer log (rule M13; raft-rs, `maybe_commit_by_vote`).
+ * Advances the commit index from a vote message. Without this, a replica that restarts with an old
+ * commit index could be stuck forever: its outdated membership needs the vote of a former voter
+ * with a longer log (rule M13; `maybe_commit_by_vote` in raft-rs).
  */
 export function learnCommit(core: Core, { commit, hintTerm }: Message): void {
   const { log } = core;
@@ -157,32 +159,33 @@ export function learnCommit(core: Core, { commit, hintTerm }: Message): void {
 }
 
 /**
- * Counts the votes. A membership that is committed but not applied yet will be the one to count them by (rule E6);
- * perhaps this replica is no voter in it.
+ * Tallies the votes. If a committed membership is not applied yet, the tally waits for it, because
+ * it may change the voters or exclude this replica (rule E6).
  */
-function decide(core: Core): void {
+function tallyVotes(core: Core): void {
   const { membership, votes } = core;
   const result = core.voter ? voteResult(membership, (replica) => votes.get(replica)) : 'lost';
   if (result === 'pending' || isMembershipDue(core)) return;
   if (result === 'lost') becomeFollower(core, core.term, 0);
-  else if (core.role === 'preCandidate') startElection(core, core.released);
+  else if (core.role === 'preCandidate') startElection(core, core.leaseReleased);
   else becomeLeader(core);
 }
 
 /**
- * The connection to the leader closed (rule P8). Forgets the leader, so that this replica grants others who lost it too, and
- * asks for a pre-vote itself, each in its turn by its rank among the other voters, so that two who notice at once do not
- * split the vote. A peer that still hears the leader refuses (rule P3), unless the leader `stops` (rule P9).
+ * Handles a closed connection to the leader (rule P8). The replica clears its leader, so that it
+ * can grant pre-votes, and schedules a pre-vote of its own. Voters start in order of id to avoid a
+ * split vote. A peer that still hears from the leader refuses (rule P3), unless the leader `stops`
+ * (rule P9).
  */
 export function loseLeader(core: Core, stops: boolean): void {
   if (core.role !== 'follower' || core.leader === 0) return;
   const lost = core.leader;
   core.leader = 0;
   core.leaderSession = 0;
-  core.released = stops;
+  core.leaseReleased = stops;
   dropForwardedReads(core);
   const rivals = core.membership.voters.filter((voter) => voter !== lost && voter < core.id);
-  // The next tick may come at once, so a whole one lies between two of them.
+  // The next tick may be imminent, so two ticks per rank guarantee one full tick between voters.
   core.leaderLostTicks = 2 * rivals.length;
   if (rivals.length === 0) campaign(core);
 }

@@ -1,6 +1,6 @@
 /**
- * What a follower does with entries, heartbeats and snapshots of its leader: take, refuse or replace (rules R1 to R3,
- * R5, R13, S2, S3, S7).
+ * The follower's handling of appends, heartbeats and snapshots (rules R1 to R3, R5, R13, S2, S3,
+ * S7).
  */
 import { assert } from '../wire/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
@@ -8,12 +8,12 @@ import type { Membership } from '../wire/membership.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 import type { Core } from './core.ts';
 import type { Draft } from './draft.ts';
-import { retrack } from './reconfigure.ts';
+import { updateTracking } from './reconfigure.ts';
 import { learnRecoveryTarget } from './recovery.ts';
 import { becomeFollower } from './roles.ts';
 
-/** A message that only the leader of this term sends: follows it and starts the election timer again. */
-export function hearLeader(core: Core, message: Message): void {
+/** Records the sender as the leader of this term and resets the election timer. */
+export function recognizeLeader(core: Core, message: Message): void {
   assert(core.role !== 'leader', () => `replica ${message.from} leads term ${core.term} too`);
   assert(
     core.leader === 0 || core.leader === message.from,
@@ -26,17 +26,17 @@ export function hearLeader(core: Core, message: Message): void {
   if (message.session !== 0) core.leaderSession = message.session;
 }
 
-/** Takes entries, or refuses them with a hint where the logs may agree. */
+/** Appends the entries, or rejects them with a hint at where the logs may match. */
 export function handleAppend(core: Core, append: Message): void {
-  hearLeader(core, append);
+  recognizeLeader(core, append);
   if (core.installing || !isGapless(append)) return;
   const { log } = core;
   const last = append.index + append.entries.length;
   if (append.index < log.commit) {
-    // What is committed here is in every leader's log: only what lies behind it is news.
+    // Every leader's log contains the committed entries, so only later ones are new.
     checkCommitted(core, append);
-    const news = append.entries.slice(log.commit - append.index);
-    takeEntries(core, append, news, Math.max(last, log.commit));
+    const newEntries = append.entries.slice(log.commit - append.index);
+    takeEntries(core, append, newEntries, Math.max(last, log.commit));
   } else if (log.matches(append.index, append.logTerm)) {
     takeEntries(core, append, append.entries, last);
   } else {
@@ -45,8 +45,8 @@ export function handleAppend(core: Core, append: Message): void {
 }
 
 /**
- * A leader without an entry that is committed here leads after a loss (decision 0011), or something is badly wrong. To go on
- * would make replicas differ in silence (rule R3).
+ * Stops the replica if the leader contradicts a committed entry. That means data loss (decision
+ * 0011) or a bug, and continuing would let replicas diverge silently (rule R3).
  */
 function checkCommitted({ log }: Core, append: Message): void {
   checkTerm(append.index, append.logTerm);
@@ -65,7 +65,7 @@ function checkCommitted({ log }: Core, append: Message): void {
   }
 }
 
-/** A peer's malformed message is dropped: it is not for us to die of. */
+/** A malformed append is dropped, so that a faulty peer cannot stop this replica. */
 function isGapless(append: Message): boolean {
   return append.entries.every((entry, at) => entry.index === append.index + 1 + at);
 }
@@ -79,7 +79,7 @@ function takeEntries(
   const { log } = core;
   const cut = log.merge(entries);
   if (cut !== null) core.writes.clip(cut - 1, log.termAt(cut - 1)!);
-  // Nothing behind the last entry that this message vouches for is committed by it (rule R2).
+  // The message commits nothing after the last entry that it proves to match (rule R2).
   log.commitTo(Math.min(append.commit, verified));
   const reply = replyTo(core, MessageType.appendReply, append);
   reply.index = verified;
@@ -108,9 +108,8 @@ function replyTo(
   return reply;
 }
 
-/** Learns the commit index and tells the leader that it is followed. */
 export function handleHeartbeat(core: Core, heartbeat: Message): void {
-  hearLeader(core, heartbeat);
+  recognizeLeader(core, heartbeat);
   if (!core.installing) core.log.commitTo(Math.min(heartbeat.commit, core.log.last));
   if (heartbeat.session === 0) return;
   learnRecoveryTarget(core, heartbeat);
@@ -119,7 +118,6 @@ export function handleHeartbeat(core: Core, heartbeat: Message): void {
   core.send(reply);
 }
 
-/** What a snapshot stands for. */
 export interface InstalledSnapshot {
   readonly index: LogIndex;
   readonly term: Term;
@@ -127,8 +125,9 @@ export interface InstalledSnapshot {
 }
 
 /**
- * A snapshot took the place of state and log. One that is behind what is applied changes nothing (rule S2); at an
- * entry that the log holds, what follows stays; otherwise the whole log goes (rule S3). Any index will do (rule S7).
+ * Adopts an installed snapshot at any index (rule S7). One that is not newer than the applied index
+ * changes nothing (rule S2). If the log contains the snapshot's last entry, later entries are
+ * retained; otherwise the whole log is discarded (rule S3).
  */
 export function installSnapshot(core: Core, snapshot: InstalledSnapshot): void {
   const { log } = core;
@@ -139,7 +138,7 @@ export function installSnapshot(core: Core, snapshot: InstalledSnapshot): void {
     core.membership = snapshot.membership;
     core.membershipIndex = snapshot.index;
     core.setPeers();
-    retrack(core);
+    updateTracking(core);
   }
   if (core.role !== 'follower' || core.leader === 0 || core.leaderSession === 0) return;
   const reply = core.draft(MessageType.appendReply, core.leader);

@@ -1,4 +1,4 @@
-/** Reads that a follower has asked its leader about, until they are answered or given up (rule L7). */
+/** Read index requests that a follower has forwarded to its leader (rule L7). */
 
 interface Batch {
   readonly sequence: number;
@@ -7,13 +7,13 @@ interface Batch {
 }
 
 /**
- * Contexts in batches: those that arrive between two rounds of effects share one question. Sequences start at a
- * number drawn per boot, so that an answer to an earlier boot of this replica answers nothing.
+ * Reads that arrive between two `takeEffects` calls share one request. Sequence numbers start at a
+ * random value on each boot, so that a response to an earlier boot matches nothing.
  */
 export class ForwardedReads {
   #sequence: number;
-  #open: number[] = [];
-  #asked: Batch[] = [];
+  #unsent: number[] = [];
+  #sent: Batch[] = [];
   #size = 0;
 
   constructor(firstSequence: number) {
@@ -24,49 +24,51 @@ export class ForwardedReads {
     return this.#size;
   }
 
-  /** Whether a question is due. */
+  /** Whether some reads have not been sent yet. */
   get due(): boolean {
-    return this.#open.length > 0;
+    return this.#unsent.length > 0;
   }
 
   add(context: number): void {
-    this.#open.push(context);
+    this.#unsent.push(context);
     this.#size++;
   }
 
-  /** Begins a question for all contexts that have none; returns its sequence. */
-  ask(): number {
+  /** Starts a request for all unsent reads and returns its sequence number. */
+  startRequest(): number {
     const sequence = ++this.#sequence;
-    this.#asked.push({ sequence, contexts: this.#open, age: 0 });
-    this.#open = [];
+    this.#sent.push({ sequence, contexts: this.#unsent, age: 0 });
+    this.#unsent = [];
     return sequence;
   }
 
-  /** The leader answered `sequence`: takes its contexts. Unknown sequences answer nothing. */
-  answer(sequence: number): number[] {
-    const at = this.#asked.findIndex((batch) => batch.sequence === sequence);
+  /** Removes and returns the contexts of request `sequence`; none if it is unknown. */
+  resolve(sequence: number): number[] {
+    const at = this.#sent.findIndex((batch) => batch.sequence === sequence);
     if (at < 0) return [];
-    const [batch] = this.#asked.splice(at, 1);
+    const [batch] = this.#sent.splice(at, 1);
     this.#size -= batch!.contexts.length;
     return batch!.contexts;
   }
 
-  /** One tick passed: takes the contexts of questions older than `maxAge` ticks (question or answer was lost). */
+  /**
+   * Removes and returns the contexts of requests older than `maxAge` ticks, which are presumed
+   * lost.
+   */
   tick(maxAge: number): number[] {
     let expired = 0;
-    for (const batch of this.#asked) {
+    for (const batch of this.#sent) {
       if (++batch.age > maxAge) expired++;
     }
-    const contexts = this.#asked.splice(0, expired).flatMap((batch) => batch.contexts);
+    const contexts = this.#sent.splice(0, expired).flatMap((batch) => batch.contexts);
     this.#size -= contexts.length;
     return contexts;
   }
 
-  /** Takes everything: the leader or the term changed. */
   drain(): number[] {
-    const contexts = this.#asked.flatMap((batch) => batch.contexts).concat(this.#open);
-    this.#asked = [];
-    this.#open = [];
+    const contexts = this.#sent.flatMap((batch) => batch.contexts).concat(this.#unsent);
+    this.#sent = [];
+    this.#unsent = [];
     this.#size = 0;
     return contexts;
   }

@@ -1,10 +1,8 @@
-/**
- * Counts what a leader has sent to a follower and has no answer for, within the limits of `config/limits.ts` (rule R7).
- */
+/** Flow control: the window of appends that a follower has not yet acknowledged (rule R7). */
 import { assert } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 
-/** A ring of (last index, bytes) in ascending order of index. */
+/** A ring buffer of (last index, bytes), in ascending order of index. */
 export class Inflights {
   readonly #maxMessages: number;
   readonly #maxBytes: number;
@@ -28,12 +26,11 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** No further append may be sent. One message may exceed the bytes, so that none is too big to be sent at all. */
+  /** One message may exceed the byte limit, so that an entry of any size can be sent. */
   get full(): boolean {
     return this.#count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
   }
 
-  /** An append was sent whose last entry is `last`. */
   add(last: LogIndex, bytes: number): void {
     assert(!this.full, 'an append was sent beyond the window');
     const slot = (this.#start + this.#count) % this.#maxMessages;
@@ -43,7 +40,6 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Everything up to `index` arrived. */
   freeTo(index: LogIndex): void {
     while (this.#count > 0 && this.#lasts[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!;
@@ -52,7 +48,6 @@ export class Inflights {
     }
   }
 
-  /** Forgets all. */
   clear(): void {
     this.#start = 0;
     this.#count = 0;

@@ -124,7 +124,7 @@ function perform(log: RaftLog, model: Model, action: Action): void {
     log.commitTo(model.commit);
     log.accept();
     log.markStable(log.last, log.lastTerm);
-    log.give(Number.POSITIVE_INFINITY);
+    log.dispatch(Number.POSITIVE_INFINITY);
     log.markApplied(model.commit);
   } else {
     const index = Math.min(model.commit, model.base + action.compact);
@@ -177,14 +177,14 @@ test('R13: only what is committed and durable is given out, a window at a time',
   const log = logOf([]);
   for (let index = 1; index <= 4; index++) log.append(entry(index, 1, 68));
   log.commitTo(4);
-  expect(log.give(1000)).toEqual([]);
+  expect(log.dispatch(1000)).toEqual([]);
   log.accept();
   log.markStable(3, 1);
-  expect(log.give(150).map((each) => each.index)).toEqual([1]);
-  expect(log.give(250).map((each) => each.index)).toEqual([2]);
-  expect(log.give(200)).toEqual([]);
+  expect(log.dispatch(150).map((each) => each.index)).toEqual([1]);
+  expect(log.dispatch(250).map((each) => each.index)).toEqual([2]);
+  expect(log.dispatch(200)).toEqual([]);
   log.markApplied(2);
-  expect(log.give(1000).map((each) => each.index)).toEqual([3]);
+  expect(log.dispatch(1000).map((each) => each.index)).toEqual([3]);
 });
 
 test('D8: a commit hint beyond the log is cut, one below the checkpoint is raised', () => {

@@ -1,85 +1,97 @@
 /**
- * The log in memory: entries behind a compacted index, and the cursors that say what became of them.
+ * The in-memory Raft log: the entries after the compacted index, and cursors into them. Every
+ * method preserves:
  *
- *     compacted < … ≤ applied ≤ given ≤ min(commit, stable)   and   stable ≤ accepted ≤ last
+ *     compacted ≤ applied ≤ dispatched ≤ min(commit, stable)   and   stable ≤ accepted ≤ last
  *
- * `accepted` is the last entry handed to storage, `stable` the last one that storage made durable, `given` the last
- * one handed out for applying.
+ * `accepted` is the last entry handed to storage, `stable` the last durable one, and `dispatched`
+ * the last one handed to the state machine.
  */
 import { assert } from '../wire/assert.ts';
 import { type Entry, EntryKind, type LogIndex, type Term } from '../wire/entry.ts';
 import type { RaftStart } from './contract.ts';
-import { TermRuns } from './terms.ts';
 
-/** Entries and cursors of one replica. Every method keeps the order of the cursors. */
 export class RaftLog {
+  /** Index of the entry just before the first retained one. */
+  compacted: LogIndex;
+  last: LogIndex;
   commit: LogIndex;
   applied: LogIndex;
-  given: LogIndex;
+  dispatched: LogIndex;
   stable: LogIndex;
   accepted: LogIndex;
-  /** Bytes given out and not yet applied. */
-  givenBytes: number = 0;
-  #entries: Entry[];
-  #terms: TermRuns;
+  /** Bytes dispatched but not yet applied. */
+  dispatchedBytes: number = 0;
+  #entries: Entry[] = [];
+  #compactedTerm: Term;
 
-  /** Takes what storage recovered; all of it is durable. A commit hint beyond the log is cut (rule D8). */
+  /**
+   * All recovered entries are durable. The commit hint is capped at the end of the log (rule D8).
+   */
   constructor(start: RaftStart) {
     const { compacted, applied, entries } = start;
-    this.#entries = [];
-    this.#terms = new TermRuns(compacted.index, compacted.term);
-    for (const entry of entries) this.#push(entry);
+    this.compacted = compacted.index;
+    this.last = compacted.index;
+    this.#compactedTerm = compacted.term;
+    for (const entry of entries) this.append(entry);
     assert(applied.index >= compacted.index, 'the log does not reach back to the checkpoint');
     assert(applied.index <= this.last, 'the log ends before the checkpoint');
     assert(this.matches(applied.index, applied.term), 'log and checkpoint disagree about a term');
     this.applied = applied.index;
-    this.given = applied.index;
+    this.dispatched = applied.index;
     this.commit = Math.max(applied.index, Math.min(start.hardState.commit, this.last));
     this.stable = this.last;
     this.accepted = this.last;
   }
 
-  /** Index of the entry just before the first one kept. */
-  get compacted(): LogIndex {
-    return this.#terms.base;
-  }
-
-  get last(): LogIndex {
-    return this.#terms.last;
-  }
-
   get lastTerm(): Term {
-    return this.#terms.at(this.last)!;
+    return this.termAt(this.last)!;
   }
 
-  /** Term of the entry at `index`; null when it is compacted away or not there yet. */
+  /** Returns null outside [compacted, last]. */
   termAt(index: LogIndex): Term | null {
-    return this.#terms.at(index);
+    if (index > this.last || index < this.compacted) return null;
+    if (index === this.compacted) return this.#compactedTerm;
+    return this.#entries[index - this.compacted - 1]!.term;
   }
 
-  /** Whether the log holds (index, term), or held it when it was compacted just there. */
   matches(index: LogIndex, term: Term): boolean {
-    return this.#terms.at(index) === term;
+    return this.termAt(index) === term;
   }
 
-  /** Whether a log that ends at (index, term) may be voted for (rule E2): terms first, then length. */
+  /** Whether a candidate whose log ends at (index, term) may get this replica's vote (rule E2). */
   isUpToDate(index: LogIndex, term: Term): boolean {
     return term > this.lastTerm || (term === this.lastTerm && index >= this.last);
   }
 
-  /** See `TermRuns.lastAtOrBelow`. */
+  /**
+   * Finds the highest index up to `index` whose term is at most `term`; (0, 0) if there is none. Both sides of a
+   * rejected append use it, so that a divergent tail costs one probe per term (rule R5).
+   */
   lastAtOrBelow(index: LogIndex, term: Term): { index: LogIndex; term: Term } {
-    return this.#terms.lastAtOrBelow(index, term);
+    let low = this.compacted;
+    let high = Math.min(index, this.last);
+    if (high < low || this.#compactedTerm > term) return { index: 0, term: 0 };
+    // Terms never decrease along the log, which allows a binary search.
+    while (low < high) {
+      const middle = high - Math.floor((high - low) / 2);
+      if (this.termAt(middle)! <= term) low = middle;
+      else high = middle - 1;
+    }
+    return { index: low, term: this.termAt(low)! };
   }
 
-  /** Appends one entry of this replica's own leadership. */
   append(entry: Entry): void {
-    this.#push(entry);
+    const lastTerm = this.termAt(this.last)!;
+    assert(entry.index === this.last + 1, () => `entry ${entry.index} follows ${this.last}`);
+    assert(entry.term >= lastTerm, () => `term ${entry.term} follows term ${lastTerm} in the log`);
+    this.#entries.push(entry);
+    this.last++;
   }
 
   /**
-   * Takes entries from a leader that follow an entry which matched. Truncates only where an index holds another term
-   * (rule R1), never a committed one (rule R3). Returns the first index truncated, null when nothing was.
+   * Merges a leader's entries that follow a matching entry. Truncates only at a term conflict (rule
+   * R1), and never a committed entry (rule R3). Returns the first truncated index, or null.
    */
   merge(entries: readonly Entry[]): LogIndex | null {
     let cut: LogIndex | null = null;
@@ -89,26 +101,20 @@ export class RaftLog {
         cut = entry.index;
         this.#truncate(cut);
       }
-      this.#push(entry);
+      this.append(entry);
     }
     return cut;
   }
 
-  #push(entry: Entry): void {
-    assert(entry.index === this.last + 1, () => `entry ${entry.index} follows ${this.last}`);
-    this.#terms.push(entry.term);
-    this.#entries.push(entry);
-  }
-
   #truncate(from: LogIndex): void {
     assert(from > this.commit, () => `truncating at ${from}, but ${this.commit} is committed`);
-    this.#terms.truncate(from - 1);
+    this.last = from - 1;
     this.#entries.length = from - 1 - this.compacted;
     this.stable = Math.min(this.stable, from - 1);
     this.accepted = Math.min(this.accepted, from - 1);
   }
 
-  /** Entries [from, to], at most `maxBytes` of them but at least one. */
+  /** Entries [from, to], limited to `maxBytes` but at least one. */
   slice(from: LogIndex, to: LogIndex, maxBytes: number): Entry[] {
     assert(from > this.compacted && to <= this.last, () => `no entries ${from} to ${to}`);
     const first = from - this.compacted - 1;
@@ -139,7 +145,7 @@ export class RaftLog {
     return false;
   }
 
-  /** Entries that storage has not been given yet; it counts as given from now on. */
+  /** Returns the entries not yet handed to storage, and advances `accepted`. */
   accept(): Entry[] {
     const entries = this.#entries.slice(this.accepted - this.compacted);
     this.accepted = this.last;
@@ -147,8 +153,9 @@ export class RaftLog {
   }
 
   /**
-   * Storage made everything up to `index` durable. `term` is the term that the entry had when it was handed out: an
-   * old completion can only arrive here for an entry that is still the same one (rule D11).
+   * Records that entries up to `index` are durable. `term` is the entry's term when it was handed
+   * to storage. It must still match, because `WriteQueue` clips completions of replaced entries
+   * (rule D11).
    */
   markStable(index: LogIndex, term: Term): void {
     if (index <= this.stable) return;
@@ -157,69 +164,74 @@ export class RaftLog {
     this.stable = index;
   }
 
-  /** Moves the commit index forward. */
   commitTo(index: LogIndex): void {
     if (index <= this.commit) return;
     assert(index <= this.last, () => `committing ${index}, but the log ends at ${this.last}`);
     this.commit = index;
   }
 
-  /** Index of the last entry that may be applied: committed and durable here. */
-  get applicable(): LogIndex {
-    return Math.min(this.commit, this.stable);
-  }
-
-  /** Gives out the next committed entries while less than `maxBytes` of them wait to be applied. */
-  give(maxBytes: number): Entry[] {
-    if (!this.canGive(maxBytes)) return [];
-    const room = Math.max(0, maxBytes - this.givenBytes);
-    const entries = this.slice(this.given + 1, this.applicable, room);
-    for (const entry of entries) this.givenBytes += entry.bytes.length;
-    this.given += entries.length;
+  /**
+   * Returns the next committed and durable entries, while fewer than `maxBytes` wait to be applied.
+   */
+  dispatch(maxBytes: number): Entry[] {
+    const applicable = Math.min(this.commit, this.stable);
+    if (
+      this.dispatched >= applicable ||
+      (this.dispatchedBytes > 0 && this.dispatchedBytes >= maxBytes)
+    )
+      return [];
+    const entries = this.slice(
+      this.dispatched + 1,
+      applicable,
+      Math.max(0, maxBytes - this.dispatchedBytes),
+    );
+    for (const entry of entries) this.dispatchedBytes += entry.bytes.length;
+    this.dispatched += entries.length;
     return entries;
   }
 
-  /** Whether `give` has something to give. */
-  canGive(maxBytes: number): boolean {
-    return this.given < this.applicable && (this.givenBytes === 0 || this.givenBytes < maxBytes);
-  }
-
-  /** The state machine has applied everything up to `index`. */
   markApplied(index: LogIndex): void {
     if (index <= this.applied) return;
-    assert(index <= this.given, () => `${index} was applied, but only ${this.given} was given out`);
-    this.givenBytes -= this.bytesOf(this.applied + 1, index);
+    assert(
+      index <= this.dispatched,
+      () => `${index} was applied, but only ${this.dispatched} was given out`,
+    );
+    this.dispatchedBytes -= this.bytesOf(this.applied + 1, index);
     this.applied = index;
   }
 
-  /** Forgets entries up to `index`; a checkpoint holds them. */
   compact(index: LogIndex): void {
     if (index <= this.compacted) return;
     assert(index <= this.applied, () => `compacting ${index}, but only ${this.applied} is applied`);
+    this.#compactedTerm = this.termAt(index)!;
     this.#entries.splice(0, index - this.compacted);
-    this.#terms.compact(index);
+    this.compacted = index;
   }
 
-  /** A snapshot at an entry that the log holds: what follows stays (rule S3). */
+  /**
+   * Advances to a snapshot whose last entry is in the log. Later entries are retained (rule S3).
+   */
   forward(index: LogIndex): void {
     this.commitTo(index);
     this.stable = Math.max(this.stable, index);
     this.accepted = Math.max(this.accepted, index);
-    this.given = Math.max(this.given, index);
+    this.dispatched = Math.max(this.dispatched, index);
     this.applied = Math.max(this.applied, index);
-    this.givenBytes = this.bytesOf(this.applied + 1, this.given);
+    this.dispatchedBytes = this.bytesOf(this.applied + 1, this.dispatched);
   }
 
-  /** A snapshot at an entry that the log does not hold: all of the log goes, not only what lies below (rule S3). */
+  /** Replaces the whole log with a snapshot whose last entry is not in it (rule S3). */
   reset(index: LogIndex, term: Term): void {
     assert(index > this.commit, 'a snapshot may not replace committed entries');
     this.#entries = [];
-    this.#terms = new TermRuns(index, term);
+    this.#compactedTerm = term;
+    this.compacted = index;
+    this.last = index;
     this.commit = index;
     this.stable = index;
     this.accepted = index;
-    this.given = index;
+    this.dispatched = index;
     this.applied = index;
-    this.givenBytes = 0;
+    this.dispatchedBytes = 0;
   }
 }

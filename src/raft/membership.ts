@@ -1,7 +1,7 @@
 /**
- * Which changes of the membership are valid, who votes after each, and how many barred numbers are remembered. Pure
- * functions from one configuration to the next. Every change of a voter goes through a joint configuration (rule M3); a
- * change of learners or addresses alone applies at once.
+ * Pure functions that validate a membership entry and compute the next membership. Every change of
+ * voters goes through a joint configuration (rule M3). A change of only learners or addresses takes
+ * one step.
  */
 import { assert } from '../wire/assert.ts';
 import type { ReplicaId } from '../wire/entry.ts';
@@ -13,31 +13,29 @@ import {
   type MembershipEntry,
 } from '../wire/membership.ts';
 
-/** Barred numbers that are remembered; the oldest are forgotten. */
+/** Maximum number of barred node ids. The oldest are dropped first. */
 const MAX_BARRED = 1000;
 
-/** Whether a change is under way that needs both halves. */
 export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** Everybody named, ascending. */
+/** All voters and learners, ascending. */
 export function replicasOf(membership: Membership): ReplicaId[] {
   const { voters, outgoing, learners, learnersNext } = membership;
   return sortedIds(new Set([...voters, ...outgoing, ...learners, ...learnersNext]));
 }
 
-/** Whether `replica` receives entries without voting. */
 export function isLearner(membership: Membership, replica: ReplicaId): boolean {
   return membership.learners.includes(replica);
 }
 
-/** What is wrong with `entry` as the next step after `membership`; null when nothing is. */
+/** Returns the reason why `entry` cannot follow `membership`, or null if it can. */
 export function membershipFault(membership: Membership, entry: MembershipEntry): string | null {
   const pristine = membership.voters.length === 0;
   if (entry.type === 'found') {
     if (!pristine) return 'a cluster is founded once';
-    return entry.members.length === 0 || hasTwice(entry.members.map((each) => each.replica))
+    return entry.members.length === 0 || hasDuplicates(entry.members.map((each) => each.replica))
       ? 'a founding names at least one replica, each once'
       : null;
   }
@@ -45,25 +43,25 @@ export function membershipFault(membership: Membership, entry: MembershipEntry):
   if (entry.type === 'leave') return isJoint(membership) ? null : 'there is no change to finish';
   if (isJoint(membership)) return 'the change before has not finished';
   if (entry.changes.length === 0) return 'a change changes something';
-  if (hasTwice(entry.changes.map(changedReplica))) return 'a change names each replica once';
-  if (changed(membership, entry.changes).voters.length === 0) return 'a cluster keeps a voter';
+  if (hasDuplicates(entry.changes.map(changedReplica))) return 'a change names each replica once';
+  if (afterChanges(membership, entry.changes).voters.length === 0) return 'a cluster keeps a voter';
   return null;
 }
 
-/** The configuration after `entry`. It must have no fault; see `membershipFault`. */
+/** The membership after `entry`, which must pass `membershipFault`. */
 export function nextMembership(membership: Membership, entry: MembershipEntry): Membership {
   const fault = membershipFault(membership, entry);
   assert(fault === null, () => `a membership entry is invalid: ${fault}`);
-  if (entry.type === 'found') return founded(entry.members);
-  return entry.type === 'leave' ? left(membership) : changed(membership, entry.changes);
+  if (entry.type === 'found') return bootstrapped(entry.members);
+  return entry.type === 'leave' ? leaveJoint(membership) : afterChanges(membership, entry.changes);
 }
 
-function founded(members: readonly MemberInfo[]): Membership {
+function bootstrapped(members: readonly MemberInfo[]): Membership {
   const voters = sortedIds(members.map((member) => member.replica));
   return { ...EMPTY_MEMBERSHIP, voters, members: sortedMembers(members) };
 }
 
-function changed(before: Membership, changes: readonly MemberChange[]): Membership {
+function afterChanges(before: Membership, changes: readonly MemberChange[]): Membership {
   const membership = withBarred(before, changes);
   const voters = new Set(membership.voters);
   const learners = new Set(membership.learners);
@@ -77,7 +75,7 @@ function changed(before: Membership, changes: readonly MemberChange[]): Membersh
     (change.type === 'voter' ? voters : learners).add(replica);
   }
   if (isSameSet(voters, membership.voters)) {
-    return named({ ...membership, learners: sortedIds(learners) }, infos);
+    return withMemberInfo({ ...membership, learners: sortedIds(learners) }, infos);
   }
   const demoted = membership.voters.filter((voter) => learners.has(voter));
   for (const voter of demoted) learners.delete(voter);
@@ -89,10 +87,10 @@ function changed(before: Membership, changes: readonly MemberChange[]): Membersh
     learnersNext: demoted,
     members: [],
   };
-  return named(joint, infos);
+  return withMemberInfo(joint, infos);
 }
 
-/** Numbers that are taken out are barred; who is taken in is not any more. */
+/** Bars the node ids of removals that ask for it, and unbars those of added members. */
 function withBarred(membership: Membership, changes: readonly MemberChange[]): Membership {
   const { members, barred = [] } = membership;
   const numbers = new Set(barred);
@@ -100,7 +98,7 @@ function withBarred(membership: Membership, changes: readonly MemberChange[]): M
     if (change.type !== 'remove') numbers.delete(change.member.node);
     else if (change.bars) {
       const info = members.find(({ replica }) => replica === change.replica);
-      // Another replica may have its number already.
+      // A replacement replica may already have the same node id.
       const held = members.some((one) => one.node === info?.node && one !== info);
       if (info !== undefined && !held) numbers.add(info.node);
     }
@@ -110,15 +108,21 @@ function withBarred(membership: Membership, changes: readonly MemberChange[]): M
   return numbers.size === 0 ? rest : { ...rest, barred: [...numbers].slice(-MAX_BARRED) };
 }
 
-/** The demoted become learners only now: in the outgoing half they still voted (rule M5). */
-function left(membership: Membership): Membership {
+/**
+ * Leaves the joint configuration. Demoted voters become learners only now, because they voted in
+ * the outgoing half (rule M5).
+ */
+function leaveJoint(membership: Membership): Membership {
   const learners = sortedIds([...membership.learners, ...membership.learnersNext]);
   const single = { ...membership, outgoing: [], learners, learnersNext: [] };
-  return named(single, new Map(membership.members.map((member) => [member.replica, member])));
+  return withMemberInfo(
+    single,
+    new Map(membership.members.map((member) => [member.replica, member])),
+  );
 }
 
-/** Keeps the addresses of those who are still named. */
-function named(membership: Membership, infos: Map<ReplicaId, MemberInfo>): Membership {
+/** Retains the member info of the replicas that are still in the membership. */
+function withMemberInfo(membership: Membership, infos: Map<ReplicaId, MemberInfo>): Membership {
   const members: MemberInfo[] = [];
   for (const replica of replicasOf(membership)) {
     const info = infos.get(replica);
@@ -147,6 +151,6 @@ function isSameSet(set: ReadonlySet<ReplicaId>, ids: readonly ReplicaId[]): bool
   return set.size === ids.length && ids.every((id) => set.has(id));
 }
 
-function hasTwice(ids: readonly ReplicaId[]): boolean {
+function hasDuplicates(ids: readonly ReplicaId[]): boolean {
   return new Set(ids).size !== ids.length;
 }

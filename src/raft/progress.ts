@@ -1,45 +1,45 @@
-/**
- * How a leader feeds one follower, by probes, in a pipeline (`maxInflightMessages`, `maxInflightBytes`) or with a
- * snapshot, and what it knows of it (rule R4).
- */
+/** The leader's replication state for one follower (rule R4). */
 import { assert } from '../wire/assert.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import type { ProgressView, RaftLimits } from './contract.ts';
 import { Inflights } from './inflights.ts';
 
 /**
- * `probe`: the follower's log is unknown, one append per answer or heartbeat. `replicate`: appends are pipelined from
- * `next` on. `snapshot`: appends pause until a snapshot has arrived. Always match < next.
+ * - `probe`: the follower's log is unknown. One append is sent per response or heartbeat.
+ * - `replicate`: appends are pipelined from `next`, within the inflight window.
+ * - `snapshot`: appends are paused until a snapshot has arrived.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** Progress of one replica during one leadership. */
+/** Lives for one leadership. Invariant: match < next. */
 export class Progress {
   readonly replica: ReplicaId;
   match: LogIndex = 0;
   next: LogIndex;
   state: ProgressState = 'probe';
-  /** Heard of since the last quorum check (rule P6). */
+  /** The replica has responded since the last quorum check (rule P6). */
   active: boolean = false;
   /** Replies of other sessions are void (rule R8). */
   session: number;
-  /** Probe: one append is under way. */
+  /** A probe is outstanding. */
   paused: boolean = false;
-  /** A heartbeat found entries unacknowledged; cleared by any progress. */
+  /** Entries were unacknowledged at the last heartbeat. Any acknowledgement clears it. */
   lagging: boolean = false;
-  /** An empty append is due: it finds out whether everything in flight was lost (rule R7). */
+  /** An empty append is due, to detect whether the whole window was lost (rule R7). */
   nudge: boolean = false;
-  /** It said itself, in this session, where its log ends; before that `next` is a guess (rule R14). */
-  isPlaced: boolean = false;
-  /** Highest commit index told. */
+  /**
+   * The follower has reported where its log ends in this session. Until then `next` is a guess
+   * (rule R14).
+   */
+  logEndKnown: boolean = false;
   commitSent: LogIndex = 0;
   /** Highest read round confirmed (rule L2). */
   readAcked: number = 0;
-  /** Counts for nothing while true (rule D12). */
+  /** A recovering replica does not count towards a quorum (rule D12). */
   recovering: boolean = false;
-  /** Nonce of the recovering boot; 0 while not heard. */
+  /** Nonce of the recovering boot; 0 while unknown. */
   recoveryNonce: number = 0;
-  /** The entry that ends its recovery; 0 while not committed. */
+  /** The entry that completes its recovery; 0 until one is committed. */
   recoveryTarget: LogIndex = 0;
   readonly inflights: Inflights;
 
@@ -50,7 +50,7 @@ export class Progress {
     this.inflights = new Inflights(limits.maxInflightMessages, limits.maxInflightBytes);
   }
 
-  /** Match as far as it counts for a quorum. */
+  /** The match index that counts towards a quorum. */
   get counted(): LogIndex {
     return this.recovering ? 0 : this.match;
   }
@@ -82,7 +82,7 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** An append up to `last` was sent; `bytes` are those of its entries. */
+  /** Records an append of `bytes` whose last entry is `last`. */
   sent(last: LogIndex, bytes: number): void {
     if (this.state === 'probe') {
       this.paused = true;
@@ -94,10 +94,10 @@ export class Progress {
     this.next = last + 1;
   }
 
-  /** The replica holds everything up to `index`. Returns whether that is news: match only moves forward (rule R4). */
+  /** Records an acknowledgement. Returns whether `match` advanced; it never decreases (rule R4). */
   acknowledged(index: LogIndex): boolean {
     this.lagging = false;
-    this.isPlaced = true;
+    this.logEndKnown = true;
     if (index <= this.match) return false;
     this.match = index;
     this.next = Math.max(this.next, index + 1);
@@ -105,8 +105,8 @@ export class Progress {
   }
 
   /**
-   * The replica refused an append behind `rejected` and proposes `hint`. Returns false for a stale refusal (rule R6).
-   * Entries up to `hint` may match.
+   * Records that the append after index `rejected` was refused, and that entries up to `hint` may
+   * match. Returns false for a stale rejection (rule R6).
    */
   rejected(rejected: LogIndex, hint: LogIndex): boolean {
     if (this.state === 'replicate') {
@@ -117,26 +117,25 @@ export class Progress {
     if (this.state !== 'probe' || rejected !== this.next - 1) return false;
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
     this.paused = false;
-    this.isPlaced = true;
+    this.logEndKnown = true;
     return true;
   }
 
-  /** Begins a session: nothing acknowledged before counts any more (rule R8). */
+  /** Starts a new session, which voids all earlier acknowledgements (rule R8). */
   restart(session: number, recovering: boolean): void {
     this.session = session;
     this.recovering = recovering;
     this.recoveryNonce = 0;
     this.recoveryTarget = 0;
-    // Most likely it still holds what it had; if not, it says so.
+    // The follower probably still has its log. If not, it rejects the probe.
     this.becomeProbe(this.next);
     this.match = 0;
-    this.isPlaced = false;
+    this.logEndKnown = false;
     this.commitSent = 0;
     this.readAcked = 0;
     this.lagging = false;
   }
 
-  /** As the console shows it. */
   view(learner: boolean): ProgressView {
     const { replica, match, next, state, active, recovering } = this;
     return { replica, match, next, state, active, learner, recovering };

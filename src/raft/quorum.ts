@@ -1,22 +1,20 @@
 /**
- * What a majority is, of votes and of stored entries. A joint configuration needs a majority of both halves (Raft
- * dissertation, section 4.3); an `outgoing` half that is empty asks for nothing.
+ * Quorum arithmetic for votes and log indexes. A joint configuration needs a majority of both
+ * halves (Raft dissertation, section 4.3). An empty `outgoing` half is ignored.
  */
 import { assert } from '../wire/assert.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
 
-/** How a vote stands. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-/** The halves of a configuration. */
 export type Halves = Pick<Membership, 'voters' | 'outgoing'>;
 
 const scratch = new Float64Array(32);
 
 /**
- * The largest value that a majority of every half has reached. Values are sorted afresh each time: keeping them
- * sorted between calls has cost another project its quorum (rule R10).
+ * The largest value that a majority of each half has reached. Values are sorted on every call,
+ * because a cached order becomes invalid when the membership changes (rule R10).
  */
 export function quorumValue(halves: Halves, reached: (replica: ReplicaId) => number): number {
   assert(halves.voters.length > 0, 'a configuration has a voter');
@@ -43,7 +41,7 @@ function majorityValue(
   return sorted[(count - 1) >> 1]!;
 }
 
-/** How a vote stands when `voteOf` tells each voter's answer, undefined for none yet. */
+/** Tallies an election. `voteOf` returns undefined for a voter that has not responded. */
 export function voteResult(
   halves: Halves,
   voteOf: (replica: ReplicaId) => boolean | undefined,

@@ -1,6 +1,9 @@
-/** The core's own generator: small, seeded, the same on every runtime. Draws election timeouts and boot nonces. */
+/**
+ * A seeded random number generator for election timeouts and boot nonces, identical on every
+ * runtime.
+ */
 
-/** Numbers from one seed: xorshift32 (Marsaglia 2003), its state spread from the seed by the finalizer of MurmurHash3. */
+/** xorshift32 (Marsaglia 2003). The seed is mixed with the MurmurHash3 finalizer. */
 export class Random {
   #state: number;
 

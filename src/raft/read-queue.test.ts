@@ -9,7 +9,7 @@ test('L2: a round confirms reads that came before it was sent, and none that cam
   reads.add(own(1), 10);
   expect(reads.startRound()).toBe(true);
   reads.add(own(2), 11);
-  expect(reads.confirm(reads.round).map((read) => read.asker.context)).toEqual([1]);
+  expect(reads.confirm(reads.round).map((read) => read.requester.context)).toEqual([1]);
   expect(reads.startRound()).toBe(true);
   expect(reads.confirm(reads.round).map((read) => read.index)).toEqual([11]);
   expect(reads.startRound()).toBe(false);
@@ -29,7 +29,7 @@ test('L1: early reads start when the leader is ready; all are told when it ends'
   expect(reads.startRound()).toBe(false);
   reads.ready(5);
   reads.delay(own(2));
-  expect(reads.drain().map((asker) => asker.context)).toEqual([1, 2]);
+  expect(reads.drain().map((requester) => requester.context)).toEqual([1, 2]);
   expect(reads.size).toBe(0);
 });
 
@@ -37,11 +37,11 @@ test('L7: contexts asked together share a question; another boot answers nothing
   const reads = new ForwardedReads(1000);
   reads.add(1);
   reads.add(2);
-  const sequence = reads.ask();
+  const sequence = reads.startRequest();
   reads.add(3);
-  expect(reads.answer(sequence - 1000)).toEqual([]);
-  expect(reads.answer(sequence)).toEqual([1, 2]);
-  expect(reads.answer(sequence)).toEqual([]);
+  expect(reads.resolve(sequence - 1000)).toEqual([]);
+  expect(reads.resolve(sequence)).toEqual([1, 2]);
+  expect(reads.resolve(sequence)).toEqual([]);
   expect(reads.size).toBe(1);
   expect(reads.drain()).toEqual([3]);
 });
@@ -49,10 +49,10 @@ test('L7: contexts asked together share a question; another boot answers nothing
 test('T3: a question without an answer expires', () => {
   const reads = new ForwardedReads(0);
   reads.add(1);
-  reads.ask();
+  reads.startRequest();
   expect(reads.tick(2)).toEqual([]);
   reads.add(2);
-  reads.ask();
+  reads.startRequest();
   expect(reads.tick(2)).toEqual([]);
   expect(reads.tick(2)).toEqual([1]);
   expect(reads.size).toBe(1);

@@ -1,74 +1,77 @@
-/** Linearizable reads waiting at the leader: counted by round, never keyed by what the caller sent (rule L2). */
+/**
+ * The leader's queue of linearizable reads. Rounds are identified by a counter, never by a caller's
+ * value (rule L2).
+ */
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 
-/** Who asked, and under which number: this replica's own context, or a follower's sequence. */
-export interface Asker {
+/**
+ * The origin of a read. `context` is the local caller's context, or a follower's sequence number.
+ */
+export interface Requester {
   readonly replica: ReplicaId;
   readonly context: number;
 }
 
 /** A read and the index that must be applied before it runs. */
 export interface PendingRead {
-  readonly asker: Asker;
+  readonly requester: Requester;
   readonly index: LogIndex;
   readonly round: number;
 }
 
 /**
- * Reads of one leadership, in order. A round is one broadcast of heartbeats; a read belongs to the first round sent
- * after it arrived, and a quorum of answers to that round or a later one confirms it.
+ * A round is one broadcast of heartbeats. A read belongs to the first round sent after it arrived.
+ * A quorum of responses to that round or a later one confirms it.
  */
 export class ReadQueue {
   /** Number of the last round sent. */
   round: number = 0;
-  /** Reads that came before the leader committed an entry of its term (rule L1). */
-  #early: Asker[] = [];
+  /** Reads that arrived before the leader committed an entry of its term (rule L1). */
+  #delayed: Requester[] = [];
   #pending: PendingRead[] = [];
-  /** Some pending read waits for a round that was not sent yet. */
-  #open = false;
+  /** A pending read needs a round that has not been sent yet. */
+  #needsRound = false;
 
   get size(): number {
-    return this.#early.length + this.#pending.length;
+    return this.#delayed.length + this.#pending.length;
   }
 
-  /** Keeps a read until the leader is ready. */
-  delay(asker: Asker): void {
-    this.#early.push(asker);
+  /** Holds a read until `ready` is called. */
+  delay(requester: Requester): void {
+    this.#delayed.push(requester);
   }
 
-  /** Adds a read at the commit index `index`. */
-  add(asker: Asker, index: LogIndex): void {
-    this.#pending.push({ asker, index, round: this.round + 1 });
-    this.#open = true;
+  add(requester: Requester, index: LogIndex): void {
+    this.#pending.push({ requester, index, round: this.round + 1 });
+    this.#needsRound = true;
   }
 
-  /** The leader is ready: all early reads start at `index`. */
+  /** Adds all delayed reads at commit index `index`. */
   ready(index: LogIndex): void {
-    for (const asker of this.#early) this.add(asker, index);
-    this.#early = [];
+    for (const requester of this.#delayed) this.add(requester, index);
+    this.#delayed = [];
   }
 
-  /** Whether a round of heartbeats is due; the caller sends it. */
+  /** Starts a round if one is needed. If it returns true, the caller sends the heartbeats. */
   startRound(): boolean {
-    if (!this.#open) return false;
-    this.#open = false;
+    if (!this.#needsRound) return false;
+    this.#needsRound = false;
     this.round++;
     return true;
   }
 
-  /** A quorum answered `round`: takes the reads that it confirms. */
+  /** Removes and returns the reads that a quorum for `round` confirms. */
   confirm(round: number): PendingRead[] {
     let count = 0;
     while (count < this.#pending.length && this.#pending[count]!.round <= round) count++;
     return count === 0 ? [] : this.#pending.splice(0, count);
   }
 
-  /** Leadership ended or moves: takes everybody who still waits. */
-  drain(): Asker[] {
-    const askers = this.#pending.map((read) => read.asker).concat(this.#early);
+  drain(): Requester[] {
+    const requesters = this.#pending.map((read) => read.requester).concat(this.#delayed);
     this.#pending = [];
-    this.#early = [];
-    this.#open = false;
-    return askers;
+    this.#delayed = [];
+    this.#needsRound = false;
+    return requesters;
   }
 }

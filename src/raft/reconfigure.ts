@@ -1,22 +1,25 @@
 /**
- * Refuses changes of the membership that come too early, puts committed ones in force, and tells replicas that they
- * were removed (rules M1 to M11).
+ * Membership changes: admits proposals, activates committed entries, and notifies removed replicas
+ * (rules M1 to M11).
  */
 import { assert } from '../wire/assert.ts';
 import { type Entry, EntryKind, entryPayload, type ReplicaId } from '../wire/entry.ts';
 import type { Membership, MembershipEntry } from '../wire/membership.ts';
 import { decodeMembershipEntry } from '../wire/membership-bytes.ts';
 import { MessageType } from '../wire/message.ts';
-import { appendChange } from './append-change.ts';
 import type { ProposeRefusal } from './contract.ts';
 import type { Core } from './core.ts';
 import { isJoint, membershipFault, nextMembership, replicasOf } from './membership.ts';
+import { appendChange } from './membership-entries.ts';
 import { confirmReads } from './reads.ts';
 import { flushLeader, maybeCommit } from './replication.ts';
 import { becomeFollower, trackReplica } from './roles.ts';
 import { abortTransfer } from './transfer.ts';
 
-/** How many removed replicas are remembered; older ones are silenced by the lease alone (rule P3). */
+/**
+ * Maximum size of `Core.removed`. Only the lease protects against replicas removed earlier (rule
+ * P3).
+ */
 const MAX_REMOVED = 64;
 
 /** Proposes one change; the joint configuration that it may enter is left automatically. */
@@ -31,8 +34,9 @@ export function proposeChange(core: Core, change: MembershipEntry): Entry | Prop
 }
 
 /**
- * A new voter is a learner first, recently heard of and at most one window behind (rules M3, M10). One that was just
- * added counts as active, and a short log fits into a window: it must have acknowledged something, too.
+ * A new voter must be a learner that is active and at most one window behind (rules M3, M10). It
+ * must also have acknowledged an entry, because a new learner starts as active and a short log fits
+ * in one window.
  */
 function newVotersCaughtUp(core: Core, change: MembershipEntry): boolean {
   if (change.type !== 'change') return true;
@@ -48,27 +52,30 @@ function newVotersCaughtUp(core: Core, change: MembershipEntry): boolean {
   });
 }
 
-/** Puts a committed membership entry into force (rule M4: at apply, so there is nothing to roll back). */
+/**
+ * Activates a committed membership entry. Activation at apply time never needs a rollback (rule
+ * M4).
+ */
 export function applyChange(core: Core, entry: Entry): Membership {
   assert(entry.kind === EntryKind.membership, 'a membership entry changes the membership');
   assert(entry.index > core.membershipIndex, 'membership entries are applied in order');
-  assert(entry.index <= core.log.given, 'a membership entry is applied when it is committed');
+  assert(entry.index <= core.log.dispatched, 'a membership entry is applied when it is committed');
   const before = core.membership;
   const change = decodeMembershipEntry(entryPayload(entry));
   core.membership = nextMembership(before, change);
   core.membershipIndex = entry.index;
   core.setPeers();
-  const gone = goneReplicas(before, core.membership);
+  const gone = removedReplicas(before, core.membership);
   for (const replica of gone) rememberRemoved(core, replica, entry.index);
   for (const replica of core.peers) core.removed.delete(replica);
   if (gone.includes(core.id)) core.removedAt = entry.index;
-  // Taken in again before the effects have told of its removal.
+  // This replica was added again before the effects reported its removal.
   else if (replicasOf(core.membership).includes(core.id)) core.removedAt = null;
-  retrack(core);
+  updateTracking(core);
   return core.membership;
 }
 
-function goneReplicas(before: Membership, after: Membership): ReplicaId[] {
+function removedReplicas(before: Membership, after: Membership): ReplicaId[] {
   const still = new Set(replicasOf(after));
   return replicasOf(before).filter((replica) => !still.has(replica));
 }
@@ -83,12 +90,15 @@ function rememberRemoved(core: Core, replica: ReplicaId, index: number): void {
   }
 }
 
-/** Leader: brings its bookkeeping in line with the membership, and what follows from another quorum. */
-export function retrack(core: Core): void {
+/**
+ * Leader: updates the tracked replicas after a membership change, and re-evaluates everything that
+ * depends on the quorum.
+ */
+export function updateTracking(core: Core): void {
   if (core.role !== 'leader') return;
   const named = new Set(replicasOf(core.membership));
   for (const replica of [...core.progress.keys()]) {
-    if (!named.has(replica)) dismiss(core, replica);
+    if (!named.has(replica)) untrackReplica(core, replica);
   }
   for (const replica of named) {
     if (!core.progress.has(replica)) trackReplica(core, replica);
@@ -97,17 +107,16 @@ export function retrack(core: Core): void {
   confirmReads(core);
   const { transfer, membership } = core;
   if (transfer !== null && !membership.voters.includes(transfer.to)) abortTransfer(core);
-  if (!core.voter) abdicate(core);
+  if (!core.voter) stepDown(core);
 }
 
-/** Stops feeding a removed replica and tells it (rule M9). */
-function dismiss(core: Core, replica: ReplicaId): void {
+/** Stops replicating to a removed replica and notifies it (rule M9). */
+function untrackReplica(core: Core, replica: ReplicaId): void {
   core.progress.delete(replica);
   if (replica === core.id) return;
   sendRemoved(core, replica, core.membershipIndex);
 }
 
-/** Tells `replica` that it was removed at `index`. */
 export function sendRemoved(core: Core, replica: ReplicaId, index: number): void {
   const notice = core.draft(MessageType.removed, replica);
   notice.index = index;
@@ -115,17 +124,20 @@ export function sendRemoved(core: Core, replica: ReplicaId, index: number): void
 }
 
 /**
- * A leader that is no voter any more steps down (rule M8): tells everybody what is committed, so that they know of
- * the change too, and asks a voter to take over at once.
+ * Steps down after the leader has ceased to be a voter (rule M8). It first broadcasts the commit
+ * index, so that the others apply the change too, and asks a voter to campaign immediately.
  */
-function abdicate(core: Core): void {
+function stepDown(core: Core): void {
   flushLeader(core);
-  const heir = successor(core);
-  if (heir !== 0) core.send(core.draft(MessageType.timeoutNow, heir));
+  const target = successor(core);
+  if (target !== 0) core.send(core.draft(MessageType.timeoutNow, target));
   becomeFollower(core, core.term, 0);
 }
 
-/** Whom a transfer has asked already, for two who stand at once split the vote; else the voter with the longest log. */
+/**
+ * Picks the voter with the longest log, unless a transfer has already asked one: two candidates
+ * would split the vote.
+ */
 function successor({ transfer, membership, progress }: Core): ReplicaId {
   if (transfer?.asked) return transfer.to;
   let best: ReplicaId = 0;

@@ -1,7 +1,8 @@
 /**
- * When a replica votes and counts again that may have lost acknowledged entries, since its machine went down in a
- * relaxed sync mode. Until it holds an entry that was committed without it after it came back, it neither votes nor
- * campaigns nor counts (rule D12). A nonce drawn per boot ties questions and answers to one boot.
+ * Recovery of a replica that may have lost acknowledged entries, because its machine crashed in a
+ * relaxed sync mode. It does not vote, campaign or count towards a quorum until it holds an entry
+ * that was committed without it after the restart (rule D12). A random nonce ties the messages to
+ * one boot.
  */
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import type { Message } from '../wire/message.ts';
@@ -9,7 +10,7 @@ import type { Core } from './core.ts';
 import type { Progress } from './progress.ts';
 import { appendEmpty } from './roles.ts';
 
-/** `peer` began a new boot: earlier acknowledgements are void (rule R8). */
+/** Handles a restart of `peer`, which voids its earlier acknowledgements (rule R8). */
 export function restartPeer(core: Core, peer: ReplicaId, recovering: boolean): void {
   if (recovering) core.recoveringPeers.add(peer);
   else core.recoveringPeers.delete(peer);
@@ -17,20 +18,20 @@ export function restartPeer(core: Core, peer: ReplicaId, recovering: boolean): v
   if (core.role !== 'leader' || progress === undefined || peer === core.id) return;
   progress.restart(++core.sessions, recovering);
   progress.active = true;
-  // Something must be committed without it; on an idle cluster nothing would be.
+  // Recovery needs a new commit, which an idle cluster would never make.
   if (recovering && core.log.commit === core.log.last && core.transfer === null) appendEmpty(core);
 }
 
 /**
- * Leader: what `reply` says about its sender's recovery. False when the reply itself is void, because it is the first
- * sign of a boot that this leader has not heard of.
+ * Leader: updates the sender's recovery state from `reply`. Returns false if the reply must be
+ * ignored, because it reveals a restart that the leader did not know about.
  */
 export function noteRecovery(core: Core, progress: Progress, reply: Message): boolean {
   if (!reply.recovering) {
     if (progress.recovering) endRecovery(core, progress);
     return true;
   }
-  // A refusal carries its hint where other replies carry the nonce.
+  // A rejection uses `hintTerm` for its hint, while other replies carry the nonce there.
   const nonce = reply.reject ? progress.recoveryNonce : reply.hintTerm;
   const sameBoot = progress.recoveryNonce === 0 || progress.recoveryNonce === nonce;
   if (!progress.recovering || !sameBoot) {
@@ -41,7 +42,7 @@ export function noteRecovery(core: Core, progress: Progress, reply: Message): bo
   return true;
 }
 
-/** The replica itself decides when it has recovered; from now on what it holds counts. */
+/** The replica has reported that it recovered, so it counts towards the quorum again. */
 function endRecovery(core: Core, progress: Progress): void {
   core.recoveringPeers.delete(progress.replica);
   progress.recovering = false;
@@ -49,15 +50,17 @@ function endRecovery(core: Core, progress: Progress): void {
   progress.recoveryTarget = 0;
 }
 
-/** Leader: `index`, an entry of its own term, was just committed without any recovering replica. */
+/**
+ * Leader: `index` was just committed without the recovering replicas, so it becomes their recovery
+ * target.
+ */
 export function setRecoveryTargets(core: Core, index: LogIndex): void {
-  if (core.recoveringPeers.size === 0) return;
   for (const progress of core.progress.values()) {
     if (progress.recovering && progress.recoveryTarget === 0) progress.recoveryTarget = index;
   }
 }
 
-/** Recovering replica: the leader named the entry that ends this boot's recovery. */
+/** Follower: reads the recovery target for this boot from a heartbeat. */
 export function learnRecoveryTarget(core: Core, heartbeat: Message): void {
   if (!core.recovering || heartbeat.hintIndex === 0) return;
   if (heartbeat.hintTerm !== core.recoveryNonce) return;
@@ -66,13 +69,13 @@ export function learnRecoveryTarget(core: Core, heartbeat: Message): void {
   checkRecovered(core);
 }
 
-/** Recovering replica: tells the caller once the entry that ends the recovery is durable here. */
+/** Recovering follower: reports the recovery to the caller once the target entry is durable. */
 export function checkRecovered(core: Core): void {
   const { log, recoveryTarget } = core;
-  if (!core.recovering || core.recoveryTold || recoveryTarget === 0) return;
+  if (core.recoveryReported || recoveryTarget === 0) return;
   if (log.stable < recoveryTarget) return;
   const held = recoveryTarget <= log.compacted || log.matches(recoveryTarget, core.recoveryTerm);
   if (!held) return;
-  core.recoveryTold = true;
+  core.recoveryReported = true;
   core.recoveredAt = recoveryTarget;
 }

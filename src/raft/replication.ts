@@ -1,6 +1,6 @@
 /**
- * When an entry is committed, what each follower is sent, and when a leader steps down that hears no majority (rules R4
- * to R14, P6).
+ * The leader's side of replication: sends appends and heartbeats, handles responses, advances the
+ * commit index and checks the quorum (rules R4 to R14, P6).
  */
 import { assert } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -13,7 +13,6 @@ import { noteRecovery, setRecoveryTargets } from './recovery.ts';
 import { becomeFollower } from './roles.ts';
 import { advanceTransfer, tickTransfer } from './transfer.ts';
 
-/** One tick of a leader: quorum check, transfer, heartbeats. */
 export function tickLeader(core: Core): void {
   core.electionElapsed++;
   core.heartbeatElapsed++;
@@ -50,14 +49,14 @@ function progressOf(core: Core, peer: number): Progress {
 }
 
 /**
- * Sends what became due since the effects were last taken: appends as far as the windows allow, one round of
- * heartbeats for all reads that wait for one, and new commit indexes that no append carries.
+ * Sends everything that is due: appends as far as each window allows, one heartbeat round for all
+ * waiting reads, and new commit indexes that no append carries.
  */
 export function flushLeader(core: Core): void {
   const round = core.reads.startRound();
   for (const peer of core.peers) {
     const progress = progressOf(core, peer);
-    feed(core, progress);
+    sendPendingAppends(core, progress);
     if (round && isVoter(core.membership, peer)) sendHeartbeat(core, progress);
     else if (knownCommit(core, progress) > progress.commitSent) sendCommit(core, progress);
   }
@@ -65,7 +64,7 @@ export function flushLeader(core: Core): void {
   if (round) confirmReads(core);
 }
 
-function feed(core: Core, progress: Progress): void {
+function sendPendingAppends(core: Core, progress: Progress): void {
   while (!progress.blocked && (progress.state === 'probe' || progress.next <= core.log.last)) {
     if (!sendAppend(core, progress, true)) return;
   }
@@ -74,15 +73,15 @@ function feed(core: Core, progress: Progress): void {
   if (progress.state === 'replicate') sendAppend(core, progress, false);
 }
 
-/** Sends the entries from `next` on, or none. False when the follower needs what is compacted away. */
+/** Sends an append that starts at `next`. Returns false if the follower needs compacted entries. */
 function sendAppend(core: Core, progress: Progress, withEntries: boolean): boolean {
   const { log, limits } = core;
-  // A snapshot may be the whole database: whoever seems to need one is asked first where its log ends.
-  if (!progress.isPlaced && progress.next <= log.compacted) progress.next = log.last + 1;
+  // A snapshot is expensive, so first probe for the actual end of the follower's log.
+  if (!progress.logEndKnown && progress.next <= log.compacted) progress.next = log.last + 1;
   const previous = progress.next - 1;
   const previousTerm = log.termAt(previous);
   if (previousTerm === null) {
-    wantSnapshot(core, progress);
+    requestSnapshot(core, progress);
     return false;
   }
   const append = core.draft(MessageType.append, progress.replica);
@@ -101,13 +100,13 @@ function sendAppend(core: Core, progress: Progress, withEntries: boolean): boole
   return true;
 }
 
-/** The follower needs entries that are gone (rule R14). */
-function wantSnapshot(core: Core, progress: Progress): void {
+/** Requests a snapshot for a follower that needs compacted entries (rule R14). */
+function requestSnapshot(core: Core, progress: Progress): void {
   progress.becomeSnapshot();
-  core.wantSnapshots.push({ to: progress.replica, index: core.log.compacted });
+  core.snapshotRequests.push({ to: progress.replica, index: core.log.compacted });
 }
 
-/** What `progress` may know to be committed: no more than it is known to hold (rule R2). */
+/** The commit index to send to a follower, capped at its match index (rule R2). */
 function knownCommit(core: Core, progress: Progress): LogIndex {
   return Math.min(progress.match, core.log.commit);
 }
@@ -123,7 +122,7 @@ function sendHeartbeat(core: Core, progress: Progress): void {
   core.send(heartbeat);
 }
 
-/** A heartbeat that only tells the commit index; session 0, so it is not answered. */
+/** Sends a heartbeat that only carries the commit index. Session 0 suppresses the response. */
 function sendCommit(core: Core, progress: Progress): void {
   const notice = core.draft(MessageType.heartbeat, progress.replica);
   notice.commit = knownCommit(core, progress);
@@ -131,8 +130,11 @@ function sendCommit(core: Core, progress: Progress): void {
   core.send(notice);
 }
 
-/** The progress that `reply` is about; null when it belongs to nobody or to an earlier session (rule R8). */
-function repliedTo(core: Core, reply: Message): Progress | null {
+/**
+ * The sender's progress; null if the sender is not tracked or the reply is from an earlier session
+ * (rule R8).
+ */
+function progressOfSender(core: Core, reply: Message): Progress | null {
   const progress = core.progress.get(reply.from);
   if (core.role !== 'leader' || progress === undefined) return null;
   if (reply.session !== progress.session || !noteRecovery(core, progress, reply)) return null;
@@ -140,9 +142,8 @@ function repliedTo(core: Core, reply: Message): Progress | null {
   return progress;
 }
 
-/** A follower took an append, durably, or refused it. */
 export function handleAppendReply(core: Core, reply: Message): void {
-  const progress = repliedTo(core, reply);
+  const progress = progressOfSender(core, reply);
   if (progress === null) return;
   if (reply.reject) {
     const hint = core.log.lastAtOrBelow(reply.hintIndex, reply.hintTerm).index;
@@ -150,18 +151,19 @@ export function handleAppendReply(core: Core, reply: Message): void {
     return;
   }
   assert(reply.index <= core.log.last, () => `replica ${reply.from} acknowledged ${reply.index}`);
-  const news = progress.acknowledged(reply.index);
-  settleState(core, progress, reply.index);
-  if (news) maybeCommit(core);
+  const advanced = progress.acknowledged(reply.index);
+  updateStateAfterAck(core, progress, reply.index);
+  if (advanced) maybeCommit(core);
   advanceTransfer(core);
 }
 
 /**
- * An acknowledgement ends the probe that it answers: one of something older, which was late, would set the follower back,
- * perhaps to entries that are compacted, and cost another snapshot. It ends a snapshot when the log reconnects, whatever was
- * asked for (rule S7).
+ * Updates the replication state after an acknowledgement. Only the response to the current probe
+ * ends probing: a delayed one would move the follower back, perhaps to compacted entries and
+ * another snapshot. Any snapshot that brings the follower within range of the log ends the snapshot
+ * state (rule S7).
  */
-function settleState(core: Core, progress: Progress, acknowledged: LogIndex): void {
+function updateStateAfterAck(core: Core, progress: Progress, acknowledged: LogIndex): void {
   if (progress.state === 'replicate') {
     progress.inflights.freeTo(acknowledged);
     return;
@@ -170,9 +172,9 @@ function settleState(core: Core, progress: Progress, acknowledged: LogIndex): vo
   if (progress.match >= needed) progress.becomeReplicate();
 }
 
-/** A follower answered a heartbeat: it lives, it follows, and what it has not acknowledged may be lost (rule R7). */
+/** The follower is alive, so appends that it has not acknowledged may have been lost (rule R7). */
 export function handleHeartbeatReply(core: Core, reply: Message): void {
-  const progress = repliedTo(core, reply);
+  const progress = progressOfSender(core, reply);
   if (progress === null) return;
   progress.paused = false;
   if (progress.lagging) {
@@ -184,16 +186,19 @@ export function handleHeartbeatReply(core: Core, reply: Message): void {
   confirmReads(core);
 }
 
-/** The own log became durable further: the leader counts itself only now (rule D4). */
+/** The leader counts itself towards the quorum only for entries that it has synced (rule D4). */
 export function acknowledgeOwn(core: Core): void {
   const own = core.progress.get(core.id);
   if (own?.acknowledged(core.log.stable)) {
     maybeCommit(core);
-    advanceTransfer(core);
+    if (core.transfer !== null) advanceTransfer(core);
   }
 }
 
-/** Commits what a quorum holds, if it is of this leader's own term (rule E9; Raft dissertation, section 3.6.2). */
+/**
+ * Commits the highest index that a quorum has stored, if it is of the current term (rule E9; Raft
+ * dissertation, section 3.6.2).
+ */
 export function maybeCommit(core: Core): void {
   const { log } = core;
   const index = quorumValue(core.membership, (each) => core.progress.get(each)?.counted ?? 0);
@@ -201,11 +206,14 @@ export function maybeCommit(core: Core): void {
   const wasReady = isReady(core);
   core.uncommittedBytes -= log.bytesOf(log.commit + 1, index);
   log.commitTo(index);
-  setRecoveryTargets(core, index);
+  if (core.recoveringPeers.size > 0) setRecoveryTargets(core, index);
   if (!wasReady) core.reads.ready(index);
 }
 
-/** The connection to `peer` failed: what was in flight is probably lost, so ask before sending more (rule R7). */
+/**
+ * Appends in flight on a failed connection are probably lost, so the leader returns to probing
+ * (rule R7).
+ */
 export function markUnreachable(core: Core, peer: number): void {
   const progress = core.progress.get(peer);
   if (progress?.state !== 'replicate') return;
@@ -213,12 +221,12 @@ export function markUnreachable(core: Core, peer: number): void {
   progress.paused = true;
 }
 
-/** How the stream of a snapshot to `peer` ended. */
 export function reportSnapshot(core: Core, peer: number, index: LogIndex, ok: boolean): void {
   const progress = core.progress.get(peer);
   if (progress?.state !== 'snapshot') return;
   progress.becomeProbe(ok ? Math.min(index, core.log.last) + 1 : progress.match + 1);
-  progress.isPlaced = ok;
-  // Its next answer shows where it stands; after a failure this also spaces out the attempts.
+  progress.logEndKnown = ok;
+  // Wait for its next heartbeat response before probing. This also spaces out retries after a
+  // failure.
   progress.paused = true;
 }

@@ -1,8 +1,8 @@
-/** Which member takes over when the leader hands its office over. */
+/** Choice of the target for a leadership transfer. */
 import type { ReplicaId } from '../wire/entry.ts';
 import type { Raft } from './contract.ts';
 
-/** The voter that is furthest, among those that are active and not `raft` itself; null when there is none. */
+/** The active voter with the highest match index, other than the leader; null if there is none. */
 export function bestSuccessor(raft: Pick<Raft, 'id' | 'progress'>): ReplicaId | null {
   let best: { replica: ReplicaId; match: number } | null = null;
   for (const { replica, match, active, learner } of raft.progress()) {

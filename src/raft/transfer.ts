@@ -1,15 +1,15 @@
 /**
- * How leadership is handed over, and when that is given up (rules T5, M10, L5): stop proposals, let the target catch
- * up, tell it to campaign.
+ * Leadership transfer (rules T5, M10, L5): the leader stops accepting proposals, lets the target
+ * catch up, and asks it to campaign.
  */
 import type { ReplicaId } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
-import { maybeLeaveJoint } from './append-change.ts';
 import type { ProposeRefusal } from './contract.ts';
 import type { Core } from './core.ts';
 import { campaignForced } from './election.ts';
+import { maybeLeaveJoint } from './membership-entries.ts';
 
-/** Begins a transfer; null when it is under way, or when this replica is asked to hand over to itself. */
+/** Returns null if the transfer is now in progress, or if the target is this replica. */
 export function beginTransfer(core: Core, to: ReplicaId): ProposeRefusal | null {
   if (core.role !== 'leader') return 'not-leader';
   if (core.transfer !== null) return core.transfer.to === to ? null : 'transferring';
@@ -22,7 +22,7 @@ export function beginTransfer(core: Core, to: ReplicaId): ProposeRefusal | null 
   return null;
 }
 
-/** Asks the target to campaign once it holds everything, durably. */
+/** Asks the target to campaign once it has stored the whole log. */
 export function advanceTransfer(core: Core): void {
   const { transfer } = core;
   if (transfer === null || transfer.asked) return;
@@ -31,7 +31,7 @@ export function advanceTransfer(core: Core): void {
   core.send(core.draft(MessageType.timeoutNow, transfer.to));
 }
 
-/** One tick: a lost request is repeated; after an election timeout the leader goes on as before. */
+/** Repeats the request at each heartbeat, and aborts the transfer after an election timeout. */
 export function tickTransfer(core: Core): void {
   const { transfer, limits } = core;
   if (transfer === null) return;
@@ -44,20 +44,18 @@ export function tickTransfer(core: Core): void {
   }
 }
 
-/** Gives a transfer to `to` up if its target has not been asked to campaign; false when it is too late for that. */
+/** Cancels a transfer to `to`, unless the target has already been asked to campaign. */
 export function withdrawTransfer(core: Core, to: ReplicaId): boolean {
   if (core.transfer?.to !== to || core.transfer.asked) return false;
   abortTransfer(core);
   return true;
 }
 
-/** Gives up; what had to wait for the transfer goes on. */
 export function abortTransfer(core: Core): void {
   core.transfer = null;
   maybeLeaveJoint(core);
 }
 
-/** The leader asks this replica to take over. */
 export function handleTimeoutNow(core: Core, message: Message): void {
   if (core.role === 'follower' && message.from === core.leader) campaignForced(core);
 }

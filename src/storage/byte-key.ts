@@ -1,8 +1,10 @@
-/** Byte strings as keys of a `Map`: one UTF-16 unit per byte, so that order and equality are those of the bytes. */
+/**
+ * Converts byte strings to `Map` keys and back. One UTF-16 unit per byte preserves order and
+ * equality.
+ */
 
 const CHUNK = 4096;
 
-/** The key of some bytes. */
 export function keyOfBytes(bytes: Uint8Array): string {
   if (bytes.length <= CHUNK) return Reflect.apply(String.fromCharCode, null, bytes);
   let key = '';
@@ -12,7 +14,6 @@ export function keyOfBytes(bytes: Uint8Array): string {
   return key;
 }
 
-/** The bytes of a key that `keyOfBytes` made. */
 export function bytesOfKey(key: string): Uint8Array {
   const bytes = new Uint8Array(key.length);
   for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);

@@ -1,6 +1,6 @@
 /**
- * Contracts of what a node keeps: the log and the checkpoints. Both complete by callback. A storage that fails once is
- * finished: the node stops (rule D3).
+ * Storage interfaces: the log, the identity and the checkpoints. Operations complete by callback.
+ * The first failure is fatal and stops the node (rule D3).
  */
 import type { PageImages } from '../../wasm/page-store.ts';
 import type { HardState, StorageWrite } from '../raft/contract.ts';
@@ -8,112 +8,127 @@ import type { Entry, LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { Membership } from '../wire/membership.ts';
 
-/** When an append counts as done (rules D2, D12). */
+/** Decides whether an append completes before or after its sync (rules D2, D12). */
 export type SyncMode =
   | { readonly mode: 'durable' }
   | { readonly mode: 'interval'; readonly ms: number }
   | { readonly mode: 'os' };
 
-/** What identifies a storage and its history; changes are synced before they are reported done. */
+/** The identity and boot history of a replica's storage. */
 export interface Identity {
-  /** Minted when the storage was created (rule M6). */
+  /** Generated when the storage was created (rule M6). */
   readonly replica: ReplicaId;
   /** The cluster this storage belongs to; 0 while it belongs to none. */
   readonly cluster: number;
-  /** Grows with each open. */
+  /** Incremented on each start. */
   readonly boot: number;
-  /** Numbers drawn at the last boots, that of `boot` first: a storage restored from an old copy has others. */
+  /**
+   * Random marks of the latest boots, newest first. They reveal a storage that was restored from an
+   * old copy.
+   */
   readonly lineage: readonly number[];
   /** The operating system's boot id when it was last stored (relaxed modes). */
   readonly osBootId: string;
   /**
-   * True from the first boot in a relaxed mode on, until everything is known to be synced: the log may hold writes that
-   * are gone when the boot `osBootId` is over, whatever the mode of the next start.
+   * Set from the first start in a relaxed sync mode until everything is known to be synced. While
+   * it is set, a change of `osBootId` means that writes may be lost, regardless of the current
+   * mode.
    */
   readonly relaxed: boolean;
-  /** A founder's or promiser's note: JSON, '' when none (rule M14). */
+  /** The bootstrap promise as JSON; '' if none (rule M14). */
   readonly promise: string;
-  /** What is remembered of other replicas. */
   readonly peers: readonly PeerMemory[];
-  /** The engine that applied the log, see `CheckpointMeta.engine`; another one would answer it otherwise. */
+  /**
+   * The engine that applied the log (see `CheckpointMeta.engine`). Another engine might produce
+   * different results.
+   */
   readonly engine?: string | undefined;
 }
 
-/** What a replica remembers of another, to recognise a restored old disk. */
+/** The last known state of a peer, used to detect that its disk was restored from an old copy. */
 export interface PeerMemory {
   readonly replica: ReplicaId;
   readonly boot: number;
-  /** The number that it drew at `boot`, see `Identity.lineage`; 0 when it told none. */
+  /** Its mark for `boot` (see `Identity.lineage`); 0 if it sent none. */
   readonly mark: number;
   /** min(acknowledged, commit). */
   readonly index: LogIndex;
 }
 
-/** What the log holds after opening. */
 export interface RecoveredLog {
   readonly hardState: HardState;
-  /** Entry just before the first one kept. */
+  /** The entry just before the first retained one. */
   readonly compacted: { readonly index: LogIndex; readonly term: Term };
   readonly entries: readonly Entry[];
-  /** True when a torn tail was cut off (an unsynced batch; nothing acknowledged). */
+  /** True if a torn write was truncated. It was never synced or acknowledged. */
   readonly torn: boolean;
 }
 
-/** What is left of a log that cannot be opened. */
+/** The readable remains of a corrupt log. */
 export interface SalvagedLog {
-  /** The last that is known. */
+  /** The last readable hard state. */
   readonly hardState: HardState;
-  /** Entries without a gap, in the order in which they were written: a later piece may replace an earlier one's end. */
+  /**
+   * Contiguous runs of entries, in the order written. A later run may overwrite the end of an
+   * earlier one.
+   */
   readonly pieces: readonly { readonly first: LogIndex; readonly entries: readonly Entry[] }[];
-  /** Highest index of which a trace was found; null when nobody can tell how far it went. */
+  /** The highest index found; null if the log may have extended further. */
   readonly lastIndex: LogIndex | null;
 }
 
 /** The replicated log of one group on one node: hard state and entries in one ordered stream (rule D1). */
 export interface LogStore {
   /**
-   * Opens or creates; `CORRUPT` when a record that was once synced is bad (rule D5). `mustExist`: nothing is created, for
-   * there was a log; a store whose log cannot go missing without the rest need not look.
+   * Opens or creates the log. Throws `CORRUPT` if a synced record is invalid (rule D5). With
+   * `mustExist`, a missing log is an error; a store that cannot lose only its log may ignore this.
    */
   open(mustExist?: boolean): RecoveredLog;
   /**
-   * Appends in order. `done` is called once, in the order of the appends, when the write is as safe as the mode says;
-   * possibly before this call returns. `done(error)` means the store failed and accepts nothing any more.
+   * Appends a write. `done` is called once, in append order, when the write is as durable as the
+   * sync mode requires. That may be before this call returns. After an error, the store accepts
+   * nothing more.
    */
   append(write: StorageWrite, done: (error: Error | null) => void): void;
-  /** Forgets entries up to `index`, whose term is `term`; they are in a checkpoint. Space is recycled in the background. */
+  /**
+   * Discards entries up to (index, term), which a checkpoint covers. Space is reclaimed in the
+   * background.
+   */
   compact(index: LogIndex, term: Term): void;
-  /** Forgets everything: a snapshot at (index, term) takes its place. Durable when `done` is called. */
+  /**
+   * Replaces the whole log with a snapshot at (index, term). The change is durable when `done` is
+   * called.
+   */
   reset(index: LogIndex, term: Term, done: (error: Error | null) => void): void;
-  /** Syncs what is written (relaxed modes, shutdown) and closes. */
+  /** Syncs and closes the log. */
   close(done: (error: Error | null) => void): void;
-  /** Milliseconds that the oldest unfinished append has waited; 0 when none (rule P7's watchdog). */
+  /**
+   * Age of the oldest unfinished append in milliseconds, or 0. It detects a stalled disk (rule P7).
+   */
   stalledMs(): number;
   readonly bytes: number;
 }
 
-/** Small settings of a storage, replaced as a whole, atomically and synced. */
+/** `save` replaces the identity atomically and durably. */
 export interface IdentityStore {
   load(): Identity | null;
   save(identity: Identity): void;
 }
 
-/** What a checkpoint is of. */
 export interface CheckpointMeta {
   readonly index: LogIndex;
   readonly term: Term;
   readonly membership: Membership;
-  /** The database's pages. */
   readonly pageCount: number;
   readonly pageHash: string;
-  /** The engine that wrote them, see `EngineId`: name, version and hash joined by `/`. */
+  /** The engine that wrote the pages (see `EngineId`): name, version and hash joined by `/`. */
   readonly engine: string;
   /** Replicated clocks at `index`. */
   readonly wall: number;
   readonly elapsed: number;
 }
 
-/** A section of key → value pairs, one per state machine module, named by it. */
+/** The changed key-value pairs of one state machine module. */
 export interface SectionDelta {
   readonly section: string;
   /** Changed pairs since the previous checkpoint; null deletes. Iterated once, in slices. */
@@ -121,13 +136,16 @@ export interface SectionDelta {
 }
 
 /**
- * What the state machine hands out for a checkpoint, cut in O(1). Iterated in slices while applying goes on; released at the end.
- * `since` names the checkpoint that it is a delta to; `LogIndex` 0 means everything.
+ * A frozen view of the state machine, taken in O(1) and read in slices while entries continue to be
+ * applied. It is a delta to the checkpoint at index `since`, or complete if that is 0.
  */
 export interface CheckpointCut {
   readonly meta: CheckpointMeta;
   readonly since: LogIndex;
-  /** Pages written since `since`, ascending; a page that was cut off and came back counts as written. */
+  /**
+   * Pages written since `since`, ascending. A page that was truncated and then recreated counts as
+   * written.
+   */
   readonly pages: Int32Array;
   page(page: number): { bytes: Uint8Array | null; hashLo: number; hashHi: number };
   readonly sections: readonly SectionDelta[];
@@ -135,7 +153,7 @@ export interface CheckpointCut {
   release(): void;
 }
 
-/** A checkpoint opened for reading: all of it, whatever generations it is made of. */
+/** A checkpoint opened for reading, with all its generations combined. */
 export interface CheckpointContent {
   readonly meta: CheckpointMeta;
   /** Copies page `page` into `out`, false when it is all zero. */
@@ -146,10 +164,10 @@ export interface CheckpointContent {
   close(): void;
 }
 
-/** Where the pages of a checkpoint are, for a page store that reads them in place. */
+/** A checkpoint's page images, for a page store that reads them in place. */
 export interface CheckpointImages {
   readonly meta: CheckpointMeta;
-  /** The files that it consists of, oldest first. */
+  /** Oldest first. */
   readonly files: readonly PageImages[];
 }
 
@@ -169,38 +187,53 @@ export interface SnapshotReader {
   close(): void;
 }
 
-/** What a receiver says of bytes that are not those of the manifest. Senders of every release know it by these words. */
+/**
+ * Error message for a block that does not match the manifest. Senders of every release match this
+ * exact string.
+ */
 export const BAD_BLOCK = 'a block of a snapshot fails its checksum on arrival';
 
-/** Receives a snapshot chunk by chunk; resumes where it stopped. */
+/** Receives a snapshot in chunks, and can resume an interrupted transfer. */
 export interface SnapshotReceiver {
   readonly meta: CheckpointMeta;
-  /** Where the next chunk must start; null when everything is there. */
+  /** The position of the next chunk; null when the snapshot is complete. */
   next(): { file: number; offset: number } | null;
   write(file: number, offset: number, bytes: Uint8Array): void;
-  /** Verifies everything, then switches atomically (rule S4). The received checkpoint is the newest one now. Fails instead if it `isGivenUp` by then. */
+  /**
+   * Verifies the snapshot and atomically makes it the newest checkpoint (rule S4). Fails if
+   * `isGivenUp` returns true before that.
+   */
   finish(done: (error: Error | null) => void, isGivenUp?: () => boolean): void;
   abort(): void;
 }
 
-/** Keeps checkpoints: the newest and the one before it, and falls back when the newest is damaged (rule S6). */
+/**
+ * Retains the two newest checkpoints, and falls back to the older one if the newest is corrupt
+ * (rule S6).
+ */
 export interface SnapshotStore {
-  /** Checks in slices what `open` would check at once: a start may come first that leaves others their turn. */
+  /**
+   * Performs the checks of `open` in slices beforehand, so that the startup does not block the
+   * event loop.
+   */
   prepare?(slice: (work: () => void) => void, done: (error: Error | null) => void): void;
   /**
-   * Finds the newest checkpoint that verifies; null when there is none. `fellBack` when a newer one was damaged, and
-   * `damage` says what is wrong with it.
+   * Opens the newest valid checkpoint, or returns null if there is none. If a newer one was
+   * corrupt, `fellBack` is true and `damage` describes the problem.
    */
   open(): { content: CheckpointContent; fellBack: boolean; damage?: string | undefined } | null;
-  /** Index of the previous checkpoint: the log must be kept from there (rule S6). 0 when there is none. */
+  /** Index of the previous checkpoint, or 0. The log after it must be retained (rule S6). */
   readonly previousIndex: LogIndex;
-  /** Set when it is unknown which checkpoint a start would find. It takes no other one then: the node must stop (rule D3). */
+  /**
+   * Set when it is unknown which checkpoint a restart would find. The store then accepts no more
+   * checkpoints, and the node must stop (rule D3).
+   */
   readonly failure: QuorliteError | null;
   readonly newest: CheckpointMeta | null;
   /**
-   * Writes a checkpoint in slices: `slice` schedules the next piece of work. Switches atomically at the end. The cut's
-   * `since` must be the newest checkpoint's index (or 0). Older files that are due to be merged go along, `mergeBytes` of them at
-   * most (default: all). Returns what ends the writing sooner: `done` hears the reason, and nothing is written afterwards.
+   * Writes a checkpoint in slices, then switches to it atomically. The cut's `since` must be the
+   * newest checkpoint's index, or 0. Up to `mergeBytes` of older files that are due are merged in
+   * (default: all). Returns a cancel function, which stops writing and passes its reason to `done`.
    */
   write(
     cut: CheckpointCut,
@@ -209,25 +242,34 @@ export interface SnapshotStore {
     mergeBytes?: number,
   ): (reason: QuorliteError) => void;
   /**
-   * Merges older files that are due, in slices, while further checkpoints are written. Returns what ends it, as `write`
-   * does; null when nothing is to be done now, and `done` hears nothing then.
+   * Merges older files in the background. Returns a cancel function, or null without calling `done`
+   * if there is nothing to do.
    */
   merge?(
     slice: (work: () => void) => void,
     done: (error: Error | null) => void,
   ): ((reason: QuorliteError) => void) | null;
-  /** Checks in slices what `open` has left for later; `done` hears of damage. Returns what ends it, as `write` does. */
+  /**
+   * Performs the checks that `open` deferred, and reports corruption to `done`. Returns a cancel
+   * function.
+   */
   checkRest?(
     slice: (work: () => void) => void,
     done: (error: Error | null) => void,
   ): (reason: QuorliteError) => void;
-  /** Damage was met, here or in what was read from here: the next `open` checks everything. */
+  /** Records that corruption was seen, so that the next `open` verifies everything. */
   doubt?(): void;
-  /** Where the pages of the newest checkpoint are; a store whose pages cannot be read one by one has none of it. */
+  /** The page images of the newest checkpoint. Absent if the store cannot read single pages. */
   images?(): CheckpointImages | null;
-  /** Pins the newest checkpoint for streaming. With `check`, reading what has rotted throws `CORRUPT`. */
+  /**
+   * Pins the newest checkpoint for streaming. With `check`, reading a corrupt block throws
+   * `CORRUPT`.
+   */
   read(check?: boolean): SnapshotReader | null;
-  /** Starts or resumes receiving; `manifest` comes from a `SnapshotReader`. Null: the newest checkpoint here is newer. */
+  /**
+   * Starts or resumes receiving the snapshot of a `SnapshotReader.manifest`. Returns null if the
+   * local checkpoint is newer.
+   */
   receive(manifest: Uint8Array): SnapshotReceiver | null;
   readonly bytes: number;
 }

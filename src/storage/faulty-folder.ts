@@ -1,6 +1,6 @@
 /**
- * Disk faults for tests and simulations: wraps any folder and asks before each operation what shall happen to it. No
- * randomness of its own; a test or a simulator decides by operation, or by its number.
+ * Disk fault injection for tests and simulations. Wraps a folder and consults a plan before each
+ * operation. It has no randomness of its own.
  */
 import {
   FileError,
@@ -9,7 +9,6 @@ import {
   type FileHandle,
 } from '../platform/files.ts';
 
-/** Kinds of operation that a fault can hit. */
 export type FileOperationKind =
   | 'open'
   | 'read'
@@ -20,23 +19,24 @@ export type FileOperationKind =
   | 'remove'
   | 'syncFolder';
 
-/** One operation that is about to happen. */
 export interface FileOperation {
   readonly kind: FileOperationKind;
   /** The file, or the old name of a rename; '' for the folder. */
   readonly file: string;
-  /** Where a read, write or truncate starts; else 0. */
+  /** Offset of a read, write or truncate; otherwise 0. */
   readonly position: number;
   /** Bytes of a read or write; else 0. */
   readonly length: number;
-  /** Operations before this one on this folder. */
+  /** Number of earlier operations on this folder. */
   readonly number: number;
 }
 
 /**
- * What happens instead: an error before anything is done; a write that stops after `bytes` bytes; a read that gives fewer;
- * a flipped bit (counted from the operation's first) in what is read or written; a sync on a thread that never ends; the end of the
- * process (`SimulatedCrash` here and in every later operation).
+ * - `error`: the operation fails without any effect.
+ * - `short`: a read or write transfers only `bytes`.
+ * - `flip`: one bit of the data is inverted, counted from the start of the operation.
+ * - `hang`: an asynchronous sync never completes.
+ * - `crash`: this and all later operations throw `SimulatedCrash`.
  */
 export type Fault =
   | { readonly type: 'error'; readonly kind: FileErrorKind }
@@ -45,15 +45,13 @@ export type Fault =
   | { readonly type: 'hang' }
   | { readonly type: 'crash' };
 
-/** Decides about one operation; null lets it happen. */
+/** Returns the fault for an operation, or null for none. */
 export type FaultPlan = (operation: FileOperation) => Fault | null;
 
-/** Thrown in place of the operation at which the simulated process died. */
 export class SimulatedCrash extends Error {
   override readonly name = 'SimulatedCrash';
 }
 
-/** A folder whose operations `plan` may spoil. */
 export function createFaultyFolder(inner: FileFolder, plan: FaultPlan): FileFolder {
   const faults = new Faults(plan);
   return {
@@ -90,7 +88,7 @@ class Faults {
     this.#plan = plan;
   }
 
-  /** Throws what the plan wants thrown; returns what the operation has to do itself. */
+  /** Throws for an error or crash. Returns any other fault, for the caller to apply. */
   check(
     kind: FileOperationKind,
     file: string,

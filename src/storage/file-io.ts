@@ -1,8 +1,11 @@
-/** What a full, failing or damaged disk is reported as, and how a small file is replaced in one step. */
+/** File helpers: complete reads and writes, atomic replacement, and conversion of disk errors. */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 
-/** Writes all of `bytes` at `position`, continuing after short writes. Throws `FileError` when nothing more goes in. */
+/**
+ * Writes all of `bytes`, continuing after short writes. Throws `FileError` if a write makes no
+ * progress.
+ */
 export function writeFully(handle: FileHandle, bytes: Uint8Array, position: number): void {
   let written = handle.write(bytes, position);
   while (written < bytes.length) {
@@ -12,7 +15,7 @@ export function writeFully(handle: FileHandle, bytes: Uint8Array, position: numb
   }
 }
 
-/** Reads up to `out.length` bytes at `position`, continuing after short reads; returns how many there were. */
+/** Reads up to `out.length` bytes, continuing after short reads. Returns the number read. */
 export function readFully(handle: FileHandle, out: Uint8Array, position: number): number {
   let read = 0;
   while (read < out.length) {
@@ -54,7 +57,6 @@ export function replaceFile(folder: FileFolder, name: string, bytes: Uint8Array)
   folder.syncFolder();
 }
 
-/** Turns a failure of the file layer into the error that the node shows. */
 export function storageFailed(label: string, error: FileError, outcome: Outcome): QuorliteError {
   return new QuorliteError('STORAGE_FAILED', `${label}: ${error.message}`, {
     outcome,
@@ -72,7 +74,7 @@ function remedyFor({ kind, message }: FileError): string {
   return `${remedy}, then start the node again`;
 }
 
-/** Runs `commit` unless there was an error; returns the error that the caller is told. */
+/** Runs `commit` unless `error` is set. Converts an error from either into the one to report. */
 export function settle(label: string, error: unknown, commit: () => void): QuorliteError | null {
   try {
     if (error !== null) throw error;
@@ -85,14 +87,13 @@ export function settle(label: string, error: unknown, commit: () => void): Quorl
   }
 }
 
-/** Bytes on the medium that were once good and are not any more. */
 export function corruptFile(file: string, offset: number, what: string): QuorliteError {
   return new QuorliteError('CORRUPT', `${file} at offset ${offset}: ${what}`, {
     outcome: 'unknown',
   });
 }
 
-/** What is not a failure of the file layer is a broken invariant and goes on up. */
+/** Rethrows anything but a `FileError`, because that indicates a bug. */
 export function fileErrorOf(error: unknown): FileError {
   if (error instanceof FileError) return error;
   throw error;

@@ -1,7 +1,9 @@
 /**
- * Who a replica is and which cluster its data belongs to: a small file, replaced as a whole, atomically and synced.
+ * The identity file, which records the replica id, cluster id and boot history. It is replaced
+ * atomically and durably.
  *
- * File, little-endian: u32 magic `QLID`, u32 format version, u32 length of the payload, u32 CRC-32C of the payload, payload.
+ * Format, little-endian: u32 magic `QLID`, u32 format version, u32 payload length, u32 CRC-32C of
+ * the payload, payload.
  */
 import { FileError, type FileFolder } from '../platform/files.ts';
 import { assert } from '../wire/assert.ts';
@@ -17,9 +19,8 @@ const VERSION = 4;
 const HEADER_BYTES = 16;
 
 /**
- * The identity in file `name` (default `identity`) of `folder`. `load` throws `CORRUPT` when the file is damaged: a
- * replica whose identity is unknown must not guess it, for it might vote twice (rule M6). Both throw `STORAGE_FAILED`
- * when the disk fails.
+ * `load` throws `CORRUPT` for a corrupt file, because a replica that guessed its identity might
+ * vote twice (rule M6). Both methods throw `STORAGE_FAILED` on an I/O error.
  */
 export function createIdentityStore(folder: FileFolder, name: string = 'identity'): IdentityStore {
   return {
@@ -33,7 +34,6 @@ export function createIdentityStore(folder: FileFolder, name: string = 'identity
   };
 }
 
-/** An identity that is forgotten with the process. */
 export function createMemoryIdentityStore(): IdentityStore {
   let saved: Uint8Array | null = null;
   return {

@@ -1,66 +1,64 @@
-/**
- * How large the files of the log are, and how many empty ones are kept for reuse; how much of the log is written in one
- * turn. When a sync counts as slow, and after how many fast ones it runs on the event loop again. How much of a
- * checkpoint a start checks, when its files are merged, how much is written between two syncs, how large its blocks and
- * its manifest are. How many rows of a Durable Object one log entry may take, and how large those rows and the pieces
- * of a file are. How many database pages one write to the file beyond memory takes.
- */
+/** Sizes, counts and thresholds of the storage layer. */
 
-/** Bytes of a log segment: written with zeros once, then reused. */
+/** Size of a log segment. It is zero-filled once, then reused. */
 export const LOG_SEGMENT_BYTES: number = 8 * 1024 * 1024;
-/** Of a new log's first segment, whose zeros a start waits for; also all of a log in memory, which gains nothing by them. */
+/**
+ * Size of a new log's first segment, which is small because the startup waits for it. In-memory
+ * folders use it for all segments.
+ */
 export const LOG_FIRST_SEGMENT_BYTES: number = 256 * 1024;
-/** Smallest segment that makes sense: a handful of records. */
 export const LOG_SEGMENT_BYTES_MIN: number = 4096;
-/** Empty segments kept ready. */
+/** Maximum number of spare segments. */
 export const LOG_SPARES_MAX: number = 4;
 /** Bytes of zeros written per slice while a segment is prepared in the background. */
 export const ZERO_SLICE_BYTES: number = 256 * 1024;
-/** Bytes of a batch, or of a new segment, that are written in one turn of the loop. */
+/** Bytes of a batch or a new segment that are written per event-loop iteration. */
 export const LOG_SLICE_BYTES: number = 1024 * 1024;
-/** Bytes that the gather buffer of the log keeps between batches. */
+/** Largest batch buffer that is retained between batches. */
 export const LOG_BUFFER_KEEP_BYTES: number = 1024 * 1024;
 
-/** Milliseconds beyond which a sync counts as slow: syncs then leave the event loop (rule P7). */
+/** After a sync that takes longer than this, syncs run off the event loop (rule P7). */
 export const SLOW_SYNC_MS: number = 20;
-/** Fast syncs in a row after which syncs come back to the event loop. */
+/** Consecutive fast syncs after which syncs run on the event loop again. */
 export const HEALTHY_SYNCS: number = 16;
 
 /** Bytes that one checksum of a checkpoint file covers; also the piece of work done per slice. */
 export const CHECKPOINT_BLOCK_BYTES: number = 256 * 1024;
-/** Bytes of the newest checkpoint files that a start reads as a whole, where it may leave the others for later. */
+/**
+ * Bytes of the newest checkpoint files that are fully verified at startup. The rest is verified in
+ * the background.
+ */
 export const CHECKPOINT_START_BYTES: number = 64 * 1024 * 1024;
-/** Bytes of a checkpoint file written between two syncs: bounds what one sync has to move. */
+/** Bytes of a checkpoint file written between two syncs, which bounds the duration of each. */
 export const CHECKPOINT_SYNC_BYTES: number = 2 * 1024 * 1024;
 /** Share of the base's bytes that the deltas may reach before they are merged into it. */
 export const CHECKPOINT_DELTA_SHARE: number = 0.5;
-/** Files of like size that become one. A power of it lies between the sizes of two levels. */
+/** Number of similar-sized files that are merged into one. Also the size ratio between levels. */
 export const CHECKPOINT_FAN_IN: number = 4;
-/** Bytes below which files of a checkpoint are of one size, the lowest level. */
+/** Checkpoint files below this size are level 0. */
 export const CHECKPOINT_LEVEL_BYTES: number = 1024 * 1024;
-/** Pages whose index is read at once. */
+/** Page index entries per read. */
 export const INDEX_PAGES_PER_READ: number = 4096;
-/** Bytes of a manifest; larger ones are refused before anything is allocated. */
+/** Larger manifests are rejected before any allocation. */
 export const MANIFEST_BYTES_MAX: number = 64 * 1024 * 1024;
 /** Entries of a module's section written per slice. */
 export const SECTION_ENTRIES_PER_SLICE: number = 2048;
 
-/** Bytes of an identity file. */
 export const IDENTITY_BYTES_MAX: number = 1024 * 1024;
 
-/** Clean-up steps of a `VersionedMap` that ride on each write. */
+/** Garbage collection steps that each write to a `VersionedMap` performs. */
 export const VERSIONED_MAP_SWEEP: number = 4;
-/** How long a log is idle before it claims its last record as synced, milliseconds. */
+/** Idle time after which the log writes a claim that its last record is synced. */
 export const LOG_CLAIM_MS: number = 5;
 
-/** Name of the file that holds pages beyond the cache while a node runs. */
+/** The file for pages that are evicted from the cache. */
 export const SCRATCH_FILE: string = 'pages.scratch';
-/** Pages that one write to it takes at most. */
+/** Maximum pages per write to the scratch file. */
 export const GATHER_PAGES: number = 64;
 
-/** Bytes of a log entry in one row of a SQL storage: half of what such storages take. */
+/** Bytes of a log entry per row in Durable Object storage: half of its limit for a value. */
 export const ROW_PART_BYTES: number = 1024 * 1024;
-/** Rows that one entry may take. */
+/** Maximum rows per log entry. */
 export const ROW_PARTS_MAX: number = 256;
-/** Bytes of a file in one row: reading a page costs reading its row. */
+/** Bytes of a file per row. Reading a page reads its whole row. */
 export const ROW_CHUNK_BYTES: number = 64 * 1024;

@@ -1,18 +1,18 @@
 /**
- * A folder in memory that behaves like one on a disk: what was not synced may be lost. The virtual runtime, the
- * simulator and the tests run log and checkpoints on it.
+ * An in-memory folder with the crash behaviour of a disk, for the virtual runtime, the simulator
+ * and tests.
  *
- * Each file has two contents: what reads see, and what is on the medium. `sync` brings the second up to the first. Names
- * are kept twice as well, and `syncFolder` does the same for them. `crash` throws the first of each away after a chooser
- * has decided, write by write and sector by sector, what of the rest had reached the medium anyway.
+ * Each file has a visible content and a durable one, and `sync` copies the first to the second.
+ * Names work the same way with `syncFolder`. `crash` discards the visible state, after a callback
+ * has chosen which unsynced writes and sectors reached the disk anyway.
  */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
 import { assert, must } from '../wire/assert.ts';
 
-/** Bytes that a disk writes as a whole. */
+/** The unit of an atomic disk write. */
 export const SECTOR_BYTES = 512;
 
-/** Something that was done and not synced when the crash came. */
+/** An operation that was not yet synced at the time of a crash. */
 export type Unsynced =
   | {
       readonly type: 'write';
@@ -25,35 +25,38 @@ export type Unsynced =
   | { readonly type: 'rename'; readonly from: string; readonly to: string }
   | { readonly type: 'remove'; readonly name: string };
 
-/** What of it survives: all, nothing, or, of a write, the sectors (counted from its first) that the function keeps. */
+/**
+ * Whether an operation survives a crash. For a write, a function decides per sector, counted from
+ * the write's first.
+ */
 export type Survival = boolean | ((sector: number) => boolean);
 
-/** How a folder in memory is made. */
 export interface MemoryFolderOptions {
   /** Default `memory`. */
   readonly label?: string | undefined;
-  /** Runs a callback later, never at once: how `syncAsync` completes. Default: a microtask. */
+  /**
+   * Schedules the completion of `syncAsync`. It must not call back synchronously. Default: a
+   * microtask.
+   */
   readonly later?: ((callback: () => void) => void) | undefined;
-  /** False keeps no second content to crash to: half the memory, for storage that ends with its process. Default true. */
+  /** False disables `crash`, which halves the memory use. Default true. */
   readonly crashable?: boolean | undefined;
 }
 
-/** A folder in memory. */
 export interface MemoryFolder extends FileFolder {
   /**
-   * The machine loses power: open handles and the lock are gone. Asks `survives` about every unsynced operation, per
-   * file in the order in which they were done, then about names. Without a chooser nothing unsynced survives.
+   * Simulates a power failure, which invalidates handles and the lock. Calls `survives` for each
+   * unsynced operation: per file in order, then for names. By default nothing unsynced survives.
    */
   crash(survives?: (operation: Unsynced) => Survival): void;
-  /** The process dies and the machine stays up (`kill -9`): handles and lock are gone, everything written is there. */
+  /** Simulates `kill -9`, which invalidates handles and the lock but loses no writes. */
   kill(): void;
-  /** Changes bytes on the medium and in the cache alike: rot. `change` gets the file's content. */
+  /** Simulates corruption: `change` modifies both the visible and the durable content. */
   damage(name: string, change: (content: Uint8Array) => void): void;
-  /** The bytes of a file, as reads see them: a copy. */
+  /** A copy of the file's visible content. */
   contentOf(name: string): Uint8Array;
 }
 
-/** Makes an empty one. */
 export function createMemoryFolder(options: MemoryFolderOptions = {}): MemoryFolder {
   const later = options.later ?? ((callback: () => void) => queueMicrotask(callback));
   return new Folder(options.label ?? 'memory', later, options.crashable ?? true);
@@ -68,7 +71,7 @@ type NameChange =
   | { readonly type: 'rename'; readonly from: string; readonly to: string; readonly file: Inode }
   | { readonly type: 'remove'; readonly name: string };
 
-/** Bytes that grow by doubling. */
+/** A buffer that grows by doubling. */
 class Content {
   #bytes: Uint8Array = new Uint8Array(0);
   size = 0;
@@ -99,7 +102,6 @@ class Content {
   }
 }
 
-/** A file without its name. */
 class Inode {
   readonly seen: Content = new Content();
   readonly durable: Content = new Content();
@@ -151,13 +153,13 @@ class Inode {
 class Folder implements MemoryFolder {
   readonly label: string;
   readonly #later: (callback: () => void) => void;
-  #seen = new Map<string, Inode>();
+  #visible = new Map<string, Inode>();
   #durable = new Map<string, Inode>();
   #pending: NameChange[] = [];
   #locked = false;
   readonly #crashable: boolean;
-  /** Grows with each crash: handles of earlier lives are dead. */
-  life = 0;
+  /** Incremented by each crash, to invalidate older handles. */
+  epoch = 0;
 
   constructor(label: string, later: (callback: () => void) => void, crashable: boolean) {
     this.label = label;
@@ -166,39 +168,39 @@ class Folder implements MemoryFolder {
   }
 
   open(name: string, options: { create: boolean }): FileHandle {
-    let file = this.#seen.get(name);
+    let file = this.#visible.get(name);
     if (file === undefined) {
       if (!options.create) throw notFound(name);
       file = new Inode(this.#crashable);
-      this.#seen.set(name, file);
+      this.#visible.set(name, file);
       this.#pending.push({ type: 'link', name, file });
     }
     return new Handle(this, name, file, this.#later);
   }
 
   list(): string[] {
-    return [...this.#seen.keys()].sort();
+    return [...this.#visible.keys()].sort();
   }
 
   exists(name: string): boolean {
-    return this.#seen.has(name);
+    return this.#visible.has(name);
   }
 
   rename(from: string, to: string): void {
-    const file = this.#seen.get(from);
+    const file = this.#visible.get(from);
     if (file === undefined) throw notFound(from);
-    this.#seen.delete(from);
-    this.#seen.set(to, file);
+    this.#visible.delete(from);
+    this.#visible.set(to, file);
     this.#pending.push({ type: 'rename', from, to, file });
   }
 
   remove(name: string): void {
-    if (!this.#seen.delete(name)) throw notFound(name);
+    if (!this.#visible.delete(name)) throw notFound(name);
     this.#pending.push({ type: 'remove', name });
   }
 
   syncFolder(): void {
-    if (this.#crashable) this.#durable = new Map(this.#seen);
+    if (this.#crashable) this.#durable = new Map(this.#visible);
     this.#pending = [];
   }
 
@@ -213,7 +215,7 @@ class Folder implements MemoryFolder {
 
   crash(survives: (operation: Unsynced) => Survival = () => false): void {
     assert(this.#crashable, 'only a crashable folder can crash');
-    this.life++;
+    this.epoch++;
     this.#locked = false;
     for (const [name, file] of this.#filesInOrder()) {
       for (const operation of file.pending) {
@@ -223,31 +225,31 @@ class Folder implements MemoryFolder {
     }
     for (const change of this.#pending) this.#settleName(change, survives);
     this.#pending = [];
-    this.#seen = new Map(this.#durable);
-    for (const file of this.#seen.values()) file.seen.copyFrom(file.durable);
+    this.#visible = new Map(this.#durable);
+    for (const file of this.#visible.values()) file.seen.copyFrom(file.durable);
   }
 
   kill(): void {
-    this.life++;
+    this.epoch++;
     this.#locked = false;
   }
 
   damage(name: string, change: (content: Uint8Array) => void): void {
-    const file = must(this.#seen.get(name), `no file ${name}`);
+    const file = must(this.#visible.get(name), `no file ${name}`);
     assert(file.pending.length === 0, 'rot is tried on synced files');
     change(file.seen.view());
     if (this.#crashable) file.durable.copyFrom(file.seen);
   }
 
   contentOf(name: string): Uint8Array {
-    return must(this.#seen.get(name), `no file ${name}`).seen.view().slice();
+    return must(this.#visible.get(name), `no file ${name}`).seen.view().slice();
   }
 
-  /** All files, also those without a name any more, in a fixed order. */
+  /** All files in a deterministic order, including those with an unsynced removal. */
   #filesInOrder(): [string, Inode][] {
     const files = new Map<Inode, string>();
     for (const [name, file] of this.#durable) files.set(file, name);
-    for (const [name, file] of this.#seen) files.set(file, name);
+    for (const [name, file] of this.#visible) files.set(file, name);
     const sorted = [...files].map(([file, name]): [string, Inode] => [name, file]);
     return sorted.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   }
@@ -271,7 +273,7 @@ class Handle implements FileHandle {
   readonly #folder: Folder;
   readonly #name: string;
   readonly #file: Inode;
-  readonly #life: number;
+  readonly #epoch: number;
   readonly #later: (callback: () => void) => void;
   #closed = false;
 
@@ -279,7 +281,7 @@ class Handle implements FileHandle {
     this.#folder = folder;
     this.#name = name;
     this.#file = file;
-    this.#life = folder.life;
+    this.#epoch = folder.epoch;
     this.#later = later;
   }
 
@@ -313,8 +315,8 @@ class Handle implements FileHandle {
     const file = this.#alive();
     const count = file.pending.length;
     this.#later(() => {
-      if (this.#folder.life !== this.#life) return;
-      // A blocking sync may have come in between and left less.
+      if (this.#folder.epoch !== this.#epoch) return;
+      // A blocking sync may have run in between.
       file.sync(Math.min(count, file.pending.length));
       done(null);
     });
@@ -325,7 +327,7 @@ class Handle implements FileHandle {
   }
 
   #alive(): Inode {
-    if (this.#closed || this.#folder.life !== this.#life) {
+    if (this.#closed || this.#folder.epoch !== this.#epoch) {
       throw new FileError('closed', `${this.#name} is closed`);
     }
     return this.#file;

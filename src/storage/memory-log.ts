@@ -1,4 +1,4 @@
-/** A log in memory: for nodes without storage and for tests. Durable as long as the object lives. */
+/** An in-memory log, for nodes without storage and for tests. */
 import type { StorageWrite } from '../raft/contract.ts';
 import { assert } from '../wire/assert.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
@@ -6,7 +6,7 @@ import type { LogStore, RecoveredLog } from './contract.ts';
 
 type Done = (error: Error | null) => void;
 
-/** A log that forgets everything when the process ends. `open` after `close` finds what was kept. */
+/** The log can be reopened after `close`, as long as the object exists. */
 export function createMemoryLogStore(): LogStore {
   return new MemoryLog();
 }
@@ -17,7 +17,7 @@ class MemoryLog implements LogStore {
   #hardState = { term: 0, vote: 0, commit: 0 };
   #bytes = 0;
   #open = false;
-  readonly #dones: Done[] = [];
+  readonly #callbacks: Done[] = [];
   #delivering = false;
 
   open(): RecoveredLog {
@@ -90,12 +90,13 @@ class MemoryLog implements LogStore {
     for (const entry of entries) this.#bytes -= entry.bytes.length;
   }
 
-  /** Calls back in the order of the calls, also when a callback appends. */
+  /** Runs callbacks in call order, even if a callback appends. */
   #deliver(done: Done): void {
-    this.#dones.push(done);
+    this.#callbacks.push(done);
     if (this.#delivering) return;
     this.#delivering = true;
-    for (let next = this.#dones.shift(); next !== undefined; next = this.#dones.shift()) next(null);
+    for (let next = this.#callbacks.shift(); next !== undefined; next = this.#callbacks.shift())
+      next(null);
     this.#delivering = false;
   }
 }

@@ -1,4 +1,4 @@
-/** Keeps a member from starting on the data of an observer: what marks such a storage. */
+/** The marker that prevents a member from starting on an observer's data directory. */
 
-/** Stands in the place of a promise in an observer's storage, so that no member ever starts from it. */
+/** Stored as `Identity.promise` of an observer. */
 export const OBSERVER_NOTE: string = '{"observer":true}';

@@ -1,47 +1,50 @@
 /**
- * A map of many maps, so that no single `set` is slow when there are a million keys. One of a million keys takes a
- * hundred milliseconds for a single `set` whenever its table is full and made anew; here that is a small part of it.
+ * A map split into shards to bound the pause of a rehash. With a million keys, rehashing a single
+ * `Map` takes 100 ms.
  */
 
-const PARTS = 256;
-/** Units at the end of a text that decide on its part: many keys end alike, as `user:7:preferences` does. */
+const SHARDS = 256;
+/**
+ * Number of trailing UTF-16 units that are hashed. It is large because many keys share a suffix, as
+ * in `user:7:preferences`.
+ */
 const TAIL = 64;
 
-/** What a map does that its owner needs. Iterated like one: while it changes, in no promised order. */
+/** Like a `Map`, it may be modified during iteration. The order is unspecified. */
 export class PartedMap<K extends string | number, V> {
-  readonly #parts: (Map<K, V> | undefined)[] = Array(PARTS);
+  readonly #shards: (Map<K, V> | undefined)[] = Array(SHARDS);
 
   get(key: K): V | undefined {
-    return this.#parts[partOf(key)]?.get(key);
+    return this.#shards[shardOf(key)]?.get(key);
   }
 
   set(key: K, value: V): void {
-    const part = partOf(key);
-    (this.#parts[part] ??= new Map()).set(key, value);
+    const shard = shardOf(key);
+    (this.#shards[shard] ??= new Map()).set(key, value);
   }
 
   delete(key: K): void {
-    this.#parts[partOf(key)]?.delete(key);
+    this.#shards[shardOf(key)]?.delete(key);
   }
 
   *entries(): IterableIterator<[K, V]> {
-    for (const part of this.#parts) if (part !== undefined) yield* part;
+    for (const shard of this.#shards) if (shard !== undefined) yield* shard;
   }
 
   *keys(): IterableIterator<K> {
-    for (const part of this.#parts) if (part !== undefined) yield* part.keys();
+    for (const shard of this.#shards) if (shard !== undefined) yield* shard.keys();
   }
 
   *values(): IterableIterator<V> {
-    for (const part of this.#parts) if (part !== undefined) yield* part.values();
+    for (const shard of this.#shards) if (shard !== undefined) yield* shard.values();
   }
 }
 
-function partOf(key: string | number): number {
-  if (typeof key === 'number') return key & (PARTS - 1);
+function shardOf(key: string | number): number {
+  if (typeof key === 'number') return key & (SHARDS - 1);
   let hash = key.length;
   for (let i = Math.max(0, key.length - TAIL); i < key.length; i++) {
     hash = (Math.imul(hash, 31) + key.charCodeAt(i)) | 0;
   }
-  return (hash ^ (hash >>> 15)) & (PARTS - 1);
+  return (hash ^ (hash >>> 15)) & (SHARDS - 1);
 }

@@ -1,9 +1,9 @@
 /**
- * The files of a node in a Durable Object, as rows of its SQL storage: a file is a name and chunks of equal size, which
- * `limits.ts` has. Checkpoints and the identity live here as they do on disks.
+ * A `FileFolder` on the SQL storage of a Durable Object, for checkpoints and the identity. A file
+ * is a name row and fixed-size chunk rows.
  *
- * There is nothing to sync: all statements of one turn of the event loop are one atomic write, turns are kept in their
- * order, and nothing leaves the object before what it knows is safe (output gates).
+ * Syncs are no-ops: the statements of one event-loop iteration commit atomically and in order, and
+ * output gates hold all messages until they are durable.
  */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
 import { assert } from '../wire/assert.ts';
@@ -11,14 +11,16 @@ import { ROW_CHUNK_BYTES } from './limits.ts';
 import type { RowParam, RowStorage } from './page-backing/rows.ts';
 import { blobOf, type FoundRow, numberOf } from './row-storage.ts';
 
-/** Chunks that a file may have: 1 TiB. */
+/** Limits a file to 1 TiB. */
 const CHUNKS_MAX = 2 ** 24;
 
-/** How such a folder is made. */
 export interface RowFolderOptions {
   /** For messages. Default `rows`. */
   readonly label?: string | undefined;
-  /** Runs a callback later, never at once: how `syncAsync` completes. Default: a microtask. */
+  /**
+   * Schedules the completion of `syncAsync`. It must not call back synchronously. Default: a
+   * microtask.
+   */
   readonly later?: ((callback: () => void) => void) | undefined;
 }
 
@@ -110,7 +112,7 @@ class RowFolder implements FileFolder {
     this.#locked = false;
   }
 
-  /** A file without a name is kept until nobody has it open, as on disks. */
+  /** As on POSIX, a removed file exists until its last handle is closed. */
   #closed(file: RowFile): void {
     file.opens--;
     if (!file.named && file.opens === 0) this.#rows.cutChunks(file.id, 0);
@@ -146,7 +148,7 @@ class RowHandle implements FileHandle {
     const { id, size } = this.#file;
     const count = Math.max(0, Math.min(out.length, size - position));
     for (let done = 0; done < count; ) {
-      const { chunk, from, length } = placeOf(position + done, count - done);
+      const { chunk, from, length } = locate(position + done, count - done);
       out.set(this.#rows.read(id, chunk, from, length), done);
       done += length;
     }
@@ -157,7 +159,7 @@ class RowHandle implements FileHandle {
     this.#check();
     if (position > this.#file.size) this.#extend(position);
     for (let done = 0; done < bytes.length; ) {
-      const { chunk, from, length } = placeOf(position + done, bytes.length - done);
+      const { chunk, from, length } = locate(position + done, bytes.length - done);
       this.#writeChunk(chunk, from, bytes.subarray(done, done + length));
       done += length;
       this.#file.size = Math.max(this.#file.size, position + done);
@@ -171,7 +173,7 @@ class RowHandle implements FileHandle {
       this.#extend(size);
       return;
     }
-    const { chunk, from } = placeOf(size, 1);
+    const { chunk, from } = locate(size, 1);
     const kept = from === 0 ? null : this.#rows.read(this.#file.id, chunk, 0, from);
     this.#rows.cutChunks(this.#file.id, chunk);
     if (kept !== null) this.#rows.put(this.#file.id, chunk, kept);
@@ -193,11 +195,11 @@ class RowHandle implements FileHandle {
     this.#onClose();
   }
 
-  /** Zeros up to `size`: every chunk but the last is whole. */
+  /** Appends zeros up to `size`, so that all chunks but the last are full. */
   #extend(size: number): void {
     const file = this.#file;
     while (file.size < size) {
-      const { chunk, from, length } = placeOf(file.size, size - file.size);
+      const { chunk, from, length } = locate(file.size, size - file.size);
       this.#writeChunk(chunk, from, new Uint8Array(length));
       file.size += length;
     }
@@ -205,13 +207,13 @@ class RowHandle implements FileHandle {
 
   #writeChunk(chunk: number, from: number, bytes: Uint8Array): void {
     const { id, size } = this.#file;
-    const there = Math.max(0, Math.min(ROW_CHUNK_BYTES, size - chunk * ROW_CHUNK_BYTES));
-    if (from === 0 && bytes.length >= there) {
+    const existing = Math.max(0, Math.min(ROW_CHUNK_BYTES, size - chunk * ROW_CHUNK_BYTES));
+    if (from === 0 && bytes.length >= existing) {
       this.#rows.put(id, chunk, bytes);
       return;
     }
-    const whole = new Uint8Array(Math.max(there, from + bytes.length));
-    whole.set(this.#rows.read(id, chunk, 0, there));
+    const whole = new Uint8Array(Math.max(existing, from + bytes.length));
+    whole.set(this.#rows.read(id, chunk, 0, existing));
     whole.set(bytes, from);
     this.#rows.put(id, chunk, whole);
   }
@@ -221,15 +223,15 @@ class RowHandle implements FileHandle {
   }
 }
 
-/** The chunk that byte `position` is in, and how many of `bytes` are in the same one. */
-function placeOf(position: number, bytes: number): { chunk: number; from: number; length: number } {
+/** Locates `position` in a chunk, and returns how many of `bytes` fit in that chunk. */
+function locate(position: number, bytes: number): { chunk: number; from: number; length: number } {
   const chunk = Math.floor(position / ROW_CHUNK_BYTES);
   const from = position - chunk * ROW_CHUNK_BYTES;
   assert(chunk < CHUNKS_MAX, 'a file in rows has at most 1 TiB');
   return { chunk, from, length: Math.min(bytes, ROW_CHUNK_BYTES - from) };
 }
 
-/** The statements. */
+/** The SQL statements on the two tables. */
 class Rows {
   readonly #storage: RowStorage;
   readonly #label: string;
@@ -239,7 +241,7 @@ class Rows {
     this.#label = label;
   }
 
-  /** Chunks of files that had no name when the object ended are nobody's. */
+  /** Also deletes the orphaned chunks of files that were removed while open. */
   createTables(): void {
     this.#exec('CREATE TABLE IF NOT EXISTS files (id INTEGER PRIMARY KEY, name TEXT NOT NULL)');
     this.#exec(
@@ -265,7 +267,8 @@ class Rows {
         id * CHUNKS_MAX,
         (id + 1) * CHUNKS_MAX,
       );
-      // Not by the last one's own number: behind a gap that is any, and readers make room for the whole file.
+      // The last chunk's own id is not trusted: if it is corrupt, readers would allocate an
+      // arbitrarily large buffer.
       const chunk = before === undefined ? 0 : numberOf(before['id']) - id * CHUNKS_MAX + 1;
       const size = last === undefined ? 0 : chunk * ROW_CHUNK_BYTES + numberOf(last['bytes']);
       return { id, name: String(row['name']), size };
@@ -302,7 +305,7 @@ class Rows {
     );
   }
 
-  /** Removes chunk `from` and those behind it. */
+  /** Removes chunk `from` and all later ones. */
   cutChunks(file: number, from: number): void {
     this.#exec(
       'DELETE FROM file_chunks WHERE id >= ? AND id < ?',

@@ -1,11 +1,10 @@
 /**
- * The log of a node in a Durable Object: an entry is one row of its SQL storage, or several when it is larger than
- * `limits.ts` says. Term, vote and what was compacted are one row beside them.
+ * A `LogStore` on the SQL storage of a Durable Object. An entry takes one row, or several if it is
+ * large. A separate row holds the hard state and the compacted index.
  *
- * Such a storage makes all statements between two turns of the event loop one atomic write, and lets nothing leave the
- * object before that write is safe (output gates). So an append is done when its statements have run: whatever the
- * node sends because of it waits for the disk without being told to (rules D1, D2). A write that fails later ends the
- * object, and with it everything that believed in it.
+ * The statements of one event-loop iteration commit atomically, and output gates hold all messages
+ * until they are durable. An append is therefore complete as soon as its statements have run (rules
+ * D1, D2). If the commit fails later, the platform resets the object.
  */
 import type { StorageWrite } from '../raft/contract.ts';
 import { assert } from '../wire/assert.ts';
@@ -41,14 +40,17 @@ const EMPTY: State = { term: 0, vote: 0, commit: 0, compactedIndex: 0, compacted
 class RowLog implements LogStore {
   readonly #storage: RowStorage;
   #state: State = { ...EMPTY };
-  /** A commit index that nobody waits for is written with what comes next. */
+  /**
+   * The state has changed since it was written. A commit hint alone waits for the next synced
+   * write.
+   */
   #unwritten = false;
-  /** Bytes of the entries kept, the oldest first; the first is that of `compactedIndex` + 1. */
+  /** Sizes of the retained entries, starting at `compactedIndex` + 1. */
   #sizes: number[] = [];
   #bytes = 0;
   #open = false;
   #failure: QuorliteError | null = null;
-  readonly #dones: (() => void)[] = [];
+  readonly #callbacks: (() => void)[] = [];
   #delivering = false;
 
   constructor(storage: RowStorage) {
@@ -104,7 +106,7 @@ class RowLog implements LogStore {
       this.#unwritten = true;
       this.#writeState();
     } catch (error) {
-      // The next append says so to somebody who listens.
+      // The next append reports the failure.
       this.#failure = asFailure(error);
     }
   }
@@ -180,7 +182,10 @@ class RowLog implements LogStore {
     for (const bytes of sizes) this.#bytes -= bytes;
   }
 
-  /** Runs `work` unless the store has failed, and calls back in the order of the calls, also when a callback appends. */
+  /**
+   * Runs `work` unless the store has failed. Callbacks run in call order, even if a callback
+   * appends.
+   */
   #run(done: Done, work: () => void): void {
     if (this.#failure === null) {
       try {
@@ -190,11 +195,11 @@ class RowLog implements LogStore {
       }
     }
     const failure = this.#failure;
-    this.#dones.push(() => done(failure));
+    this.#callbacks.push(() => done(failure));
     if (this.#delivering) return;
     this.#delivering = true;
     try {
-      for (let next = this.#dones.shift(); next; next = this.#dones.shift()) next();
+      for (let next = this.#callbacks.shift(); next; next = this.#callbacks.shift()) next();
     } finally {
       this.#delivering = false;
     }
@@ -229,7 +234,10 @@ function loadState(storage: RowStorage): State {
   };
 }
 
-/** All entries, each one's checksum verified (rule D5): rows are never torn, so a gap is damage. */
+/**
+ * Loads all entries and verifies their checksums (rule D5). Rows are never torn, so a gap is
+ * corruption.
+ */
 function loadEntries(storage: RowStorage, compacted: LogIndex): Entry[] {
   const entries: Entry[] = [];
   let parts: Uint8Array[] = [];

@@ -1,17 +1,15 @@
 /**
- * How rows are read out of a Durable Object's SQL storage, through one synchronous call such as `ctx.storage.sql.exec`.
- * User SQL never comes here.
+ * Helpers for reading rows from the SQL storage of a Durable Object (`ctx.storage.sql.exec`). User
+ * SQL never runs here.
  *
- * A statement there takes at most 100 variables, a value has at most 2 MB, and numbers are doubles.
+ * A statement may have 100 variables and a value 2 MB. Numbers are doubles.
  */
 import type { RowParam, RowStorage } from './page-backing/rows.ts';
 
-/** One row by column. */
 export interface FoundRow {
   readonly [column: string]: unknown;
 }
 
-/** The first row of a statement; undefined without one. */
 export function firstRow(
   storage: RowStorage,
   sql: string,
@@ -20,13 +18,13 @@ export function firstRow(
   return [...storage.exec(sql, ...params)][0];
 }
 
-/** A BLOB of a row, null when the column holds none. */
+/** Returns null if the value is not a BLOB. */
 export function blobOf(value: unknown): Uint8Array | null {
   if (value instanceof Uint8Array) return value;
   return value instanceof ArrayBuffer ? new Uint8Array(value) : null;
 }
 
-/** A number of a row; 0 when the column holds none. */
+/** Returns 0 if the value is not a number. */
 export function numberOf(value: unknown): number {
   return typeof value === 'number' || typeof value === 'bigint' ? Number(value) : 0;
 }

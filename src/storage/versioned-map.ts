@@ -1,41 +1,41 @@
 /**
- * The map in which the state machine keeps sessions and records: checkpoints read it as it was, while writes go on. A
- * fork is taken in O(1), and the keys changed since an earlier one are known without a scan.
+ * A multi-version map for the state machine's sessions and records. A checkpoint forks it in O(1),
+ * reads the fork while writes continue, and lists the keys changed since an earlier fork without a
+ * scan.
  *
- * Time is counted in epochs; each fork or mark ends one. A key has a chain of cells, newest first, each with the epoch
- * that wrote it; an older cell is kept only while an open fork sees it. Each epoch lists the keys that it wrote. What a
- * release or `forget` leaves behind is swept a few steps at a time by later writes, so that none of them is slow.
+ * Each fork or mark closes an epoch. A key has a chain of cells, newest first, each tagged with the
+ * epoch that wrote it. An older cell is retained only while an open fork can see it. Each epoch
+ * lists the keys that it wrote. Later writes collect garbage a few steps at a time, so that no
+ * single operation is slow.
  *
- * Values are the owner's: the map never copies them, so a value that a fork may see must not be changed in place.
+ * Values are never copied, so a value that a fork can see must not be modified in place.
  */
 import { assert, must } from '../wire/assert.ts';
 import { VERSIONED_MAP_SWEEP } from './limits.ts';
 import { PartedMap } from './parted-map.ts';
 
-/** A point in the history of one map; grows. */
+/** A point in the history of a map. Marks increase. */
 export type Mark = number;
 
-/** The map as it was at one moment. */
+/** A read-only snapshot of the map. */
 export interface Fork<K extends string | number, V> {
-  /** The moment of the fork: what later forks count changes from. */
   readonly mark: Mark;
   readonly size: number;
   get(key: K): V | undefined;
   has(key: K): boolean;
-  /** All pairs, in no promised order. May be iterated in slices while the map changes. */
+  /** All pairs, in unspecified order. The map may change during the iteration. */
   entries(): IterableIterator<[K, V]>;
   keys(): IterableIterator<K>;
   /**
-   * Keys set or deleted behind `mark` and up to this fork, each once; `get` tells what became of them. To ask is to
-   * promise that no mark before this one will be asked for again: what only they need is forgotten once no fork is
-   * open.
+   * Keys set or deleted between `mark` and this fork, each once. The caller must never ask for an
+   * earlier mark afterwards, because that history is discarded once no fork is open.
    */
   dirtySince(mark: Mark): IterableIterator<K>;
-  /** Ends the fork, which must not be used any more; a second call does nothing. */
+  /** Closes the fork. A second call does nothing. */
   release(): void;
 }
 
-/** A value that a key had. */
+/** One version of a key's value. */
 interface Cell<V> {
   epoch: number;
   /** `undefined`: deleted. */
@@ -43,17 +43,20 @@ interface Cell<V> {
   older: Cell<V> | null;
 }
 
-/** An open fork, as the map knows it. */
+/** The map's record of an open fork. */
 interface Holder<K> {
   readonly epoch: number;
-  /** Keys of which an older cell is kept because this fork (and no newer one) sees it. */
+  /** Keys that retain an older cell for this fork and no newer one. */
   readonly held: K[];
 }
 
-/** Keys whose chain may hold more than is needed. */
+/** Keys whose chains may contain obsolete cells. */
 interface Garbage<K> {
   readonly keys: K[];
-  /** True when a fork kept these keys' older cells: another one that sees them takes over. */
+  /**
+   * True if the keys come from a released fork. Another fork that sees their older cells inherits
+   * them.
+   */
   readonly held: boolean;
 }
 
@@ -75,13 +78,13 @@ interface Written<K> {
  */
 export class VersionedMap<K extends string | number, V> {
   readonly #cells = new PartedMap<K, Cell<V>>();
-  /** Epochs behind the last forgotten mark, oldest first; the last one is open. */
+  /** Epochs after the last forgotten mark, oldest first. The last one is open. */
   #written: Written<K>[] = [{ epoch: 1, keys: [] }];
   /** Open forks, oldest first. */
   readonly #holders: Holder<K>[] = [];
   readonly #garbage: Garbage<K>[] = [];
   #epoch = 1;
-  /** Changes since earlier marks are forgotten, and those before `#wanted` will be when no fork is open. */
+  /** History before `#floor` is discarded. It advances to `#wanted` when no fork is open. */
   #floor: Mark = 0;
   #wanted: Mark = 0;
   #size = 0;
@@ -103,14 +106,14 @@ export class VersionedMap<K extends string | number, V> {
     this.#write(key, value);
   }
 
-  /** False when the key was not there. */
+  /** Returns false if the key did not exist. */
   delete(key: K): boolean {
     if (!this.has(key)) return false;
     this.#write(key, undefined);
     return true;
   }
 
-  /** All pairs, in no promised order. */
+  /** All pairs, in unspecified order. */
   *entries(): IterableIterator<[K, V]> {
     for (const [key, { value }] of this.#cells.entries())
       if (value !== undefined) yield [key, value];
@@ -124,7 +127,7 @@ export class VersionedMap<K extends string | number, V> {
     for (const [, value] of this.entries()) yield value;
   }
 
-  /** Ends an epoch without a fork: a point from which changes can be counted. */
+  /** Closes an epoch without a fork, so that changes can be counted from here. */
   mark(): Mark {
     const mark = this.#epoch++;
     this.#written.push({ epoch: this.#epoch, keys: [] });
@@ -159,14 +162,14 @@ export class VersionedMap<K extends string | number, V> {
     };
   }
 
-  /** How many keys were written behind `mark`; one that was written in several epochs counts in each. */
+  /** Number of keys written after `mark`. A key counts once for each epoch that wrote it. */
   dirtyCount(mark: Mark): number {
     let count = 0;
     for (const { epoch, keys } of this.#written) if (epoch > mark) count += keys.length;
     return count;
   }
 
-  /** Promises that changes since marks before `mark` are not asked for any more: deleted keys can go. */
+  /** Allows history before `mark` to be discarded, including the tombstones of deleted keys. */
   forget(mark: Mark): void {
     assert(mark < this.#epoch, 'a mark lies in the past');
     this.#wanted = Math.max(this.#wanted, mark);
@@ -176,7 +179,10 @@ export class VersionedMap<K extends string | number, V> {
     for (const { keys } of this.#written.splice(0, kept)) this.#discard(keys, false);
   }
 
-  /** Values held, old and deleted ones included; walks the whole map: for tests and diagnosis. */
+  /**
+   * Counts all cells, including old versions and tombstones. It walks the whole map, for tests and
+   * diagnosis.
+   */
   heldCells(): number {
     let count = 0;
     for (let cell of this.#cells.values()) {
@@ -203,7 +209,7 @@ export class VersionedMap<K extends string | number, V> {
       newest.held.push(key);
       this.#cells.set(key, { epoch: this.#epoch, value, older: cell });
     } else {
-      // No fork sees the old value itself; what it keeps for older ones stays in the chain.
+      // No fork sees this version, so overwrite it. Older versions stay in the chain.
       cell.epoch = this.#epoch;
       cell.value = value;
     }
@@ -220,7 +226,8 @@ export class VersionedMap<K extends string | number, V> {
   }
 
   *#entriesAt(epoch: number): IterableIterator<[K, V]> {
-    // Keys that the fork sees are not removed while it is open, and those added later have no cell as old as it.
+    // Keys visible to the fork are not removed while it is open, and keys added later have no cell
+    // that old.
     for (const key of this.#cells.keys()) {
       const value = this.#valueAt(key, epoch);
       if (value !== undefined) yield [key, value];
@@ -260,7 +267,9 @@ export class VersionedMap<K extends string | number, V> {
     }
   }
 
-  /** Drops the cells of a key that nobody sees, and the key when it is deleted and no delta needs to say so. */
+  /**
+   * Drops a key's cells that no fork sees, and the key itself once no delta needs its tombstone.
+   */
   #trim(key: K, held: boolean): void {
     const head = this.#cells.get(key);
     if (head === undefined) return;

@@ -17,9 +17,9 @@
  * acknowledgement could commit what no quorum holds. It covers the first part of a frame, its fields; the parts behind
  * are entries and chunks, which carry checksums of their own from end to end: summing them again would only cost time.
  */
+import { Slabs } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
 import type { ReplicaId } from '../wire/entry.ts';
-import { Slabs } from '../wire/slab.ts';
 
 /** Bytes before the payload. */
 export const FRAME_HEADER_BYTES = 36;

@@ -4,7 +4,6 @@
  * as fixed eight bytes (`u53`); nothing here uses BigInt except `int64`.
  */
 import { badRequest, type QuorliteError } from './error.ts';
-import type { TextAbove } from './text-above.ts';
 
 /** How messages begin about what is wrong with a statement's text. */
 export const SQL_TEXT = 'the SQL text';
@@ -39,12 +38,20 @@ export function speedUpTexts(faster: QuickText): void {
 /** Texts whose bytes are there already, in pieces. */
 export type EncodedTexts = ReadonlyMap<string, readonly Uint8Array[]>;
 
+/** Lets a statement omit its SQL if the previous statement in the batch has the same. See `BatchBuilder`. */
+export interface SqlDeduplicator {
+  /** Whether `sql` equals the previous SQL. If so, the current command refers to that. */
+  repeats(sql: string): boolean;
+  /** Records that `sql` was written to `[at, end)`, including its length prefix. */
+  wrote(sql: string, at: number, end: number): void;
+}
+
 /** Writes into a buffer that grows by doubling. Views handed out stay valid: growing copies, never moves. */
 export class ByteWriter {
   bytes: Uint8Array;
   length = 0;
   /** In the writer of a batch: the text that its next statement need not repeat. */
-  above: TextAbove | null = null;
+  above: SqlDeduplicator | null = null;
   /** Long texts that need not be encoded. */
   encoded: EncodedTexts | null = null;
   /** Made when first needed: most writers never need one. */
@@ -277,20 +284,17 @@ export class ByteReader {
   }
 
   u32(): number {
-    return this.#u32At(this.#take(4));
-  }
-
-  #u32At(at: number): number {
+    const at = this.#take(4);
     const { bytes } = this;
     const high = (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
     return (bytes[at]! | (bytes[at + 1]! << 8) | high) >>> 0;
   }
 
   u53(): number {
-    const at = this.#take(8);
-    const high = this.#u32At(at + 4);
+    const low = this.u32();
+    const high = this.u32();
     if (high > 0x1fffff) throw malformed('an integer exceeds 2^53 - 1');
-    return high * TWO_32 + this.#u32At(at);
+    return high * TWO_32 + low;
   }
 
   f64(): number {
@@ -396,4 +400,35 @@ export function readCounted<T>(input: ByteReader, read: () => T): T[] {
   const count = input.uint();
   if (count > input.remaining) throw malformed('count');
   return repeated(count, read);
+}
+
+/** Writes a safe integer as eight little-endian bytes, without BigInt. */
+export function setU53(view: DataView, at: number, value: number): void {
+  view.setUint32(at, value % TWO_32, true);
+  view.setUint32(at + 4, Math.floor(value / TWO_32), true);
+}
+
+export function getU53(view: DataView, at: number): number {
+  return view.getUint32(at + 4, true) * TWO_32 + view.getUint32(at, true);
+}
+
+const SLAB_BYTES = 32 * 1024;
+
+/**
+ * Allocates small buffers from shared slabs, at a fifth of the cost of separate ones. Space is never reused. Retaining
+ * one buffer retains its whole slab, so use an instance for buffers of similar lifetime.
+ */
+export class Slabs {
+  #slab = new Uint8Array(0);
+  #used = 0;
+
+  /** So many zeros. */
+  take(length: number): Uint8Array {
+    if (length > SLAB_BYTES / 8) return new Uint8Array(length);
+    if (this.#used + length > this.#slab.length) {
+      this.#slab = new Uint8Array(SLAB_BYTES);
+      this.#used = 0;
+    }
+    return this.#slab.subarray(this.#used, (this.#used += length));
+  }
 }

@@ -13,11 +13,9 @@
  *
  * An `execute` whose text is that of the last one before it that has any leaves it out (`FLAG_TEXT_ABOVE`).
  */
-import { ByteReader, ByteWriter, malformed } from './bytes.ts';
+import { ByteReader, ByteWriter, malformed, type Slabs, type SqlDeduplicator } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
 import { FLAG_TEXT_ABOVE, Op } from './operation.ts';
-import type { Slabs } from './slab.ts';
-import { TextAbove } from './text-above.ts';
 
 /** Bytes of an entry's seed. */
 export const SEED_BYTES = 32;
@@ -67,18 +65,29 @@ export interface CommandRange {
 }
 
 /** Gathers commands for one entry in its final bytes. */
-export class BatchBuilder {
+export class BatchBuilder implements SqlDeduplicator {
   readonly writer: ByteWriter;
   count = 0;
-  readonly #above = new TextAbove();
+  /** Offset and length of the earlier SQL that the newest command refers to; 0 if it contains its own. */
+  textAt = 0;
+  textBytes = 0;
+  #commandAt = 0;
   #bodyAt = 0;
+  /** The SQL that the next command may refer to, and its range. `true` if it arrived encoded. */
+  #previousSql: string | true | null = null;
+  #previousAt = 0;
+  #previousEnd = 0;
+  /** The SQL of the command being written. It replaces the previous SQL in `end`. */
+  #currentSql: string | true | null = null;
+  #currentAt = 0;
+  #currentEnd = 0;
 
   /** `capacity`: expected bytes; it grows when needed. */
   constructor(capacity: number = 4096, slabs?: Slabs) {
     const room = Math.max(capacity, FIRST_COMMAND + 256);
     this.writer = new ByteWriter(slabs?.take(room) ?? room);
     this.writer.length = FIRST_COMMAND;
-    this.writer.above = this.#above;
+    this.writer.above = this;
   }
 
   /** Bytes of the record so far. */
@@ -96,7 +105,8 @@ export class BatchBuilder {
   ): void {
     const { writer } = this;
     this.#commandAt = writer.length;
-    this.#above.begin();
+    this.#currentSql = null;
+    this.textAt = this.textBytes = 0;
     writer.uint(session);
     writer.uint(sequence);
     writer.uint(acknowledged);
@@ -111,13 +121,36 @@ export class BatchBuilder {
     this.#bodyAt = writer.length;
   }
 
-  #commandAt = 0;
+  repeats(sql: string): boolean {
+    if (sql !== this.#previousSql) return false;
+    this.textAt = this.#previousAt;
+    this.textBytes = this.#previousEnd - this.#previousAt;
+    return true;
+  }
+
+  /** Like `repeats`, for the SQL of an encoded `execute`. */
+  #repeatsEncoded(operation: Uint8Array): boolean {
+    if (this.#previousSql === null) return false;
+    const { bytes } = this.writer;
+    for (let at = this.#previousAt, from = TEXT_AT; at < this.#previousEnd; at++, from++) {
+      if (bytes[at] !== operation[from]) return false;
+    }
+    this.textAt = this.#previousAt;
+    this.textBytes = this.#previousEnd - this.#previousAt;
+    return true;
+  }
+
+  wrote(sql: string | true, at: number, end: number): void {
+    this.#currentSql = sql;
+    this.#currentAt = at;
+    this.#currentEnd = end;
+  }
 
   /** Writes a well-formed operation that was encoded elsewhere, without its text where that stands above. */
   writeEncoded(operation: Uint8Array): void {
     const { writer } = this;
     if (operation[0] === Op.execute) {
-      if (this.#above.repeatsEncoded(writer.bytes, operation, TEXT_AT)) {
+      if (this.#repeatsEncoded(operation)) {
         writer.u8(Op.execute);
         writer.u8(operation[1]! | FLAG_TEXT_ABOVE);
         writer.raw(operation.subarray(TEXT_AT + this.textBytes));
@@ -125,7 +158,7 @@ export class BatchBuilder {
       }
       const input = new ByteReader(operation, TEXT_AT);
       input.skip(input.uint());
-      this.#above.wrote(true, writer.length + TEXT_AT, writer.length + input.at);
+      this.wrote(true, writer.length + TEXT_AT, writer.length + input.at);
     }
     writer.raw(operation);
   }
@@ -134,19 +167,13 @@ export class BatchBuilder {
   end(): number {
     const { writer } = this;
     writer.u32At(this.#bodyAt - 4, writer.length - this.#bodyAt);
-    this.#above.settle();
+    if (this.textAt === 0) {
+      this.#previousSql = this.#currentSql;
+      this.#previousAt = this.#currentAt;
+      this.#previousEnd = this.#currentEnd;
+    }
     this.count++;
     return this.#commandAt;
-  }
-
-  /** Where the text stands that the newest command refers to, 0 when it has all its bytes itself. */
-  get textAt(): number {
-    return this.#above.used ? this.#above.at : 0;
-  }
-
-  /** Bytes of that text, 0 without. */
-  get textBytes(): number {
-    return this.#above.used ? this.#above.end - this.#above.at : 0;
   }
 
   /** Takes back the command that `begin` started. */
@@ -157,17 +184,18 @@ export class BatchBuilder {
   /** Takes back the newest command, which began at `start` and was ended. */
   cancelLast(start: number): void {
     this.writer.length = start;
-    this.#above.forget();
+    this.#previousSql = null;
     this.count--;
   }
 
   /** Appends a command that is already encoded (forwarded by another node). With its `body`, which ends it, it may lose its text. */
   append(command: Uint8Array, body?: Uint8Array): void {
     const { writer } = this;
-    this.#above.begin();
+    this.#currentSql = null;
+    this.textAt = this.textBytes = 0;
     if (body?.[0] !== Op.execute) {
       writer.raw(command);
-      this.#above.forget();
+      this.#previousSql = null;
       this.count++;
       return;
     }

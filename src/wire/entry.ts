@@ -15,10 +15,10 @@
  *    32  …    payload
  */
 import { assert } from './assert.ts';
+import { getU53, setU53 } from './bytes.ts';
 import { crc32c } from './crc32c.ts';
 import { QuorliteError } from './error.ts';
 import type { Steps } from './long-result.ts';
-import { getU53, setU53 } from './u53.ts';
 
 /** A position in the log; the first entry has index 1. */
 export type LogIndex = number;

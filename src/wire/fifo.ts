@@ -2,16 +2,14 @@
 
 /** First in, first out. */
 export class Fifo<T> {
+  length = 0;
   #items: T[] = [];
   /** Where the first one is; those before it were taken. */
   #head = 0;
 
-  get length(): number {
-    return this.#items.length - this.#head;
-  }
-
   push(item: T): void {
     this.#items.push(item);
+    this.length++;
   }
 
   /** Takes the first one, undefined when there is none. */
@@ -19,6 +17,7 @@ export class Fifo<T> {
     const item = this.#items[this.#head];
     if (item === undefined) return undefined;
     this.#head++;
+    this.length--;
     // What was taken goes when it is half of all: each one is moved once at most, on average.
     if (this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);
@@ -42,5 +41,6 @@ export class Fifo<T> {
   filter(keep: (item: T) => boolean): void {
     this.#items = this.#items.slice(this.#head).filter(keep);
     this.#head = 0;
+    this.length = this.#items.length;
   }
 }

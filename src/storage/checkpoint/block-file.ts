@@ -1,20 +1,17 @@
-/**
- * Files in checksummed blocks, as large as `../limits.ts` says: a writer that gathers blocks, a reader that hands out
- * checked ones.
- */
+/** Buffered writing and verified reading of files that have one checksum per fixed-size block. */
 import type { FileHandle } from '../../platform/files.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { corruptFile, readFully, writeFully } from '../file-io.ts';
 import { CHECKPOINT_BLOCK_BYTES } from '../limits.ts';
 import type { GenerationFile } from './manifest.ts';
 
-/** Appends to a file, one write per block, and sums up each block. */
+/** Appends to a file with one write and one checksum per block. */
 export class BlockWriter {
   readonly #handle: FileHandle;
   readonly #block: Uint8Array = new Uint8Array(CHECKPOINT_BLOCK_BYTES);
   #filled = 0;
-  readonly #sums: number[] = [];
-  /** Blocks written so far: who watches it can pause between them. */
+  readonly #checksums: number[] = [];
+  /** Number of blocks written. The caller watches it to yield between blocks. */
   written = 0;
 
   constructor(handle: FileHandle) {
@@ -39,23 +36,23 @@ export class BlockWriter {
     }
   }
 
-  /** Writes the last, short block; returns what a manifest needs to know. Not synced. */
+  /** Writes the last, partial block and returns the file's manifest entry. Does not sync. */
   finish(name: string): GenerationFile {
     const bytes = this.length;
     if (this.#filled > 0) this.#flush();
-    return { name, bytes, blocks: Uint32Array.from(this.#sums) };
+    return { name, bytes, blocks: Uint32Array.from(this.#checksums) };
   }
 
   #flush(): void {
     const block = this.#block.subarray(0, this.#filled);
     writeFully(this.#handle, block, this.written * CHECKPOINT_BLOCK_BYTES);
-    this.#sums.push(crc32c(block));
+    this.#checksums.push(crc32c(block));
     this.written++;
     this.#filled = 0;
   }
 }
 
-/** Reads a finished file block by block; keeps the last one. */
+/** Reads a finished file by block, and caches the last block read. */
 export class BlockReader {
   readonly #handle: FileHandle;
   readonly #file: GenerationFile;
@@ -74,7 +71,7 @@ export class BlockReader {
     this.#buffer = new Uint8Array(Math.min(CHECKPOINT_BLOCK_BYTES, file.bytes));
   }
 
-  /** Block `number`: a view, valid until the next call. Throws `CORRUPT`. */
+  /** Returns a view of the block, valid until the next call. Throws `CORRUPT`. */
   block(number: number): Uint8Array {
     if (number !== this.#current) this.#load(number);
     return this.#buffer.subarray(0, this.#length);
@@ -111,7 +108,7 @@ export class BlockReader {
   }
 }
 
-/** Reads forward through a part of a file. */
+/** Reads a range of a file sequentially. */
 export class BlockCursor {
   readonly #reader: BlockReader;
   readonly #end: number;
@@ -127,7 +124,7 @@ export class BlockCursor {
     return this.#at >= this.#end;
   }
 
-  /** An integer as `ByteWriter.uint` writes it. */
+  /** Reads a varint written by `ByteWriter.uint`. */
   uint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {
@@ -139,7 +136,7 @@ export class BlockCursor {
     }
   }
 
-  /** The next `count` bytes: a copy. */
+  /** Returns a copy. */
   raw(count: number): Uint8Array {
     if (count > this.#end - this.#at)
       throw corruptFile('a checkpoint', this.#at, 'a section is truncated');

@@ -1,5 +1,6 @@
 /**
- * Which files of checkpoints may be deleted, how much of them a start checks, and whether the disk has room for more.
+ * Manages the files in a checkpoint directory: naming, pinning, verification, free space and
+ * deletion.
  */
 import { FileError, type FileFolder } from '../../platform/files.ts';
 import { assert } from '../../wire/assert.ts';
@@ -11,28 +12,30 @@ import { openContent } from './content.ts';
 import { type GenerationReader, openGenerations } from './generation.ts';
 import { decodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 
-/** A manifest in the folder; null when it is damaged. */
+/** `manifest` is null if the file is corrupt. */
 export interface FoundManifest {
   readonly number: number;
   readonly manifest: Manifest | null;
 }
 
-/** The files of one store. */
 export class CheckpointFiles {
   readonly folder: FileFolder;
   readonly #prefix: string;
   #nextNumber = 1;
-  /** How many readers need a file. */
+  /** Number of readers of each file. */
   readonly #pins = new Map<string, number>();
-  /** Files that nobody names any more but somebody reads. */
-  readonly #doomed = new Set<string>();
-  /** Data files that no manifest names yet. */
-  readonly #fresh = new Set<string>();
-  /** Data files whose checksums this process has seen hold. */
+  /** Obsolete files that are deleted when their last pin is released. */
+  readonly #obsolete = new Set<string>();
+  /** Data files that no manifest references yet. */
+  readonly #unreferenced = new Set<string>();
+  /** Data files that this process has fully verified. */
   readonly #checked = new Set<string>();
-  /** Those of which only a part was checked, so that a start need not wait. */
-  readonly #partly = new Set<string>();
-  /** Bytes of a checkpoint that `verified` checks, of the newest files, beside what leads to all pages. */
+  /** Data files of which only the metadata was verified, to shorten the startup. */
+  readonly #partlyChecked = new Set<string>();
+  /**
+   * Bytes of the newest files that `verified` checks fully. Of older files it skips the page
+   * images.
+   */
   readonly #checkBytes: number;
 
   constructor(folder: FileFolder, prefix: string, checkBytes: number = Number.POSITIVE_INFINITY) {
@@ -45,7 +48,7 @@ export class CheckpointFiles {
     return this.folder.label;
   }
 
-  /** All manifests in the folder, read and decoded. A read that fails is damage as well. */
+  /** Reads and decodes all manifests. A read error counts as corruption. */
   manifests(): FoundManifest[] {
     const found: FoundManifest[] = [];
     for (const name of this.folder.list()) {
@@ -66,7 +69,6 @@ export class CheckpointFiles {
     }
   }
 
-  /** What to say of a manifest that cannot be read. */
   damagedManifest(number: number): QuorliteError {
     return corruptFile(`${this.label}/${this.#manifestName(number)}`, 0, 'the manifest is damaged');
   }
@@ -75,27 +77,27 @@ export class CheckpointFiles {
     return `${this.#prefix}-${number}.manifest`;
   }
 
-  /** A name that no data file has, for one that is about to be written. */
+  /** Reserves an unused name for a new data file. */
   newName(): string {
     const name = `${this.#prefix}-${this.#nextNumber++}.data`;
-    this.#fresh.add(name);
+    this.#unreferenced.add(name);
     return name;
   }
 
-  /** Name of part `file` of the snapshot `id` while it is received. */
+  /** Temporary name of file number `file` of snapshot `id` while it is being received. */
   partName(id: string, file: number): string {
     return `${this.#prefix}-${id}-${file}.part`;
   }
 
-  /** Throws `STORAGE_FAILED` when the disk has no room for `bytes` more, as far as it can tell. */
-  findRoom(bytes: number): void {
+  /** Throws `STORAGE_FAILED` if the disk is known to have less than `bytes` free. */
+  requireFreeSpace(bytes: number): void {
     const free = this.folder.freeBytes?.() ?? null;
     if (free === null || bytes <= free) return;
     const what = `needs ${megabytes(bytes)}, ${megabytes(free)} free`;
     throw new QuorliteError('STORAGE_FAILED', `${this.label}: ${what}`);
   }
 
-  /** Opens a checkpoint, pins its files, and checks those that were not checked before, as far as a start waits for it. */
+  /** Opens a checkpoint, pins its files, and verifies them as far as the startup requires. */
   verified(manifest: Manifest): CheckpointContent {
     const unpin = this.pin(manifest);
     try {
@@ -114,7 +116,7 @@ export class CheckpointFiles {
     }
   }
 
-  /** Does in steps what `verified` would do at once. Throws like it. */
+  /** Performs the checks of `verified` incrementally. */
   *prepare({ files }: Manifest): Generator<void, void> {
     const layers = openGenerations(this.folder, files, false);
     try {
@@ -124,34 +126,37 @@ export class CheckpointFiles {
     }
   }
 
-  /** The newest files are those that the checkpoint before does not share: they decide whether it is to be used. */
+  /**
+   * Checks the newest files first. The previous checkpoint does not share them, so they decide
+   * whether to fall back to it.
+   */
   *#checks(layers: readonly GenerationReader[]): Generator<void, void> {
-    let left = this.isDoubted ? Number.POSITIVE_INFINITY : this.#checkBytes;
+    let left = this.suspectsCorruption ? Number.POSITIVE_INFINITY : this.#checkBytes;
     for (const layer of layers.toReversed()) {
       const { name, bytes } = layer.file;
       left -= bytes;
       const isWhole = left >= 0;
-      if (this.#checked.has(name) || (!isWhole && this.#partly.has(name))) continue;
+      if (this.#checked.has(name) || (!isWhole && this.#partlyChecked.has(name))) continue;
       yield* isWhole ? layer.checks() : layer.checksOfIndex();
-      (isWhole ? this.#checked : this.#partly).add(name);
+      (isWhole ? this.#checked : this.#partlyChecked).add(name);
     }
   }
 
-  /** A file of a checkpoint of which only a part was checked, null when there is none. */
+  /** Returns a file of the checkpoint that is only partly verified, or null. */
   partlyChecked({ files }: Manifest): GenerationFile | null {
-    return files.find(({ name }) => this.#partly.has(name)) ?? null;
+    return files.find(({ name }) => this.#partlyChecked.has(name)) ?? null;
   }
 
-  /** Whether damage was met since all was checked: then nothing is left for later. */
-  get isDoubted(): boolean {
+  /** Whether corruption was seen since the last full check. If so, no check is deferred. */
+  get suspectsCorruption(): boolean {
     return this.folder.exists(this.#doubtName);
   }
 
-  /** Notes that damage was met, or that none is there any more. A failure costs the note only. */
-  setDoubted(doubted: boolean): void {
+  /** Creates or removes the marker file for suspected corruption. Failures are ignored. */
+  setSuspectsCorruption(doubted: boolean): void {
     try {
       if (doubted) this.folder.open(this.#doubtName, { create: true }).close();
-      else if (this.isDoubted) this.folder.remove(this.#doubtName);
+      else if (this.suspectsCorruption) this.folder.remove(this.#doubtName);
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
     }
@@ -161,12 +166,11 @@ export class CheckpointFiles {
     return `${this.#prefix}.doubted`;
   }
 
-  /** Keeps the files of a checkpoint until the returned function is called. */
+  /** Protects a checkpoint's files from deletion until the returned function is called. */
   pin(manifest: Manifest): () => void {
     return this.pinNames(manifest.files.map(({ name }) => name));
   }
 
-  /** Keeps files until the returned function is called. */
   pinNames(names: readonly string[]): () => void {
     for (const name of names) this.#pins.set(name, (this.#pins.get(name) ?? 0) + 1);
     let pinned = true;
@@ -185,12 +189,12 @@ export class CheckpointFiles {
       return;
     }
     this.#pins.delete(name);
-    if (this.#doomed.delete(name)) this.forget(name);
+    if (this.#obsolete.delete(name)) this.forget(name);
   }
 
   /**
-   * Puts a manifest in place, durably. Throws `FileError`; when it is unknown whether the new one is in force,
-   * `onUnknown` is called first.
+   * Installs a manifest durably. Throws `FileError`, after calling `onUnknown` if the new manifest
+   * may have taken effect.
    */
   putManifest(number: number, bytes: Uint8Array, onUnknown: (error: FileError) => void): void {
     const name = this.#manifestName(number);
@@ -203,7 +207,7 @@ export class CheckpointFiles {
     } finally {
       handle.close();
     }
-    // The data files' names must not come later than the manifest that needs them.
+    // The data files' directory entries must be durable before the manifest that references them.
     this.folder.syncFolder();
     try {
       this.folder.rename(temp, name);
@@ -214,14 +218,17 @@ export class CheckpointFiles {
     }
   }
 
-  /** Removes everything of this store but what `kept` needs, what is being written, and the parts that `keepPart` keeps. */
+  /**
+   * Removes all files except those of `kept`, those being written, and the partial snapshot files
+   * that `keepPart` accepts.
+   */
   keepOnly(kept: readonly Manifest[], keepPart: (name: string) => boolean): void {
     const names = new Set<string>();
     for (const { sequence, files } of kept) {
       names.add(this.#manifestName(sequence));
       for (const { name } of files) {
         names.add(name);
-        this.#fresh.delete(name);
+        this.#unreferenced.delete(name);
       }
     }
     let listed: string[];
@@ -231,28 +238,28 @@ export class CheckpointFiles {
       if (error instanceof FileError) return;
       throw error;
     }
-    // Manifests first: one without its files would be damage.
+    // Remove manifests first, because a manifest without its files looks like corruption.
     const ours = listed.filter((name) => this.#isOurs(name) && !names.has(name));
     ours.sort((a, b) => Number(b.endsWith('.manifest')) - Number(a.endsWith('.manifest')));
     for (const name of ours) {
-      if (this.#fresh.has(name) || (name.endsWith('.part') && keepPart(name))) continue;
-      if (this.#pins.has(name)) this.#doomed.add(name);
+      if (this.#unreferenced.has(name) || (name.endsWith('.part') && keepPart(name))) continue;
+      if (this.#pins.has(name)) this.#obsolete.add(name);
       else this.forget(name);
     }
   }
 
-  /** Removes what was received of other snapshots. */
-  forgetParts(keep: (name: string) => boolean): void {
+  /** Removes partial snapshot files, except those that `keep` accepts. */
+  removeParts(keep: (name: string) => boolean): void {
     for (const name of this.folder.list()) {
       if (this.#isOurs(name) && name.endsWith('.part') && !keep(name)) this.forget(name);
     }
   }
 
-  /** Removes a file if it is there; a failure costs space only. */
+  /** Removes a file if it exists. A failure only wastes space and is ignored. */
   forget(name: string): void {
     this.#checked.delete(name);
-    this.#partly.delete(name);
-    this.#fresh.delete(name);
+    this.#partlyChecked.delete(name);
+    this.#unreferenced.delete(name);
     try {
       if (this.folder.exists(name)) this.folder.remove(name);
     } catch (error) {
@@ -260,10 +267,10 @@ export class CheckpointFiles {
     }
   }
 
-  /** Takes note that a file's checksums were seen to hold. */
+  /** Marks a file as fully verified. */
   checked(name: string): void {
     this.#checked.add(name);
-    this.#partly.delete(name);
+    this.#partlyChecked.delete(name);
   }
 
   #isOurs(name: string): boolean {

@@ -1,4 +1,4 @@
-/** A checkpoint read as one: its base with the deltas on top. */
+/** Reads a checkpoint as a single state, by layering its deltas over its base. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import { assert } from '../../wire/assert.ts';
@@ -8,11 +8,10 @@ import { corruptFile } from '../file-io.ts';
 import { type GenerationReader, openGenerations } from './generation.ts';
 import type { GenerationFile, Manifest } from './manifest.ts';
 
-/** How the files of a checkpoint are opened. */
 export interface ContentOptions {
   /** Check every block whenever it is read. */
   readonly check: boolean;
-  /** Names under which the files stand in the folder, if not their own. */
+  /** Overrides the name under which a file is stored. */
   readonly nameOf?: ((file: GenerationFile) => string) | undefined;
   readonly onClose?: (() => void) | undefined;
 }
@@ -27,12 +26,14 @@ export function openContent(
   return new LayeredContent(folder.label, manifest.meta, layers, options.onClose);
 }
 
-/** Generations on top of each other. */
 export class LayeredContent implements CheckpointContent {
   readonly meta: CheckpointMeta;
   /** Oldest first. */
   readonly layers: readonly GenerationReader[];
-  /** Per page: number of its layer + 1 (0: never written), its image (-1: all zero) and hash. Empty before `mapPages`. */
+  /**
+   * Per page: layer number + 1 (0 if never written), image number (-1 if all zero) and hash. Filled
+   * by `mapPages`.
+   */
   #layer: Uint16Array = new Uint16Array(0);
   #image: Int32Array = new Int32Array(0);
   #hashLo: Int32Array = new Int32Array(0);
@@ -54,8 +55,8 @@ export class LayeredContent implements CheckpointContent {
   }
 
   /**
-   * Finds out where each page is, unless that is known; done when a page is first asked for, since a store that reads them in
-   * place has its own map. Throws `CORRUPT`.
+   * Builds the page map. This is lazy, because a page store that reads pages in place has its own
+   * map. Throws `CORRUPT`.
    */
   mapPages(): void {
     if (this.#layer.length > 0) return;
@@ -68,8 +69,8 @@ export class LayeredContent implements CheckpointContent {
   }
 
   /**
-   * Later layers replace pages of earlier ones. A page that a layer says nothing about is as before, unless the
-   * database was shorter then: it is all zero when it comes back.
+   * Later layers replace the pages of earlier ones. A page that a layer omits is unchanged, unless
+   * that layer truncated it away: then it is all zero when the database grows again.
    */
   #apply(number: number): void {
     const layer = this.layers[number]!;
@@ -113,7 +114,7 @@ export class LayeredContent implements CheckpointContent {
   }
 
   *entries(section: string): IterableIterator<readonly [key: Uint8Array, value: Uint8Array]> {
-    // Newest first, so that memory holds the keys of the deltas only.
+    // Newest first, so that only the keys of the deltas are held in memory.
     const seen = new Set<string>();
     for (let i = this.layers.length - 1; i >= 0; i--) {
       for (const [key, value] of this.layers[i]!.entries(section)) {

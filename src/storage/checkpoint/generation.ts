@@ -1,14 +1,15 @@
 /**
- * How a data file of a checkpoint is laid out, and when it is called damaged. It is one generation: a base, or what
- * changed since the one before it.
+ * Format of a checkpoint's data file. Each file is one generation: a base, or the delta since the
+ * previous one.
  *
  *     pages      images of `PAGE_SIZE` bytes, ascending by number; all-zero pages have none
- *     index      per page, 16 bytes: u32 page, u32 image + 1 (0: all zero), i32 hash low, i32 hash high
+ *     index      per page, 16 bytes: u32 page, u32 image + 1 (0: all zero), i32 hash low, i32 hash
+ *     high
  *     sections   per pair: uint key length, key, uint value length + 1 (0: deleted), value
- *     directory  where those are, see `encodeDirectory`
+ *     directory  offsets of the above, see `writeDirectory`
  *     tail       16 bytes: u53 offset and u32 length of the directory, u32 magic `QLGN`
  *
- * Checksums are the manifest's, one per block.
+ * The manifest holds the checksums, one per block.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FileFolder, FileHandle } from '../../platform/files.ts';
@@ -29,16 +30,15 @@ const TAIL_BYTES = 16;
 const INDEX_ENTRY_BYTES = 16;
 const INDEX_WORDS = 4;
 
-/** A page on its way into a generation. */
 export interface SourcePage {
   readonly page: number;
-  /** Null for an all-zero page; else valid until the next one is asked for. */
+  /** Null for an all-zero page. Valid until the iterator advances. */
   readonly bytes: Uint8Array | null;
   readonly hashLo: number;
   readonly hashHi: number;
 }
 
-/** What a generation is written from. Iterated once. */
+/** The input for writing a generation. It is iterated once. */
 export interface GenerationSource {
   /** Pages of the whole database. */
   readonly pageCount: number;
@@ -47,7 +47,7 @@ export interface GenerationSource {
   readonly sections: Iterable<SectionDelta>;
 }
 
-/** A page as a generation knows it. */
+/** An entry of a generation's page index. */
 export interface IndexedPage {
   readonly page: number;
   /** Position among the images, or -1 for an all-zero page. */
@@ -56,7 +56,7 @@ export interface IndexedPage {
   readonly hashHi: number;
 }
 
-interface SectionPlace {
+interface SectionRange {
   readonly name: string;
   readonly offset: number;
   readonly bytes: number;
@@ -66,10 +66,13 @@ interface Directory {
   readonly pageCount: number;
   readonly indexOffset: number;
   readonly indexCount: number;
-  readonly sections: readonly SectionPlace[];
+  readonly sections: readonly SectionRange[];
 }
 
-/** Writes a generation; yields after each slice of work. Returns what the manifest needs. Not synced at the end. */
+/**
+ * Writes a generation, yielding after each slice of work. Returns its manifest entry. Does not
+ * sync.
+ */
 export function* writeGeneration(
   handle: FileHandle,
   name: string,
@@ -95,7 +98,7 @@ export function* writeGeneration(
     out.append(index.view().subarray(at, at + CHECKPOINT_BLOCK_BYTES));
     yield;
   }
-  const sections: SectionPlace[] = [];
+  const sections: SectionRange[] = [];
   for (const section of source.sections) {
     const offset = out.length;
     yield* writeSection(out, section);
@@ -141,7 +144,7 @@ function writeDirectory(out: BlockWriter, directory: Directory): void {
   out.append(bytes.view());
 }
 
-/** Opens generations, each under its own name or the one that `nameOf` tells. Throws like the constructor below. */
+/** Opens all files, or none. Throws `CORRUPT` or `FileError`. */
 export function openGenerations(
   folder: FileFolder,
   files: readonly GenerationFile[],
@@ -160,7 +163,6 @@ export function openGenerations(
   }
 }
 
-/** A generation opened for reading. */
 export class GenerationReader {
   readonly file: GenerationFile;
   readonly #handle: FileHandle;
@@ -170,8 +172,8 @@ export class GenerationReader {
   readonly #directory: Directory;
 
   /**
-   * Opens `file`, in the folder under `name`. Throws `CORRUPT` when it is not whole; contents are checked as they are
-   * read when `check` is set.
+   * Opens `file`, stored under `name`. Throws `CORRUPT` if it is incomplete. With `check`, blocks
+   * are verified as they are read.
    */
   constructor(folder: FileFolder, file: GenerationFile, check: boolean, name: string = file.name) {
     this.file = file;
@@ -191,7 +193,7 @@ export class GenerationReader {
     }
   }
 
-  /** Reads everything once and checks it against the manifest, a block per step. Throws `CORRUPT`. */
+  /** Verifies the file against the manifest, one block per step. Throws `CORRUPT`. */
   *checks(from: number = 0): Generator<void, void> {
     const reader = new BlockReader(this.#handle, this.file, this.#label, true);
     const first = Math.floor(from / CHECKPOINT_BLOCK_BYTES);
@@ -201,7 +203,10 @@ export class GenerationReader {
     }
   }
 
-  /** Checks all but the images of pages: who reads those knows their hashes from here. */
+  /**
+   * Verifies everything except the page images, which readers can check against the hashes in the
+   * index.
+   */
   *checksOfIndex(): Generator<void, void> {
     yield* this.checks(this.#directory.indexOffset);
   }
@@ -211,7 +216,7 @@ export class GenerationReader {
     return this.#directory.pageCount;
   }
 
-  /** The index as it is in the file: page, image + 1, and the two halves of the hash, for each page. */
+  /** The raw index. Per page: page number, image + 1, and the two halves of the hash. */
   index(): Int32Array {
     const { indexOffset, indexCount } = this.#directory;
     const words = new Int32Array((indexCount * INDEX_ENTRY_BYTES) / 4);
@@ -219,10 +224,10 @@ export class GenerationReader {
     return words;
   }
 
-  /** The pages of this generation, ascending, read piece by piece: an index may be large. */
+  /** Iterates the index in ascending order. It may be large, so it is read in chunks. */
   *pages(): IterableIterator<IndexedPage> {
     const { indexOffset, indexCount } = this.#directory;
-    // A reader of its own: whoever reads images meanwhile keeps theirs.
+    // A separate reader avoids evicting the block that `readImage` has cached.
     const reader = new BlockReader(this.#handle, this.file, this.#label, this.#check);
     const piece = new Int32Array(Math.min(indexCount, INDEX_PAGES_PER_READ) * INDEX_WORDS);
     for (let done = 0; done < indexCount; ) {
@@ -240,12 +245,11 @@ export class GenerationReader {
     }
   }
 
-  /** Copies the image into `out`. */
   readImage(image: number, out: Uint8Array): void {
     this.#reader.read(out, image * PAGE_SIZE);
   }
 
-  /** The same without the block around it, unchecked: for single pages here and there. */
+  /** Reads only the image, without verifying its block. For random access. */
   readImageInPlace(image: number, out: Uint8Array): void {
     const offset = image * PAGE_SIZE;
     if (readFully(this.#handle, out, offset) < out.length) {
@@ -257,7 +261,7 @@ export class GenerationReader {
     return this.#directory.sections.map(({ name }) => name);
   }
 
-  /** Pairs of a section; null is a deletion. Keys and values are copies. */
+  /** Iterates a section's pairs as copies. A null value is a deletion. */
   *entries(section: string): IterableIterator<[Uint8Array, Uint8Array | null]> {
     for (const { name, offset, bytes } of this.#directory.sections) {
       if (name !== section) continue;
@@ -284,12 +288,12 @@ export class GenerationReader {
     try {
       const offset = input.u53();
       const length = input.u32();
-      if (input.u32() !== MAGIC || offset + length + TAIL_BYTES !== bytes) throw this.#misshapen();
+      if (input.u32() !== MAGIC || offset + length + TAIL_BYTES !== bytes) throw this.#malformed();
       const content = new Uint8Array(length);
       this.#reader.read(content, offset);
       return this.#parseDirectory(new ByteReader(content), offset);
     } catch (error) {
-      if (error instanceof QuorliteError && error.code === 'BAD_REQUEST') throw this.#misshapen();
+      if (error instanceof QuorliteError && error.code === 'BAD_REQUEST') throw this.#malformed();
       throw error;
     }
   }
@@ -298,18 +302,18 @@ export class GenerationReader {
     const pageCount = input.uint();
     const indexOffset = input.uint();
     const indexCount = input.uint();
-    if (indexOffset + indexCount * INDEX_ENTRY_BYTES > end) throw this.#misshapen();
-    const sections: SectionPlace[] = [];
+    if (indexOffset + indexCount * INDEX_ENTRY_BYTES > end) throw this.#malformed();
+    const sections: SectionRange[] = [];
     for (let left = input.uint(); left > 0; left--) {
       const place = { name: input.text(), offset: input.uint(), bytes: input.uint() };
-      if (place.offset + place.bytes > end) throw this.#misshapen();
+      if (place.offset + place.bytes > end) throw this.#malformed();
       sections.push(place);
     }
     input.finish();
     return { pageCount, indexOffset, indexCount, sections };
   }
 
-  #misshapen(): QuorliteError {
+  #malformed(): QuorliteError {
     return corruptFile(this.#label, this.file.bytes - TAIL_BYTES, 'not a checkpoint file');
   }
 }

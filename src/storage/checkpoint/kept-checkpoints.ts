@@ -1,6 +1,6 @@
 /**
- * Which checkpoints are kept, and which one a start uses: the newest, or the one before when that is damaged. A
- * manifest that is in place makes its checkpoint the newest, and nothing else does (rules S4, S5).
+ * Tracks the two retained checkpoints. Startup uses the newest, and falls back to the previous one
+ * if that is corrupt. Only installing its manifest makes a checkpoint the newest (rules S4, S5).
  */
 import { FileError } from '../../platform/files.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -9,8 +9,7 @@ import { storageFailed } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { encodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 
-/** The checkpoints in a store's folder. */
-export class KeptCheckpoints {
+export class RetainedCheckpoints {
   newest: Manifest | null = null;
   previous: Manifest | null = null;
   /** Set when it is unknown which checkpoint a restart would find: the node must stop (rule D3). */
@@ -19,18 +18,18 @@ export class KeptCheckpoints {
   readonly #isReceived: (part: string) => boolean;
   #lastSequence = 0;
 
-  /** `isReceived` tells the parts of a snapshot that is on its way. */
+  /** `isReceived` identifies the partial files of a snapshot that is being received. */
   constructor(files: CheckpointFiles, isReceived: (part: string) => boolean) {
     this.#files = files;
     this.#isReceived = isReceived;
   }
 
-  /** What the newest one consists of, oldest first. */
+  /** The files of the newest checkpoint, oldest first. */
   get files(): readonly GenerationFile[] {
     return this.newest?.files ?? [];
   }
 
-  /** Bytes of all their files. */
+  /** Total size of the files of both checkpoints. */
   get bytes(): number {
     const sizes = new Map<string, number>();
     for (const manifest of [this.newest, this.previous]) {
@@ -39,10 +38,10 @@ export class KeptCheckpoints {
     return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
   }
 
-  /** Checks in steps what `open` would check at once. What is damaged is left to that. */
+  /** Performs the checks of `open` incrementally. Corruption is left for `open` to report. */
   *prepare(): Generator<void, void> {
-    const good = this.#files.manifests().flatMap(({ manifest }) => manifest ?? []);
-    const [newest] = good.sort((a, b) => b.sequence - a.sequence);
+    const valid = this.#files.manifests().flatMap(({ manifest }) => manifest ?? []);
+    const [newest] = valid.sort((a, b) => b.sequence - a.sequence);
     try {
       if (newest !== undefined) yield* this.#files.prepare(newest);
     } catch (error) {
@@ -50,44 +49,44 @@ export class KeptCheckpoints {
     }
   }
 
-  /** Finds them, see `SnapshotStore`. Throws `CORRUPT` or `FileError`. */
+  /** Implements `SnapshotStore.open`. Throws `CORRUPT` or `FileError`. */
   open(): ReturnType<SnapshotStore['open']> {
     const found = this.#files.manifests();
-    const good: Manifest[] = [];
+    const valid: Manifest[] = [];
     for (const { manifest, number } of found) {
       this.#lastSequence = Math.max(this.#lastSequence, number, manifest?.sequence ?? 0);
-      if (manifest !== null) good.push(manifest);
+      if (manifest !== null) valid.push(manifest);
     }
-    good.sort((a, b) => b.sequence - a.sequence);
-    // A manifest that cannot be read may be the newest one: its name is all that is left of it.
+    valid.sort((a, b) => b.sequence - a.sequence);
+    // An unreadable manifest may be the newest one. Only the number in its name shows that.
     const unreadable = found.filter(({ manifest }) => manifest === null);
     const [suspect] = unreadable.sort((a, b) => b.number - a.number);
     let damage = '';
-    for (let i = 0; i < good.length; i++) {
-      const manifest = good[i]!;
+    for (let i = 0; i < valid.length; i++) {
+      const manifest = valid[i]!;
       const content = this.#tryContent(manifest, (error) => {
         damage ||= error.message;
       });
       if (content === null) continue;
       this.newest = manifest;
-      this.previous = good[i + 1] ?? null;
+      this.previous = valid[i + 1] ?? null;
       if (suspect !== undefined && suspect.number > manifest.sequence) {
         damage ||= this.#files.damagedManifest(suspect.number).message;
       }
       const fellBack = damage !== '';
       if (!fellBack) {
-        this.#tidy(true);
-        this.#files.setDoubted(false);
+        this.#removeUnused(true);
+        this.#files.setSuspectsCorruption(false);
       }
       return { content, fellBack, ...(fellBack && { damage }) };
     }
     if (damage !== '') throw new QuorliteError('CORRUPT', damage, { outcome: 'unknown' });
     if (suspect !== undefined) throw this.#files.damagedManifest(suspect.number);
-    this.#tidy(true);
+    this.#removeUnused(true);
     return null;
   }
 
-  /** The content, verified; null when anything of it is damaged, missing or unreadable. */
+  /** Returns the verified content, or null if any of it is corrupt, missing or unreadable. */
   #tryContent(manifest: Manifest, onDamage: (error: Error) => void): CheckpointContent | null {
     try {
       return this.#files.verified(manifest);
@@ -110,19 +109,22 @@ export class KeptCheckpoints {
     });
     this.previous = previous;
     this.newest = manifest;
-    this.#tidy(false);
-    this.#files.setDoubted(false);
+    this.#removeUnused(false);
+    this.#files.setSuspectsCorruption(false);
   }
 
-  /** What the next checkpoint falls back to: not to one that may yet turn out to be damaged, where there is a better one. */
+  /**
+   * The fallback for the next checkpoint. Prefers the previous checkpoint while the newest is not
+   * fully verified.
+   */
   fallback(): Manifest | null {
     const { newest, previous } = this;
     if (newest === null || this.#files.partlyChecked(newest) === null) return newest;
     return previous ?? newest;
   }
 
-  /** Removes what neither of the two checkpoints needs. A failure costs space only; the next one tries again. */
-  #tidy(keepParts: boolean): void {
+  /** Removes files that neither checkpoint needs. After a failure, the next call tries again. */
+  #removeUnused(keepParts: boolean): void {
     const kept = [this.newest, this.previous].filter((manifest) => manifest !== null);
     this.#files.keepOnly(kept, (part) => keepParts || this.#isReceived(part));
   }

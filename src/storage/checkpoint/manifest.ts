@@ -1,8 +1,9 @@
 /**
- * The manifest of a checkpoint: what it is of, and the files that it is made of with a checksum for every block. One
- * manifest, small and checksummed itself, vouches for all of a checkpoint.
+ * The manifest of a checkpoint: its metadata, and its files with a checksum for every block. The
+ * manifest has a checksum of its own, so it covers the whole checkpoint.
  *
- * File, little-endian: u32 magic `QLCP`, u32 format version, u32 length of the payload, u32 CRC-32C of the payload, payload.
+ * Format, little-endian: u32 magic `QLCP`, u32 format version, u32 payload length, u32 CRC-32C of
+ * the payload, payload.
  */
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { crc32c } from '../../wire/crc32c.ts';
@@ -11,7 +12,7 @@ import { decodeMembership, encodeMembership } from '../../wire/membership-bytes.
 import type { CheckpointMeta } from '../contract.ts';
 import { CHECKPOINT_BLOCK_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';
 
-/** One file of a checkpoint: a base, or changes since the one before it. Never changes once a manifest names it. */
+/** One file of a checkpoint: a base or a delta. It is immutable once a manifest references it. */
 export interface GenerationFile {
   readonly name: string;
   readonly bytes: number;
@@ -21,7 +22,7 @@ export interface GenerationFile {
 
 /** A checkpoint: a base and its deltas, oldest first. */
 export interface Manifest {
-  /** Grows with each checkpoint of one store; decides which is the newest. */
+  /** Increases with each checkpoint of a store, and so identifies the newest. */
   readonly sequence: number;
   readonly meta: CheckpointMeta;
   readonly files: readonly GenerationFile[];
@@ -31,12 +32,10 @@ const MAGIC = 0x50434c51;
 const VERSION = 1;
 const HEADER_BYTES = 16;
 
-/** Blocks of a file of `bytes` bytes. */
 export function blockCount(bytes: number): number {
   return Math.ceil(bytes / CHECKPOINT_BLOCK_BYTES);
 }
 
-/** The bytes of a manifest. */
 export function encodeManifest({ sequence, meta, files }: Manifest): Uint8Array {
   const out = new ByteWriter(1024);
   for (const word of [MAGIC, VERSION, 0, 0]) out.u32(word);
@@ -54,7 +53,7 @@ export function encodeManifest({ sequence, meta, files }: Manifest): Uint8Array 
   return out.take();
 }
 
-/** The opposite; null when the bytes are not a whole, good manifest. */
+/** Returns null if the manifest is truncated or corrupt. */
 export function decodeManifest(bytes: Uint8Array): Manifest | null {
   if (bytes.length < HEADER_BYTES || bytes.length > MANIFEST_BYTES_MAX) return null;
   const input = new ByteReader(bytes);

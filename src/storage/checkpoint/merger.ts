@@ -1,12 +1,12 @@
 /**
- * Merges older files of the newest checkpoint in the background, while further checkpoints are written. A base of many
- * gigabytes takes minutes, and what a start has to apply is bounded by newer checkpoints only. Their files come behind
- * those that are merged, so that a manifest can name the new one in the place of these at any time.
+ * Merges older files of the newest checkpoint in the background. Rewriting a base of many gigabytes
+ * takes minutes, so checkpoints continue meanwhile to bound the log replay at startup. Their files
+ * come after the merged range, so a manifest can swap in the result at any time.
  */
 import type { QuorliteError } from '../../wire/error.ts';
 import { settle } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
-import type { KeptCheckpoints } from './kept-checkpoints.ts';
+import type { RetainedCheckpoints } from './kept-checkpoints.ts';
 import type { GenerationFile } from './manifest.ts';
 import { firstOfDue } from './merge-plan.ts';
 import { runInSlices, type Slice } from './slices.ts';
@@ -14,31 +14,34 @@ import { type FileContent, writeDataFile } from './write-data-file.ts';
 
 type Done = (error: QuorliteError | null) => void;
 
-/** One merge at a time. */
+/** Runs one merge at a time. */
 export class Merger {
   readonly #files: CheckpointFiles;
-  readonly #kept: KeptCheckpoints;
+  readonly #retained: RetainedCheckpoints;
   readonly #levelBytes: number;
-  /** What is being merged, oldest first; empty when nothing is. */
+  /** The files being merged, oldest first; empty when idle. */
   #merged: readonly GenerationFile[] = [];
   #stop: (reason: Error) => void = () => {};
-  /** Who has to wait until it is done. */
+  /** Checkpoints that wait for the merge to finish. */
   #waiting: (() => void)[] = [];
 
-  constructor(files: CheckpointFiles, kept: KeptCheckpoints, levelBytes: number) {
+  constructor(files: CheckpointFiles, kept: RetainedCheckpoints, levelBytes: number) {
     this.#files = files;
-    this.#kept = kept;
+    this.#retained = kept;
     this.#levelBytes = levelBytes;
   }
 
-  /** Merges what is due. Returns what ends it sooner; null when nothing is due, or a merge is under way. */
+  /**
+   * Starts a merge and returns a function that cancels it. Returns null if none is due or one is
+   * running.
+   */
   start(slice: Slice, done: Done): ((reason: QuorliteError) => void) | null {
-    const files = this.#kept.files;
+    const files = this.#retained.files;
     const first = firstOfDue(
       files.map(({ bytes }) => bytes),
       this.#levelBytes,
     );
-    if (first === null || this.#merged.length > 0 || this.#kept.error !== null) return null;
+    if (first === null || this.#merged.length > 0 || this.#retained.error !== null) return null;
     const merged = files.slice(first);
     const unpin = this.#files.pinNames(merged.map(({ name }) => name));
     const name = this.#files.newName();
@@ -47,9 +50,9 @@ export class Merger {
     this.#stop = runInSlices(work, slice, (error, file) => {
       this.#merged = [];
       const failure = this.#replace(merged, error, file);
-      const isNamed = this.#kept.files.some((kept) => kept.name === name);
-      // Unless its manifest may be in force.
-      if (!isNamed && this.#kept.error === null) this.#files.forget(name);
+      const isNamed = this.#retained.files.some((kept) => kept.name === name);
+      // After an ambiguous failure, a manifest may reference the file.
+      if (!isNamed && this.#retained.error === null) this.#files.forget(name);
       unpin();
       for (const run of this.#waiting.splice(0)) run();
       done(failure);
@@ -57,47 +60,50 @@ export class Merger {
     return this.#stop;
   }
 
-  /** Begins in the next slice: whoever starts it knows by then that it runs. */
+  /** Yields first, so that `start` returns before any work can complete. */
   *#write(name: string, content: FileContent): ReturnType<typeof writeDataFile> {
     yield;
     const bytes = content.merged.reduce((sum, file) => sum + file.bytes, 0);
-    this.#files.findRoom(bytes);
+    this.#files.requireFreeSpace(bytes);
     return yield* writeDataFile(this.#files, name, content);
   }
 
-  /** Names `file` in the place of what went into it. */
+  /** Replaces the merged files with `file` in a new manifest. */
   #replace(
     merged: readonly GenerationFile[],
     error: unknown,
     file: GenerationFile | null,
   ): QuorliteError | null {
-    const { files, newest, previous } = this.#kept;
+    const { files, newest, previous } = this.#retained;
     const at = files.findIndex(({ name }) => name === merged[0]!.name);
     const areThere = merged.every(({ name }, i) => files[at + i]?.name === name);
-    // A snapshot has taken the place of all.
+    // A snapshot has replaced the merged files.
     if (newest === null || !areThere) return null;
     return settle(this.#files.label, error, () => {
       const replaced = [...files.slice(0, at), file!, ...files.slice(at + merged.length)];
-      this.#kept.switchTo(newest.meta, replaced, previous ?? newest);
+      this.#retained.switchTo(newest.meta, replaced, previous ?? newest);
     });
   }
 
-  /** How many of the newest checkpoint's files are being merged, or older than that. */
+  /** Number of files of the newest checkpoint, up to and including those being merged. */
   get taken(): number {
     const last = this.#merged.at(-1)?.name;
-    return this.#kept.files.findIndex(({ name }) => name === last) + 1;
+    return this.#retained.files.findIndex(({ name }) => name === last) + 1;
   }
 
-  /** Runs `run` at once, or after the merge when what came meanwhile is more than all that was there: disks are finite. */
+  /**
+   * Calls `run` immediately, unless the files added during the merge exceed all older ones. Then it
+   * waits for the merge, to bound disk usage.
+   */
   whenBounded(run: () => void): void {
     const { taken } = this;
-    const { files } = this.#kept;
+    const { files } = this.#retained;
     const isBounded = bytesOf(files.slice(taken)) <= bytesOf(files.slice(0, taken));
     if (taken === 0 || isBounded) run();
     else this.#waiting.push(run);
   }
 
-  /** A snapshot has taken the place of what is being merged. */
+  /** Cancels the merge, because a snapshot has replaced its input. */
   drop(reason: QuorliteError): void {
     this.#stop(reason);
   }

@@ -1,7 +1,7 @@
 /**
- * Takes in a snapshot from another node, and goes on where a broken connection or a restart stopped it. Every block is
- * checked when it is complete; what is there survives a broken connection, and a restart up to the last good block
- * (rule S8). Parts become a checkpoint in one switch (rule S4).
+ * Receives a snapshot from another node. Each block is verified when it is complete, and the
+ * transfer resumes after a lost connection or a restart (rule S8). The partial files become a
+ * checkpoint in one atomic switch (rule S4).
  */
 import { FileError, type FileHandle } from '../../platform/files.ts';
 import { assert } from '../../wire/assert.ts';
@@ -14,25 +14,23 @@ import type { CheckpointFiles } from './checkpoint-files.ts';
 import { openContent } from './content.ts';
 import type { GenerationFile, Manifest } from './manifest.ts';
 
-/** One file on its way. */
+/** A partially received file. */
 interface Part {
   readonly file: GenerationFile;
   readonly name: string;
   readonly handle: FileHandle;
-  /** Bytes that are there. */
+  /** Bytes received. */
   filled: number;
-  /** Checksum of those of them behind the last block's edge. */
+  /** Running checksum of the incomplete last block. */
   sum: number;
 }
 
 type Done = (error: Error | null) => void;
-/** Puts what a receiver prepared in place. */
 type Install = (receiver: Receiver, done: Done) => void;
 
-/** One snapshot on its way in. */
 export class Receiver implements SnapshotReceiver {
   readonly meta: CheckpointMeta;
-  /** Names the snapshot: parts of another one are not mixed up with it. */
+  /** Identifies the snapshot in the names of its partial files. */
   readonly id: string;
   readonly #files: CheckpointFiles;
   readonly #bytes: Uint8Array;
@@ -57,22 +55,23 @@ export class Receiver implements SnapshotReceiver {
     }
   }
 
-  /** Whether this receiver, still open, is for the snapshot with these manifest bytes. */
+  /** Whether this receiver is open and belongs to the manifest `bytes`. */
   takes(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length !== this.#bytes.length) return false;
     return bytes.every((byte, i) => byte === this.#bytes[i]);
   }
 
-  /** Whether a part file is one of this receiver's. */
   owns(name: string): boolean {
     return this.#state !== 'ended' && this.#parts.some((part) => part.name === name);
   }
 
-  /** Throws `STORAGE_FAILED` when the disk has no room for what is missing, as far as it can tell. */
-  findRoom(): void {
+  /**
+   * Aborts and throws `STORAGE_FAILED` if the disk is known to lack space for the remaining bytes.
+   */
+  requireFreeSpace(): void {
     const missing = this.#parts.reduce((sum, { file, filled }) => sum + file.bytes - filled, 0);
     try {
-      this.#files.findRoom(missing);
+      this.#files.requireFreeSpace(missing);
     } catch (error) {
       this.abort();
       throw error;
@@ -93,8 +92,8 @@ export class Receiver implements SnapshotReceiver {
       throw new QuorliteError('BAD_REQUEST', 'the snapshot is larger than its manifest declares');
     }
     for (let at = 0; at < bytes.length; ) {
-      const room = CHECKPOINT_BLOCK_BYTES - (part.filled % CHECKPOINT_BLOCK_BYTES);
-      const count = Math.min(room, bytes.length - at);
+      const space = CHECKPOINT_BLOCK_BYTES - (part.filled % CHECKPOINT_BLOCK_BYTES);
+      const count = Math.min(space, bytes.length - at);
       this.#add(part, bytes.subarray(at, at + count));
       at += count;
     }
@@ -116,13 +115,13 @@ export class Receiver implements SnapshotReceiver {
     for (const { name } of this.#parts) this.#files.forget(name);
   }
 
-  /** Closes the parts and keeps them for another try. */
+  /** Closes the partial files but leaves them on disk, so that the transfer can resume. */
   leave(): void {
     this.#state = 'ended';
     for (const { handle } of this.#parts) handle.close();
   }
 
-  /** Syncs the parts, checks that they are a checkpoint, and gives them their names. Returns the files. */
+  /** Syncs and validates the partial files, then renames them to data files. */
   *prepare(): Generator<FileHandle | void, GenerationFile[]> {
     for (const part of this.#parts) yield part.handle;
     if (this.#isGivenUp?.()) throw new QuorliteError('SHUTTING_DOWN', 'this node has stopped');

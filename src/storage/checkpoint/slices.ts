@@ -1,12 +1,13 @@
-/** Runs work that a generator cuts into slices. */
+/** Runs a generator in time slices, so that long storage work does not block the event loop. */
 import type { FileHandle } from '../../platform/files.ts';
 
-/** How the next slice is scheduled. */
+/** Schedules the next slice. */
 export type Slice = (work: () => void) => void;
 
 /**
- * Runs `work` to its end, a step per slice; a yielded handle is synced on a thread before the next step. Calls `done`
- * once with what the work returned or threw. Returns what ends it sooner, with a reason that is thrown into it at once.
+ * Runs `work`, one step per slice. A yielded handle is synced asynchronously before the next step.
+ * Calls `done` once with the result or error. Returns a cancel function, which throws its reason
+ * into the generator immediately.
  */
 export function runInSlices<T>(
   work: Generator<FileHandle | void, T>,

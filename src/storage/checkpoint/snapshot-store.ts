@@ -1,10 +1,10 @@
 /**
- * Writes checkpoints into files, and makes each the newest one in a single step. Data files never change once a
- * manifest names them; a manifest is put in place by temp → sync → rename → folder sync (rule S1), and nothing else
+ * The `SnapshotStore` on files. Data files are immutable once a manifest references them. A
+ * manifest is installed by temp file, sync, rename and directory sync (rule S1), and only that
  * makes a checkpoint the newest (rules S4, S5).
  */
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { FileError, type FileFolder } from '../../platform/files.ts';
+import { type OpenPageImages, PAGE_SIZE, type PageImages } from '../../../wasm/page-store.ts';
+import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
 import { assert, must } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type {
@@ -15,30 +15,29 @@ import type {
   SnapshotReceiver,
   SnapshotStore,
 } from '../contract.ts';
-import { settle, storageFailed } from '../file-io.ts';
+import { readFully, settle, storageFailed } from '../file-io.ts';
 import { CHECKPOINT_LEVEL_BYTES } from '../limits.ts';
-import { checkRest } from './check-rest.ts';
+import { BlockReader } from './block-file.ts';
 import { CheckpointFiles } from './checkpoint-files.ts';
-import { checkpointImages } from './images.ts';
-import { KeptCheckpoints } from './kept-checkpoints.ts';
-import { decodeManifest, type GenerationFile } from './manifest.ts';
+import { GenerationReader } from './generation.ts';
+import { RetainedCheckpoints } from './kept-checkpoints.ts';
+import { decodeManifest, encodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 import { firstToMerge } from './merge-plan.ts';
 import { Merger } from './merger.ts';
-import { openReader } from './reader.ts';
 import { Receiver } from './receiver.ts';
 import { runInSlices, type Slice } from './slices.ts';
 import { writeDataFile } from './write-data-file.ts';
 
-/** What a snapshot store is made of. */
 export interface SnapshotStoreOptions {
   /** The folder; the caller holds its lock. */
   readonly folder: FileFolder;
-  /** First part of the files' names; stores that share a folder need different ones. Default `checkpoint`. */
+  /** File name prefix. Stores that share a folder need different ones. Default `checkpoint`. */
   readonly prefix?: string | undefined;
   readonly levelBytes?: number | undefined;
   /**
-   * Whoever reads pages checks their hashes, so `open` need not read them all: it checks so many bytes of the newest files,
-   * what leads to the pages of the others, and leaves the rest to `checkRest`. Default: everything.
+   * Bytes of the newest files that `open` verifies fully. Of older files it verifies all but the
+   * page images, and leaves those to `checkRest`. This is safe if readers of pages check their
+   * hashes. Default: everything.
    */
   readonly checkBytes?: number | undefined;
 }
@@ -58,7 +57,7 @@ export function createSnapshotStore(options: SnapshotStoreOptions): SnapshotStor
 
 class FileSnapshotStore implements SnapshotStore {
   readonly #files: CheckpointFiles;
-  readonly #kept: KeptCheckpoints;
+  readonly #retained: RetainedCheckpoints;
   readonly #merger: Merger;
   readonly #levelBytes: number;
   #receiver: Receiver | null = null;
@@ -68,36 +67,39 @@ class FileSnapshotStore implements SnapshotStore {
   constructor(options: SnapshotStoreOptions) {
     const { folder, prefix = 'checkpoint', checkBytes } = options;
     this.#files = new CheckpointFiles(folder, prefix, checkBytes);
-    this.#kept = new KeptCheckpoints(this.#files, (part) => this.#receiver?.owns(part) === true);
+    this.#retained = new RetainedCheckpoints(
+      this.#files,
+      (part) => this.#receiver?.owns(part) === true,
+    );
     this.#levelBytes = options.levelBytes ?? CHECKPOINT_LEVEL_BYTES;
-    this.#merger = new Merger(this.#files, this.#kept, this.#levelBytes);
+    this.#merger = new Merger(this.#files, this.#retained, this.#levelBytes);
   }
 
   get newest(): CheckpointMeta | null {
-    return this.#kept.newest?.meta ?? null;
+    return this.#retained.newest?.meta ?? null;
   }
 
   get previousIndex(): number {
-    return this.#kept.previous?.meta.index ?? 0;
+    return this.#retained.previous?.meta.index ?? 0;
   }
 
   get failure(): QuorliteError | null {
-    return this.#kept.error;
+    return this.#retained.error;
   }
 
   get bytes(): number {
-    return this.#kept.bytes;
+    return this.#retained.bytes;
   }
 
   prepare(slice: Slice, done: Done): void {
-    runInSlices(this.#kept.prepare(), slice, (error) => {
+    runInSlices(this.#retained.prepare(), slice, (error) => {
       done(settle(this.#files.label, error, () => {}));
     });
   }
 
   open(): ReturnType<SnapshotStore['open']> {
     try {
-      return this.#kept.open();
+      return this.#retained.open();
     } catch (error) {
       if (error instanceof FileError) throw storageFailed(this.#files.label, error, 'unknown');
       throw error;
@@ -118,7 +120,7 @@ class FileSnapshotStore implements SnapshotStore {
       const since = this.newest?.index ?? 0;
       const refusal =
         stopped ??
-        this.#kept.error ??
+        this.#retained.error ??
         (cut.since === 0 || cut.since === since ? null : stale(cut, since));
       if (refusal === null) stop = this.#write(cut, slice, done, mergeBytes);
       else {
@@ -138,60 +140,66 @@ class FileSnapshotStore implements SnapshotStore {
     mergeBytes: number,
   ): (reason: Error) => void {
     const merged = this.#toMerge(cut, mergeBytes);
-    /** What stays as it is; some of it may be merged meanwhile. */
+    /**
+     * The files that the new checkpoint reuses. A background merge may replace some of them
+     * meanwhile.
+     */
     const older = (): readonly GenerationFile[] => {
-      const { files } = this.#kept;
+      const { files } = this.#retained;
       return cut.since === 0 ? [] : files.slice(0, files.length - merged.length);
     };
     const name = this.#files.newName();
     const work = writeDataFile(this.#files, name, { cut, merged, whole: older().length === 0 });
     return runInSlices(work, slice, (error, file) => {
       const failure = settle(this.#files.label, error, () => {
-        this.#kept.switchTo(cut.meta, [...older(), must(file)], this.#kept.fallback());
+        this.#retained.switchTo(cut.meta, [...older(), must(file)], this.#retained.fallback());
       });
-      // Unless its manifest may be in force.
-      if (failure !== null && this.#kept.error === null) this.#files.forget(name);
+      // After an ambiguous failure, a manifest may reference the file.
+      if (failure !== null && this.#retained.error === null) this.#files.forget(name);
       this.#release();
       done(failure);
     });
   }
 
-  /** The newest files, which `cut` takes along: at most `mostBytes`, and none that is being merged already. */
+  /**
+   * The newest files to merge with `cut`: at most `mostBytes`, and none that the background merge
+   * is using.
+   */
   #toMerge({ since, pages }: CheckpointCut, mostBytes: number): readonly GenerationFile[] {
     if (since === 0) return [];
-    const { files } = this.#kept;
+    const { files } = this.#retained;
     const { taken } = this.#merger;
     const sizes = files.slice(taken).map(({ bytes }) => bytes);
-    // In the place of those stands a base that nothing outgrows.
+    // An infinite base represents those files, so that the plan never includes it.
     if (taken > 0) sizes.unshift(Number.POSITIVE_INFINITY);
     const from = firstToMerge(sizes, pages.length * PAGE_SIZE, this.#levelBytes, mostBytes);
     return files.slice(files.length - sizes.length + from);
   }
 
   merge(slice: Slice, done: Done): ((reason: QuorliteError) => void) | null {
-    // A checkpoint that is being written may take files along itself.
+    // A checkpoint in progress may be merging the same files.
     return this.#busy ? null : this.#merger.start(slice, done);
   }
 
   checkRest(slice: Slice, done: Done): (reason: QuorliteError) => void {
     return runInSlices(
-      checkRest(this.#files, () => this.#kept.newest),
+      checkRest(this.#files, () => this.#retained.newest),
       slice,
       (error) => done(settle(this.#files.label, error, () => {})),
     );
   }
 
   doubt(): void {
-    this.#files.setDoubted(true);
+    this.#files.setSuspectsCorruption(true);
   }
 
   read(check: boolean = false): SnapshotReader | null {
-    const manifest = this.#kept.newest;
+    const manifest = this.#retained.newest;
     return manifest === null ? null : openReader(this.#files, manifest, check);
   }
 
   images(): CheckpointImages | null {
-    const manifest = this.#kept.newest;
+    const manifest = this.#retained.newest;
     if (manifest === null) return null;
     return { meta: manifest.meta, files: checkpointImages(this.#files, manifest) };
   }
@@ -209,8 +217,8 @@ class FileSnapshotStore implements SnapshotStore {
         this.#exclusively(() => this.#install(whole, done));
       });
       this.#receiver = receiver;
-      this.#files.forgetParts((part) => receiver.owns(part));
-      receiver.findRoom();
+      this.#files.removeParts((part) => receiver.owns(part));
+      receiver.requireFreeSpace();
       return receiver;
     } catch (error) {
       if (error instanceof FileError) throw storageFailed(this.#files.label, error, 'unknown');
@@ -218,17 +226,20 @@ class FileSnapshotStore implements SnapshotStore {
     }
   }
 
-  /** Rule S4: all that can fail first, then the one switch. Older checkpoints do not reach the log that follows. */
+  /**
+   * Everything that can fail precedes the switch (rule S4). Older checkpoints are dropped, because
+   * the log no longer connects to them.
+   */
   #install(receiver: Receiver, done: Done): void {
     runInSlices(
       receiver.prepare(),
       (work) => work(),
       (error, files) => {
-        const failure = settle(this.#files.label, error ?? this.#kept.error, () => {
+        const failure = settle(this.#files.label, error ?? this.#retained.error, () => {
           const { meta } = receiver;
           const newest = this.newest?.index ?? 0;
           if (meta.index < newest) throw stale(receiver, newest);
-          this.#kept.switchTo(meta, must(files), null);
+          this.#retained.switchTo(meta, must(files), null);
           this.#merger.drop(stale(receiver, meta.index));
         });
         this.#receiver = null;
@@ -239,7 +250,7 @@ class FileSnapshotStore implements SnapshotStore {
     );
   }
 
-  /** One change of the set of checkpoints at a time (rule S11). */
+  /** Serialises changes to the set of checkpoints (rule S11). */
   #exclusively(work: () => void): void {
     if (this.#busy) {
       this.#waiting.push(work);
@@ -262,4 +273,125 @@ function stale(what: { readonly meta: CheckpointMeta }, newest: number): Quorlit
     'CONFLICT',
     `a checkpoint of index ${what.meta.index} does not follow the newest one, of index ${newest}`,
   );
+}
+
+/**
+ * Pins a checkpoint for streaming (rule S8). `read` throws `STORAGE_FAILED` on an I/O error, and
+ * with `check` `CORRUPT` on a bad checksum.
+ */
+function openReader(files: CheckpointFiles, manifest: Manifest, check: boolean): SnapshotReader {
+  const unpin = files.pin(manifest);
+  const handles: (FileHandle | undefined)[] = [];
+  const checked: (BlockReader | undefined)[] = [];
+  return {
+    meta: manifest.meta,
+    files: manifest.files.map(({ name, bytes }) => ({ name, bytes })),
+    manifest: encodeManifest(manifest),
+    read(file, offset, length) {
+      const { name, bytes } = manifest.files[file]!;
+      assert(offset + length <= bytes, () => `${name} has ${bytes} bytes`);
+      const out = new Uint8Array(length);
+      try {
+        handles[file] ??= files.folder.open(name, { create: false });
+        if (check) {
+          checked[file] ??= new BlockReader(
+            handles[file],
+            manifest.files[file]!,
+            `${files.label}/${name}`,
+            true,
+          );
+          checked[file].read(out, offset);
+          return out;
+        }
+        const count = readFully(handles[file], out, offset);
+        if (count < length) throw new FileError('io', `${name} is truncated`);
+        return out;
+      } catch (error) {
+        if (error instanceof FileError) throw storageFailed(files.label, error, 'unknown');
+        throw error;
+      }
+    },
+    close() {
+      for (const handle of handles) handle?.close();
+      handles.length = 0;
+      unpin();
+    },
+  };
+}
+
+/**
+ * Gives a page store access to a checkpoint's files, oldest first. Each file is pinned while it is
+ * open.
+ */
+function checkpointImages(files: CheckpointFiles, manifest: Manifest): PageImages[] {
+  return manifest.files.map((file) => ({ name: file.name, open: () => openImages(files, file) }));
+}
+
+function openImages(files: CheckpointFiles, file: GenerationFile): OpenPageImages {
+  const unpin = files.pinNames([file.name]);
+  let reader: GenerationReader;
+  try {
+    reader = new GenerationReader(files.folder, file, false);
+  } catch (error) {
+    unpin();
+    throw failed(files, error);
+  }
+  return {
+    pageCount: reader.pageCount,
+    index: () => guarded(files, () => reader.index()),
+    read: (image, out) => guarded(files, () => reader.readImageInPlace(image, out)),
+    close: () => {
+      try {
+        guarded(files, () => reader.close());
+      } finally {
+        unpin();
+      }
+    },
+  };
+}
+
+function guarded<T>(files: CheckpointFiles, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw failed(files, error);
+  }
+}
+
+function failed(files: CheckpointFiles, error: unknown): unknown {
+  return error instanceof FileError ? storageFailed(files.label, error, 'unknown') : error;
+}
+
+/**
+ * Verifies the partly checked files of `current()`, which may change meanwhile. Throws `CORRUPT` or
+ * `FileError`.
+ */
+function* checkRest(files: CheckpointFiles, current: () => Manifest | null): Generator<void, void> {
+  for (;;) {
+    const manifest = current();
+    const file = manifest && files.partlyChecked(manifest);
+    if (!file) return;
+    try {
+      yield* checkFile(files, file);
+    } catch (error) {
+      const damaged = error instanceof FileError || error instanceof QuorliteError;
+      const isNeeded = current()?.files.some(({ name }) => name === file.name) === true;
+      if (!damaged || isNeeded) throw error;
+    }
+  }
+}
+
+function* checkFile(files: CheckpointFiles, file: GenerationFile): Generator<void, void> {
+  const unpin = files.pinNames([file.name]);
+  try {
+    const reader = new GenerationReader(files.folder, file, false);
+    try {
+      yield* reader.checks();
+      files.checked(file.name);
+    } finally {
+      reader.close();
+    }
+  } finally {
+    unpin();
+  }
 }

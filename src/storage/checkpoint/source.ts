@@ -1,4 +1,4 @@
-/** What a new generation is written from: a cut, generations that follow each other (a merge), or one over the other. */
+/** Sources for a new generation: a cut, a merge of consecutive generations, or both. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { must } from '../../wire/assert.ts';
 import { keyOfBytes } from '../byte-key.ts';
@@ -6,7 +6,6 @@ import type { CheckpointCut, SectionDelta } from '../contract.ts';
 import { PartedMap } from '../parted-map.ts';
 import type { GenerationReader, GenerationSource, IndexedPage, SourcePage } from './generation.ts';
 
-/** The pages and pairs of the cut as they are. */
 export function cutSource(cut: CheckpointCut): GenerationSource {
   return {
     pageCount: cut.meta.pageCount,
@@ -17,12 +16,10 @@ export function cutSource(cut: CheckpointCut): GenerationSource {
   };
 }
 
-/** What a cut tells of pages and pairs. */
 interface Changes extends Pick<CheckpointCut, 'pages' | 'page' | 'sections'> {
   readonly pageCount: number;
 }
 
-/** Nothing, on top of layers the newest of which had `pageCount` pages. */
 function noChanges(pageCount: number): Changes {
   return {
     pageCount,
@@ -38,9 +35,9 @@ function changesOf(cut: CheckpointCut): Changes {
 }
 
 /**
- * The cut, if there is one, and `layers`, oldest first, as one. With `whole` the first layer is a base: what is not there, a deleted pair or
- * an all-zero page, need not be told. Else it must be, since older generations may say otherwise. Memory holds one block
- * and a piece of the index per layer.
+ * Merges `layers` (oldest first) and an optional cut. With `whole` the result is a base, which
+ * omits deleted pairs and all-zero pages. A delta must record them to override older generations.
+ * Memory holds one block and one index chunk per layer.
  */
 export function mergedSource(
   cut: CheckpointCut | null,
@@ -56,11 +53,11 @@ export function mergedSource(
   };
 }
 
-/** A layer whose pages are gone through. */
+/** A cursor over the pages of one layer. */
 interface Run {
   readonly layer: GenerationReader;
   readonly pages: Iterator<IndexedPage>;
-  /** The page where it stands; null behind the last one. */
+  /** The current page; null at the end. */
   head: IndexedPage | null;
 }
 
@@ -73,7 +70,7 @@ function* mergedPages(
 ): IterableIterator<SourcePage> {
   const { pageCount } = changes;
   const runs = layers.map((layer) => startRun(layer));
-  // Pages behind it were cut off once: older generations must not tell what is there now.
+  // Pages after this one were truncated at some point, so older generations must not supply them.
   const cutOff = whole ? pageCount : Math.min(...layers.map((layer) => layer.pageCount));
   const buffer = new Uint8Array(PAGE_SIZE);
   let next = 0;
@@ -112,7 +109,10 @@ function lowestHead(runs: readonly Run[]): number {
   return lowest;
 }
 
-/** What the newest layer that knows the page says; no layer when it is all zero, as it is when it was cut off since. */
+/**
+ * The page's state in the newest layer that has it. `layer` is null if the page is all zero or was
+ * truncated since.
+ */
 function newestState(
   runs: readonly Run[],
   page: number,
@@ -137,7 +137,7 @@ function mergedSections(
   }));
 }
 
-/** Newest first, so that memory holds the keys of the newer layers only. */
+/** Newest first, so that only the keys of the newer layers are held in memory. */
 function* mergedEntries(
   section: string,
   delta: SectionDelta | undefined,

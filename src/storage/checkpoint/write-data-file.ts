@@ -1,4 +1,4 @@
-/** Writes a data file of a checkpoint, slice by slice, with a sync now and then; `../limits.ts` says how often. */
+/** Writes a checkpoint's data file in slices, with periodic syncs. */
 import type { FileHandle } from '../../platform/files.ts';
 import type { CheckpointCut } from '../contract.ts';
 import { CHECKPOINT_BLOCK_BYTES, CHECKPOINT_SYNC_BYTES } from '../limits.ts';
@@ -7,19 +7,18 @@ import { openGenerations, writeGeneration } from './generation.ts';
 import type { GenerationFile } from './manifest.ts';
 import { cutSource, mergedSource } from './source.ts';
 
-/** What goes into one data file. */
 export interface FileContent {
-  /** What changed since the newest checkpoint; null when older files are merged and nothing is added. */
+  /** Changes since the newest checkpoint; null for a pure merge. */
   readonly cut: CheckpointCut | null;
-  /** Files that it takes the place of, oldest first. */
+  /** The files that it replaces, oldest first. */
   readonly merged: readonly GenerationFile[];
-  /** Whether nothing older is left beneath it: a base. */
+  /** Whether the file is a base. */
   readonly whole: boolean;
 }
 
 /**
- * Writes file `name`. Yields to pause; a yielded handle wants to be synced. Releases the cut as soon as it is written. Nothing
- * names the file yet.
+ * Writes file `name` without adding it to a manifest. Yields between slices, and yields the handle
+ * to request a sync. Releases the cut as soon as it is written.
  */
 export function* writeDataFile(
   files: CheckpointFiles,
@@ -52,7 +51,7 @@ function* writeContent(
   name: string,
   { cut, merged, whole }: FileContent,
 ): Generator<FileHandle | void, GenerationFile> {
-  // Checked again as they are read: rot must not pass into a file with new checksums.
+  // Verify while reading, so that corruption does not get fresh checksums.
   const layers = openGenerations(files.folder, merged, true);
   try {
     const source =
@@ -61,7 +60,7 @@ function* writeContent(
     for (let slices = 1; ; slices++) {
       const next = work.next();
       if (next.done === true) return next.value;
-      // Syncing now and then keeps the last sync, and everybody else's, short.
+      // Periodic syncs keep the final sync short, and also the log's syncs on the same disk.
       if (slices % (CHECKPOINT_SYNC_BYTES / CHECKPOINT_BLOCK_BYTES) === 0) yield handle;
       yield;
     }

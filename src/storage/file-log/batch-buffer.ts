@@ -1,11 +1,11 @@
 /**
- * Gathers the records of one batch in a reused buffer, so that a batch is one write call; `../limits.ts` says how much
- * of it is kept. Large entries are not copied into it.
+ * Collects the records of a batch in a reusable buffer, so that the batch takes one write call.
+ * Large entries are referenced instead of copied.
  */
 import { LOG_BUFFER_KEEP_BYTES } from '../limits.ts';
 import { alignRecord, digestEntry, RECORD_HEADER_BYTES, writeHeader } from './record.ts';
 
-/** What every record repeats of the log's state; the store owns one and keeps it current. */
+/** The log's current state, which every record header repeats. */
 export interface LogState {
   salt: number;
   segmentBytes: number;
@@ -26,11 +26,14 @@ export interface LogState {
   oldestGeneration: number;
 }
 
-/** Buffer of one batch. Usage: `begin`, `add` per entry, `finish`; repeat; `pieces()`; `clear`. */
+/** Call `begin`, `add` for each entry and `finish` for each record, then `pieces` and `clear`. */
 export class BatchBuffer {
+  /** Whether a record was begun and is not finished yet. */
+  open = false;
+  empty = true;
   #buffer: Uint8Array = new Uint8Array(16 * 1024);
   #length = 0;
-  /** Entries that stand between two bytes of the buffer, and their bytes together. */
+  /** Uncopied entries, with the buffer offsets at which they belong. */
   readonly #large: { readonly at: number; readonly entry: Uint8Array }[] = [];
   #largeBytes = 0;
   #start = 0;
@@ -38,21 +41,11 @@ export class BatchBuffer {
   #count = 0;
   #digest = 0;
   #firstIndex = 0;
-  #open = false;
   readonly #largest: number;
 
-  /** `largest`: bytes of an entry that is gathered. */
+  /** Entries larger than `largest` bytes are not copied. */
   constructor(largest: number = Number.POSITIVE_INFINITY) {
     this.#largest = largest;
-  }
-
-  /** Whether a record was begun and not finished. */
-  get open(): boolean {
-    return this.#open;
-  }
-
-  get length(): number {
-    return this.#length + this.#largeBytes;
   }
 
   /** Starts a record whose first entry (or next one, without entries) has `firstIndex`. */
@@ -64,10 +57,10 @@ export class BatchBuffer {
     this.#count = 0;
     this.#digest = 0;
     this.#firstIndex = firstIndex;
-    this.#open = true;
+    this.open = true;
+    this.empty = false;
   }
 
-  /** Appends one entry's record. */
   add(entry: Uint8Array): void {
     if (entry.length > this.#largest) {
       this.#large.push({ at: this.#length, entry });
@@ -81,7 +74,7 @@ export class BatchBuffer {
     this.#digest = digestEntry(this.#digest, entry);
   }
 
-  /** Completes the record from `state`, whose `sequence` and `crc` move on to it. */
+  /** Writes the record's header from `state`, and advances `state.sequence` and `state.crc`. */
   finish(state: LogState, flags = 0): void {
     const bytes = this.#length - this.#start + this.#largeBytes - this.#largeBefore;
     const length = alignRecord(bytes);
@@ -110,10 +103,10 @@ export class BatchBuffer {
       compactedTerm: state.compactedTerm,
       oldestGeneration: state.oldestGeneration,
     });
-    this.#open = false;
+    this.open = false;
   }
 
-  /** The finished records, one behind the other: views, valid until `clear`. */
+  /** The finished records in order, as views that are valid until `clear`. */
   pieces(): Uint8Array[] {
     const pieces: Uint8Array[] = [];
     let from = 0;
@@ -125,12 +118,13 @@ export class BatchBuffer {
     return pieces;
   }
 
-  /** Forgets everything; gives a buffer back that one huge batch made large. */
+  /** Also shrinks the buffer after an unusually large batch. */
   clear(): void {
     this.#length = 0;
     this.#large.length = 0;
     this.#largeBytes = 0;
-    this.#open = false;
+    this.empty = true;
+    this.open = false;
     if (this.#buffer.length > LOG_BUFFER_KEEP_BYTES) {
       this.#buffer = new Uint8Array(LOG_BUFFER_KEEP_BYTES);
     }

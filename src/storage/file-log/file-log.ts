@@ -1,11 +1,11 @@
 /**
- * When an entry counts as stored: the log in files, with one write and one sync for all that waits; sizes are in
- * `../limits.ts`. Hard state and entries share one ordered stream of records (rule D1) in preallocated segments.
+ * The write-ahead log on files. Hard state and entries share one ordered stream of records (rule
+ * D1) in preallocated segments.
  *
- * Group commit: one write call and one sync per batch; what is appended while a sync is in flight is the next batch.
- * With a healthy disk the sync blocks and `done` is called before `append` returns; after a slow sync it runs on a
- * thread until the disk is fast again. `append` may be called from inside a `done`: it is queued, and its own `done`
- * comes after those of all earlier appends.
+ * Group commit: each batch takes one write call and one sync, and appends that arrive meanwhile
+ * form the next batch. On a healthy disk the sync blocks, and `done` is called before `append`
+ * returns. After a slow sync, syncs run on a thread until the disk is fast again. A `done` callback
+ * may call `append`; callbacks always run in append order.
  */
 import type { Clock, Entropy, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { FileError, FileFolder } from '../../platform/files.ts';
@@ -16,42 +16,55 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { LogStore, RecoveredLog, SyncMode } from '../contract.ts';
 import { fileErrorOf, storageFailed } from '../file-io.ts';
 import {
+  HEALTHY_SYNCS,
   LOG_CLAIM_MS,
   LOG_SEGMENT_BYTES,
   LOG_SEGMENT_BYTES_MIN,
   LOG_SLICE_BYTES,
+  SLOW_SYNC_MS,
 } from '../limits.ts';
-import { Accepted } from './accepted.ts';
-import { BatchQueue, type Done, type Item } from './batch-queue.ts';
-import { LogTail, TAIL_BYTES } from './log-tail.ts';
+import { type LogChange, LogTail, TAIL_BYTES } from './log-tail.ts';
 import { openLog } from './open-log.ts';
 import { alignRecord, RECORD_HEADER_BYTES } from './record.ts';
 import { type SegmentFile, SegmentPool } from './segment-pool.ts';
-import { SyncPolicy } from './sync-policy.ts';
 
-/** What a file log is made of. */
 export interface FileLogOptions {
   /** The folder; the caller holds its lock. */
   readonly folder: FileFolder;
   readonly sync: SyncMode;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Source of the log's salt; without one, a client's bytes could pass for a record behind a torn one. */
+  /**
+   * Source of the log's salt. Without a salt, client data after a torn write could be mistaken for
+   * a record.
+   */
   readonly entropy?: Entropy | undefined;
-  /** First part of the files' names; logs that share a folder need different ones. Default `log`. */
+  /** File name prefix. Logs that share a folder need different ones. Default `log`. */
   readonly prefix?: string | undefined;
   /** Bytes of a segment. Default 8 MiB; a batch that needs more gets a larger segment of its own. */
   readonly segmentBytes?: number | undefined;
-  /** Bytes that are written in one turn of the loop. Default 1 MiB. */
+  /** Bytes written per event-loop iteration. Default 1 MiB. */
   readonly sliceBytes?: number | undefined;
-  /** Is told how long each sync took. */
-  readonly syncs?: SyncPolicy['durations'];
+  /** Receives the duration of each sync. */
+  readonly syncs?: { observe(ms: number): void } | undefined;
 }
 
 const PREFIX = 'log';
 
-/** Where the work on the current batch stands. */
-type Stage = 'pick' | 'room' | 'encode' | 'write' | 'deliver';
+/**
+ * The stages of a batch, in order. `reserve` finds space in a segment, and `deliver` runs the
+ * callbacks.
+ */
+type Stage = 'pick' | 'reserve' | 'encode' | 'write' | 'deliver';
+
+type Done = (error: Error | null) => void;
+
+interface QueuedChange extends LogChange {
+  /** Upper bound of the bytes that it adds to a segment. */
+  readonly bytes: number;
+  readonly queuedAt: number;
+  readonly done: Done;
+}
 
 /**
  * A log in `options.folder`.
@@ -79,26 +92,35 @@ class FileLog implements LogStore {
   readonly #segmentBytes: number;
   readonly #sliceBytes: number;
   readonly #pool: SegmentPool;
-  readonly #policy: SyncPolicy = new SyncPolicy();
+  readonly #syncDurations: FileLogOptions['syncs'];
   /** Null until the log is opened. */
   #tail: LogTail | null = null;
-  readonly #queue: BatchQueue = new BatchQueue();
+  #waiting: QueuedChange[] = [];
+  /** The changes being written together; empty once their callbacks have run. */
+  #batch: QueuedChange[] = [];
+  #batchBytes = 0;
   #stage: Stage = 'pick';
   /** The next segment, when the batch had to wait for it. */
   #next: SegmentFile | null = null;
   #busy = false;
   #syncsInFlight = 0;
+  /** Fast syncs still needed after a slow one before syncs may block the event loop again (rule P7). */
+  #fastSyncsNeeded = 0;
   #timer: TimerHandle | null = null;
   #claimTimer: TimerHandle | null = null;
   #error: QuorliteError | null = null;
+  #rejecting = false;
   #closed = false;
 
-  readonly #accepted: Accepted = new Accepted();
+  // The log's bounds once everything queued is written. Each new call is checked against them.
+  #nextIndex: LogIndex = 1;
+  #compacted: LogIndex = 0;
+  #term: Term = 0;
 
   constructor(options: FileLogOptions) {
     this.#folder = options.folder;
     this.#mode = options.sync;
-    this.#policy.durations = options.syncs;
+    this.#syncDurations = options.syncs;
     this.#clock = options.clock;
     this.#timers = options.timers;
     this.#entropy = options.entropy;
@@ -125,7 +147,9 @@ class FileLog implements LogStore {
       });
       const isDurable = this.#mode.mode === 'durable';
       this.#tail = new LogTail(this.#pool, state, live, isDurable, this.#sliceBytes);
-      this.#accepted.start(state.nextIndex, state.compactedIndex, state.term);
+      this.#nextIndex = state.nextIndex;
+      this.#compacted = state.compactedIndex;
+      this.#term = state.term;
       this.#tail.claim();
       this.#pool.prepare();
       return recovered;
@@ -137,16 +161,40 @@ class FileLog implements LogStore {
   }
 
   append(write: StorageWrite, done: Done): void {
-    this.#enqueue('append', write, 0, 0, this.#accepted.append(write), done);
+    const { hardState, entries } = write;
+    if (hardState !== null) {
+      assert(hardState.term >= this.#term, 'the term never goes back');
+      this.#term = hardState.term;
+    }
+    let bytes = alignRecord(RECORD_HEADER_BYTES + 1);
+    if (entries.length > 0) {
+      const first = entries[0]!.index;
+      assert(
+        first > this.#compacted && first <= this.#nextIndex,
+        () => `appending ${first} to a log of ${this.#compacted + 1} to ${this.#nextIndex - 1}`,
+      );
+      let index = first;
+      for (const entry of entries) {
+        assert(entry.index === index, 'entries of one write are gapless');
+        index++;
+        bytes += entry.bytes.length;
+      }
+      this.#nextIndex = index;
+    }
+    this.#enqueue('append', write, 0, 0, bytes, done);
   }
 
   compact(index: LogIndex, term: Term): void {
-    if (!this.#accepted.compact(index)) return;
+    if (index <= this.#compacted) return;
+    assert(index < this.#nextIndex, () => `compacting to ${index}, the log ends before it`);
+    this.#compacted = index;
     this.#enqueue('compact', null, index, term, RECORD_HEADER_BYTES, ignore);
   }
 
   reset(index: LogIndex, term: Term, done: Done): void {
-    this.#accepted.reset(index);
+    assert(index >= this.#compacted, () => `reset to ${index}, which is compacted`);
+    this.#compacted = index;
+    this.#nextIndex = index + 1;
     this.#enqueue('reset', null, index, term, RECORD_HEADER_BYTES, done);
   }
 
@@ -155,8 +203,8 @@ class FileLog implements LogStore {
   }
 
   stalledMs(): number {
-    const { oldest } = this.#queue;
-    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.since;
+    const oldest = this.#batch[0] ?? this.#waiting[0];
+    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.queuedAt;
   }
 
   get bytes(): number {
@@ -164,7 +212,7 @@ class FileLog implements LogStore {
   }
 
   #enqueue(
-    kind: Item['kind'],
+    kind: LogChange['kind'],
     write: StorageWrite | null,
     index: LogIndex,
     term: Term,
@@ -174,13 +222,16 @@ class FileLog implements LogStore {
     assert(this.#tail !== null, 'a log is opened before it is used');
     assert(!this.#closed, 'a closed log takes nothing more');
     this.#closed = kind === 'close';
-    const since = this.#clock.monotonicMs();
-    this.#queue.push({ kind, write, index, term, bytes, since, done });
-    if (this.#error !== null) this.#queue.refuse(this.#error);
+    const queuedAt = this.#clock.monotonicMs();
+    this.#waiting.push({ kind, write, index, term, bytes, queuedAt, done });
+    if (this.#error !== null) this.#rejectAll(this.#error);
     else if (!this.#busy) this.#run(this.#tail);
   }
 
-  /** Works until the queue is empty, or something is waited for that calls it again: a sync on a thread, or another turn. */
+  /**
+   * Processes batches until the queue is empty or a stage must wait. The awaited operation then
+   * calls this again.
+   */
   #run(tail: LogTail): void {
     this.#busy = true;
     while (this.#error === null) {
@@ -190,11 +241,11 @@ class FileLog implements LogStore {
       }
       try {
         if (this.#stage === 'pick') {
-          if (!this.#queue.take(this.#segmentBytes - RECORD_HEADER_BYTES - TAIL_BYTES)) {
+          if (!this.#takeBatch()) {
             this.#claimLater(tail);
             break;
           }
-          this.#stage = 'room';
+          this.#stage = 'reserve';
         }
         if (!this.#advance(tail)) return;
       } catch (error) {
@@ -204,9 +255,32 @@ class FileLog implements LogStore {
     this.#busy = false;
   }
 
-  /** One stage of the batch; false while something is waited for. */
+  /** Takes as many waiting changes as fit a segment, but at least one. A close is a batch of its own. */
+  #takeBatch(): boolean {
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return false;
+    const capacity = this.#segmentBytes - RECORD_HEADER_BYTES - TAIL_BYTES;
+    let count = 0;
+    let bytes = 0;
+    for (const change of waiting) {
+      if (count > 0 && (bytes + change.bytes > capacity || change.kind === 'close')) break;
+      bytes += change.bytes;
+      count++;
+    }
+    this.#batchBytes = bytes;
+    if (count === waiting.length) {
+      this.#waiting = this.#batch;
+      this.#batch = waiting;
+    } else {
+      this.#batch = waiting.splice(0, count);
+    }
+    return true;
+  }
+
+  /** Runs one stage of the batch. Returns false if it must wait. */
   #advance(tail: LogTail): boolean {
-    const { batch, batchBytes: bytes } = this.#queue;
+    const batch = this.#batch;
+    const bytes = this.#batchBytes;
     if (this.#stage === 'encode') {
       this.#stage = tail.encode(batch) ? 'write' : 'deliver';
       return this.#stage === 'write' || !tail.mustSync || this.#sync(tail);
@@ -222,7 +296,8 @@ class FileLog implements LogStore {
     }
     const fits = tail.fits(bytes);
     const last = batch[0]!.kind === 'close';
-    // Rule D7: the old segment is synced before anything goes to a new one. A close syncs, claims, and syncs the claim.
+    // The old segment is synced before a new one is written (rule D7). A close syncs, writes a
+    // claim, and syncs again.
     if ((!fits || last) && !tail.isSynced) return this.#sync(tail);
     if (!fits && !last) {
       const file = this.#next ?? this.#provide(tail, RECORD_HEADER_BYTES + bytes + TAIL_BYTES);
@@ -234,7 +309,7 @@ class FileLog implements LogStore {
     return true;
   }
 
-  /** A segment of so many bytes; null when it takes a while to make. */
+  /** Returns a segment of at least `bytes`, or null if one must be prepared first. */
   #provide(tail: LogTail, bytes: number): SegmentFile | null {
     return this.#pool.provide(bytes, (error, file) => {
       this.#next = file;
@@ -243,25 +318,31 @@ class FileLog implements LogStore {
     });
   }
 
-  /** Syncs the active segment; false when it goes on on a thread. */
+  /** Syncs the active segment. Returns false if the sync continues on a thread. */
   #sync(tail: LogTail): boolean {
-    const { handle } = tail.active;
+    const { handle } = tail.active.file;
     const through = tail.written;
     const start = this.#clock.monotonicMs();
-    if (this.#policy.blocking) {
+    if (this.#fastSyncsNeeded === 0) {
       handle.sync();
-      this.#policy.observe(this.#clock.monotonicMs() - start);
+      this.#recordSync(this.#clock.monotonicMs() - start);
       tail.synced(through, this.#syncsInFlight > 0);
       return true;
     }
     this.#syncsInFlight++;
     handle.syncAsync((error) => {
       this.#syncsInFlight--;
-      this.#policy.observe(this.#clock.monotonicMs() - start);
+      this.#recordSync(this.#clock.monotonicMs() - start);
       this.#afterSync(tail, through, error);
       if (this.#error === null) this.#run(tail);
     });
     return false;
+  }
+
+  #recordSync(ms: number): void {
+    this.#syncDurations?.observe(ms);
+    if (ms > SLOW_SYNC_MS) this.#fastSyncsNeeded = HEALTHY_SYNCS;
+    else if (this.#fastSyncsNeeded > 0) this.#fastSyncsNeeded--;
   }
 
   #afterSync(tail: LogTail, through: number, error: FileError | null): void {
@@ -274,7 +355,7 @@ class FileLog implements LogStore {
     }
   }
 
-  /** Syncs what was written when the mode's interval is over. */
+  /** Schedules the periodic sync of the `interval` mode. */
   #syncLater(tail: LogTail): void {
     if (this.#mode.mode !== 'interval' || this.#timer !== null || this.#closed) return;
     this.#timer = this.#timers.after(this.#mode.ms, () => {
@@ -283,8 +364,8 @@ class FileLog implements LogStore {
       const through = tail.written;
       const start = this.#clock.monotonicMs();
       this.#syncsInFlight++;
-      tail.active.handle.syncAsync((error) => {
-        this.#policy.durations?.observe(this.#clock.monotonicMs() - start);
+      tail.active.file.handle.syncAsync((error) => {
+        this.#syncDurations?.observe(this.#clock.monotonicMs() - start);
         this.#syncsInFlight--;
         this.#afterSync(tail, through, error);
         if (this.#error !== null || this.#closed) return;
@@ -294,7 +375,10 @@ class FileLog implements LogStore {
     });
   }
 
-  /** Claims when the log has been idle for a moment: a busy log's next record carries the claim, at no cost. */
+  /**
+   * Writes a claim once the log has been idle briefly. On a busy log, the next record's header
+   * serves as the claim.
+   */
   #claimLater(tail: LogTail): void {
     if (this.#claimTimer !== null || tail.isClaimed) return;
     this.#claimTimer = this.#timers.after(LOG_CLAIM_MS, () => {
@@ -310,8 +394,20 @@ class FileLog implements LogStore {
 
   #deliver(): void {
     this.#stage = 'pick';
-    if (this.#queue.batch[0]!.kind === 'close') this.#closeFiles();
-    this.#queue.answer();
+    const batch = this.#batch;
+    if (batch[0]!.kind === 'close') this.#closeFiles();
+    for (let i = 0; i < batch.length; i++) batch[i]!.done(null);
+    batch.length = 0;
+  }
+
+  /** Fails every queued change in order, including those that the callbacks queue. */
+  #rejectAll(error: Error): void {
+    if (this.#rejecting) return;
+    this.#rejecting = true;
+    this.#waiting = this.#batch.concat(this.#waiting);
+    this.#batch = [];
+    while (this.#waiting.length > 0) this.#waiting.shift()!.done(error);
+    this.#rejecting = false;
   }
 
   #closeFiles(): void {
@@ -323,17 +419,20 @@ class FileLog implements LogStore {
     this.#tail?.close();
   }
 
-  /** Rule D3: the first failure is final. Nothing of a batch that found no room is on the disk: a definite outcome. */
+  /**
+   * The first failure is final (rule D3). If no space could be reserved, nothing of the batch was
+   * written, so the outcome is definite.
+   */
   #fail(error: FileError): void {
-    const nothingWritten = error.kind === 'no-space' && this.#stage === 'room';
+    const nothingWritten = error.kind === 'no-space' && this.#stage === 'reserve';
     const outcome = nothingWritten ? 'not-applied' : 'unknown';
     this.#error = storageFailed(this.#folder.label, error, outcome);
     try {
       this.#closeFiles();
     } catch {
-      // Closing after a failure is a courtesy.
+      // The original error is the one to report.
     }
-    this.#queue.refuse(this.#error);
+    this.#rejectAll(this.#error);
   }
 }
 

@@ -1,22 +1,31 @@
 /**
- * Writes at the end of the log, goes on in a new file when one is full, and gives back what no record needs any more.
- * When to sync is up to whoever writes.
+ * Encodes and writes records at the end of the log, rolls over to new segments, and recycles
+ * compacted ones. The caller decides when to sync.
  */
 import type { StorageWrite } from '../../raft/contract.ts';
+import type { LogIndex, Term } from '../../wire/entry.ts';
 import { writeFully } from '../file-io.ts';
 import { BatchBuffer, type LogState } from './batch-buffer.ts';
-import type { Item } from './batch-queue.ts';
-import { activeOf } from './open-log.ts';
 import { RECORD_HEADER_BYTES, RECORD_OPENS } from './record.ts';
 import { type Seal, writeSeal } from './seal.ts';
 import type { LiveSegment, SegmentFile, SegmentPool } from './segment-pool.ts';
 
-/** Bytes of the empty record that claims what is before it as synced. */
+/**
+ * A claim is an empty record whose header states that all earlier records are synced. It lets
+ * recovery distinguish corruption from a torn write.
+ */
 const CLAIM_BYTES = RECORD_HEADER_BYTES;
-/** Room that every batch leaves behind it: for a claim, and for the seal of the segment. */
+/** Space reserved after each batch, for a claim and the segment's seal. */
 export const TAIL_BYTES: number = 2 * CLAIM_BYTES;
 
-/** See the file's comment. */
+/** One change to the log. `write` is set for an append; `index` and `term` for a compaction or reset. */
+export interface LogChange {
+  readonly kind: 'append' | 'compact' | 'reset' | 'close';
+  readonly write: StorageWrite | null;
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
 export class LogTail {
   readonly state: LogState;
   readonly #pool: SegmentPool;
@@ -24,20 +33,24 @@ export class LogTail {
   readonly #sliceBytes: number;
   readonly #buffer: BatchBuffer;
   #live: LiveSegment[];
-  /** Last record that is more than a claim; claims behind it need no sync. */
-  #solid: { sequence: number; crc: number };
-  /** What is left to write of the batch that was encoded last. */
+  /** The last record that is not a claim. Claims need no sync. */
+  #lastNonClaim: { sequence: number; crc: number };
+  /** The unwritten remainder of the current batch. */
   #unwritten: Uint8Array[] = [];
-  /** Last record that is in the file as a whole. */
-  #written: number;
-  /** Segments behind which the log goes on, while that is not synced. */
+  /** Sequence number of the last completely written record. A sync that starts now makes it durable. */
+  written: number;
+  /** The segment being written: the last of the live ones. */
+  active: LiveSegment;
+  /** Segments to seal once the opening record of their successor is synced. */
   readonly #seals: Seal[] = [];
   /** Once record `sequence` is synced, segments older than `oldest` are free. */
   #release = { sequence: 0, oldest: 0 };
-  /** Whether the batch that was written last has to be synced before it is answered. */
+  /** Whether the current batch must be synced before its callbacks run. */
   mustSync = false;
 
-  /** `isDurable`: what says that it must be synced is. `sliceBytes`: written by one call of `flush`. */
+  /**
+   * `isDurable`: writes with `mustSync` are synced. `sliceBytes`: the most that one `flush` writes.
+   */
   constructor(
     pool: SegmentPool,
     state: LogState,
@@ -50,85 +63,78 @@ export class LogTail {
     this.#pool = pool;
     this.state = state;
     this.#live = live;
+    this.active = live.at(-1)!;
     this.#isDurable = isDurable;
-    this.#solid = { sequence: state.sequence, crc: state.crc };
-    this.#written = state.sequence;
-  }
-
-  /** What a sync makes durable that begins now. */
-  get written(): number {
-    return this.#written;
+    this.#lastNonClaim = { sequence: state.sequence, crc: state.crc };
+    this.written = state.sequence;
   }
 
   get bytes(): number {
     return this.#live.reduce((sum, segment) => sum + segment.end, 0);
   }
 
-  /** The file that is written to. */
-  get active(): SegmentFile {
-    return activeOf(this.#live).file;
-  }
-
-  /** Whether the files are closed. */
   get closed(): boolean {
     return this.#live.length === 0;
   }
 
   /** Whether everything but claims is synced. */
   get isSynced(): boolean {
-    return this.state.synced >= this.#solid.sequence;
+    return this.state.synced >= this.#lastNonClaim.sequence;
   }
 
   /** Whether the last record is a claim. */
   get isClaimed(): boolean {
-    return this.state.sequence !== this.#solid.sequence;
+    return this.state.sequence !== this.#lastNonClaim.sequence;
   }
 
-  /** Whether the segment has room for a batch of `bytes`. */
   fits(bytes: number): boolean {
-    const { end, file } = activeOf(this.#live);
+    const { end, file } = this.active;
     return end + bytes + TAIL_BYTES <= file.bytes;
   }
 
-  /** Goes on in a new segment; all but claims is synced. Its opening record takes the place of a claim that was not synced yet. */
+  /**
+   * Switches to a new segment. Everything but claims must be synced. The opening record replaces an
+   * unsynced claim.
+   */
   roll(file: SegmentFile): void {
     const { state } = this;
-    const before = activeOf(this.#live);
+    const before = this.active;
     if (state.sequence > state.synced) {
-      state.sequence = this.#solid.sequence;
-      state.crc = this.#solid.crc;
+      state.sequence = this.#lastNonClaim.sequence;
+      state.crc = this.#lastNonClaim.crc;
       before.end -= CLAIM_BYTES;
-      this.#written = state.sequence;
+      this.written = state.sequence;
     }
     this.#seals.push({ segment: before, state: { ...state } });
     state.generation++;
     state.segmentBytes = file.bytes;
-    this.#live.push({ file, generation: state.generation, end: 0, maxIndex: 0 });
+    this.active = { file, generation: state.generation, end: 0, maxIndex: 0 };
+    this.#live.push(this.active);
     this.#buffer.begin(state.nextIndex);
     this.#buffer.finish(state, RECORD_OPENS);
     this.#pool.prepare();
   }
 
   /** Encodes a batch for `flush`; false when there is nothing to write. */
-  encode(batch: readonly Item[]): boolean {
+  encode(batch: readonly LogChange[]): boolean {
     const buffer = this.#buffer;
     this.mustSync = false;
-    for (const item of batch) {
-      if (item.write !== null) this.#encodeAppend(item.write);
-      else this.#encodeControl(item);
+    for (const change of batch) {
+      if (change.write !== null) this.#encodeAppend(change.write);
+      else this.#encodeControl(change);
     }
     if (buffer.open) buffer.finish(this.state);
-    // A mere commit hint goes with the next record.
-    if (buffer.length === 0) return false;
+    // A commit hint alone is written with the next record.
+    if (buffer.empty) return false;
     this.#unwritten = buffer.pieces();
-    this.#solid.sequence = this.state.sequence;
-    this.#solid.crc = this.state.crc;
+    this.#lastNonClaim.sequence = this.state.sequence;
+    this.#lastNonClaim.crc = this.state.crc;
     return true;
   }
 
-  /** Writes what was encoded, so much of it as one turn of the loop should; true when all is written. */
+  /** Writes up to one slice of the encoded batch. Returns true when all of it is written. */
   flush(): boolean {
-    const active = activeOf(this.#live);
+    const { active } = this;
     const pieces = this.#unwritten;
     for (let left = this.#sliceBytes; pieces.length > 0; ) {
       if (left === 0) return false;
@@ -140,7 +146,7 @@ export class LogTail {
       if (part === piece) pieces.shift();
       else pieces[0] = piece.subarray(part.length);
     }
-    this.#written = this.state.sequence;
+    this.written = this.state.sequence;
     this.#buffer.clear();
     return true;
   }
@@ -154,7 +160,7 @@ export class LogTail {
     if (this.#isDurable && write.mustSync) this.mustSync = true;
     if (hardState !== null) {
       if (hardState.term !== state.term || hardState.vote !== state.vote) {
-        // Synced in every mode: a vote that is forgotten may be given twice (rule E1).
+        // Synced in every mode, because a replica that loses its vote could vote twice (rule E1).
         this.mustSync = true;
         if (!buffer.open) buffer.begin(first);
       }
@@ -166,30 +172,33 @@ export class LogTail {
     if (!buffer.open) buffer.begin(first);
     for (const entry of entries) buffer.add(entry.bytes);
     state.nextIndex = first + entries.length;
-    const active = activeOf(this.#live);
+    const { active } = this;
     active.maxIndex = Math.max(active.maxIndex, state.nextIndex - 1);
   }
 
-  #encodeControl(item: Item): void {
+  #encodeControl(change: LogChange): void {
     const { state } = this;
     const buffer = this.#buffer;
     this.mustSync = true;
-    if (item.kind === 'reset') {
+    if (change.kind === 'reset') {
       if (buffer.open) buffer.finish(state);
-      state.nextIndex = item.index + 1;
+      state.nextIndex = change.index + 1;
       for (const segment of this.#live) segment.maxIndex = 0;
     }
-    if (item.kind !== 'close' && item.index >= state.compactedIndex) {
-      state.compactedIndex = item.index;
-      state.compactedTerm = item.term;
-      const needed = this.#live.find((segment) => segment.maxIndex > item.index);
-      state.oldestGeneration = (needed ?? activeOf(this.#live)).generation;
+    if (change.kind !== 'close' && change.index >= state.compactedIndex) {
+      state.compactedIndex = change.index;
+      state.compactedTerm = change.term;
+      const needed = this.#live.find((segment) => segment.maxIndex > change.index);
+      state.oldestGeneration = (needed ?? this.active).generation;
       this.#release = { sequence: state.sequence + 1, oldest: state.oldestGeneration };
     }
     if (!buffer.open) buffer.begin(state.nextIndex);
   }
 
-  /** Records up to `through` are synced. Files are given back unless `isSyncing`: some sync may still use them. */
+  /**
+   * Records a sync up to record `through`. Recycles compacted segments, unless another sync may
+   * still be using them (`isSyncing`).
+   */
   synced(through: number, isSyncing: boolean): void {
     const { state } = this;
     state.synced = Math.max(state.synced, through);
@@ -198,14 +207,16 @@ export class LogTail {
     }
     if (state.synced < this.#release.sequence || isSyncing) return;
     while (this.#live[0]!.generation < this.#release.oldest) {
-      this.#pool.give(this.#live.shift()!.file);
+      this.#pool.recycle(this.#live.shift()!.file);
     }
   }
 
-  /** Writes the empty record that claims everything as synced, unless one stands there; not synced itself. */
+  /**
+   * Writes a claim if everything is synced and the last record is not one already. Does not sync.
+   */
   claim(): void {
     if (this.isClaimed || !this.isSynced) return;
-    const active = activeOf(this.#live);
+    const { active } = this;
     if (active.end + CLAIM_BYTES > active.file.bytes) return;
     this.#buffer.begin(this.state.nextIndex);
     this.#buffer.finish(this.state);

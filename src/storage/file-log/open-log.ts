@@ -1,20 +1,15 @@
-/**
- * Opens the log at a start: cuts off a torn end, refuses when the log is missing, or begins a new one; leaves
- * everything durable.
- */
+/** Opens or creates the log at startup. Truncates a torn write, and leaves everything durable. */
 import type { Entropy } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import { must } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { RecoveredLog } from '../contract.ts';
 import { writeFully } from '../file-io.ts';
 import { ZERO_SLICE_BYTES } from '../limits.ts';
 import { BatchBuffer, type LogState } from './batch-buffer.ts';
 import { RECORD_HEADER_BYTES, RECORD_OPENS } from './record.ts';
-import { assembleLog, holdsRecordBehind, type ScannedSegment, scanSegment } from './recover.ts';
+import { assembleLog, hasLaterGeneration, type ScannedSegment, scanSegment } from './recover.ts';
 import type { LiveSegment, SegmentFile, SegmentPool } from './segment-pool.ts';
 
-/** A log that is open. */
 export interface OpenLog {
   readonly recovered: RecoveredLog;
   readonly state: LogState;
@@ -22,11 +17,10 @@ export interface OpenLog {
   readonly live: LiveSegment[];
 }
 
-/** How a log is opened. */
 export interface OpenLogOptions {
   readonly segmentBytes: number;
   readonly entropy: Entropy | undefined;
-  /** There was a log: none is created. */
+  /** Treat a missing log as corruption instead of creating one. */
   readonly mustExist: boolean;
 }
 
@@ -49,9 +43,9 @@ export function openLog(
     const log = assembleLog(folder, scanned);
     const newest = log.live.at(-1);
     if (newest === undefined && mustExist) throw missingLog(folder, pool);
-    for (const segment of log.unused) reuse(pool, segment, newest, segmentBytes);
+    for (const segment of log.unused) recycle(pool, segment, newest, segmentBytes);
     if (newest === undefined) return createLog(folder, pool, entropy);
-    settle(newest, log.torn);
+    makeTailDurable(newest, log.torn);
     folder.syncFolder();
     return { recovered: recoveredOf(log, newest), ...stateOf(log.live, newest) };
   } catch (error) {
@@ -66,29 +60,30 @@ function missingLog(folder: FileFolder, pool: SegmentPool): QuorliteError {
 }
 
 /**
- * A file that is not needed becomes a spare if it is whole and holds nothing of a later generation: such records, of a
- * segment that was being opened in a crash, might continue the chain once the generation is used again.
+ * Recycles an unused file if it has the right size and no record of a later generation. Such
+ * records, left by a crash during a rollover, could continue the chain when that generation number
+ * is reused.
  */
-function reuse(
+function recycle(
   pool: SegmentPool,
   segment: ScannedSegment,
   newest: ScannedSegment | undefined,
   segmentBytes: number,
 ): void {
   const generation = newest === undefined ? 0 : newest.records[0]!.header.generation;
-  if (segment.content.length === segmentBytes && !holdsRecordBehind(segment, generation)) {
+  if (segment.content.length === segmentBytes && !hasLaterGeneration(segment, generation)) {
     segment.file.handle.sync();
-    pool.give(segment.file);
+    pool.recycle(segment.file);
   } else {
     pool.discard(segment.file);
   }
 }
 
 /**
- * Makes the end of the log durable. Records that no later one claims as synced are written once more: after a sync that
- * failed, the operating system may show bytes that it no longer intends to write.
+ * Makes the end of the log durable. Records not known to be synced are rewritten, because after a
+ * failed sync the OS may return cached bytes that it will never write.
  */
-function settle(newest: ScannedSegment, torn: boolean): void {
+function makeTailDurable(newest: ScannedSegment, torn: boolean): void {
   const { handle, bytes } = newest.file;
   const { syncedThrough } = newest.records.at(-1)!.header;
   const unclaimed = newest.records.find(({ header }) => header.sequence > syncedThrough);
@@ -181,9 +176,4 @@ function createLog(folder: FileFolder, pool: SegmentPool, entropy: Entropy | und
     torn: false,
   };
   return { recovered, state, live };
-}
-
-/** The segment that is written to. */
-export function activeOf(live: readonly LiveSegment[]): LiveSegment {
-  return must(live.at(-1), 'an open log has a segment');
 }

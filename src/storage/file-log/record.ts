@@ -1,36 +1,37 @@
 /**
- * One record of the file log: a header that carries everything the log knows, then entries as their wire records.
+ * Record format of the file log: a header with the log's whole state, followed by entries in their
+ * wire format.
  *
  * Header, little-endian:
  *
  *       0  u32  magic `QLOG`
  *       4  u32  CRC-32C of header bytes [8, 120)
  *       8  u32  length of the record: header, entries, padding to 8 bytes
- *      12  u32  digest of the entries: CRC-32C over each one's first 8 bytes (its length and its own CRC)
- *      16  u32  header CRC of the previous record, also across segments (chain, rule D6)
+ *      12  u32  digest of the entries: CRC-32C over the first 8 bytes of each (length and CRC)
+ *      16  u32  header CRC of the previous record, also across segments (rule D6)
  *      20  u32  number of entries
  *      24  u16  format version
  *      26  u16  flags: 1 = opens a segment
- *      28  u32  salt of this log: bytes that a client sent can not pass for a record
- *      32  u32  bytes of the segment's file
+ *      28  u32  salt of this log, so that client data cannot be mistaken for a record
+ *      32  u32  size of the segment file
  *      36  u32  reserved, 0
  *      40  u53  generation of the segment
  *      48  u53  sequence number of the record
- *      56  u53  syncedThrough: the last sequence number known to be synced when this was written (rule D5)
- *      64  u53  index of the first entry; without entries: the index that the next entry will have
+ *      56  u53  syncedThrough: last sequence number known to be synced at this write (rule D5)
+ *      64  u53  index of the first entry, or of the next entry if there are none
  *      72  u53  term        80  u53  vote        88  u53  commit      (hard state, rule D1)
  *      96  u53  compacted index                 104  u53  compacted term
  *     112  u53  oldest generation that the log still needs
  *
- * What detects what: the header's CRC covers the digest, the digest covers every entry's length and CRC, and each of
- * those covers the rest of its entry. So all bytes but the padding are checked, and payloads only once.
+ * The header's CRC covers the digest, the digest covers each entry's length and CRC, and that CRC
+ * covers the rest of the entry. All bytes except padding are therefore verified, and payloads only
+ * once.
  */
+import { getU53, setU53 } from '../../wire/bytes.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { type Entry, readEntry } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { getU53, setU53 } from '../../wire/u53.ts';
 
-/** Bytes before a record's entries. */
 export const RECORD_HEADER_BYTES = 120;
 /** Records start at multiples of this. */
 export const RECORD_ALIGN = 8;
@@ -40,7 +41,6 @@ export const RECORD_OPENS = 1;
 const MAGIC = 0x474f4c51;
 const VERSION = 1;
 
-/** A header, decoded. */
 export interface RecordHeader {
   readonly crc: number;
   readonly length: number;
@@ -100,7 +100,10 @@ export function writeHeader(out: Uint8Array, at: number, header: RecordHeader): 
   return crc;
 }
 
-/** The header at `at`, or null unless magic, bounds, checksum and version all hold. Never allocates by what it reads. */
+/**
+ * Returns null unless magic, bounds, checksum and version are valid. Never allocates based on an
+ * untrusted length.
+ */
 export function readHeader(bytes: Uint8Array, at: number): RecordHeader | null {
   if (at + RECORD_HEADER_BYTES > bytes.length || !hasMagic(bytes, at)) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + at, RECORD_HEADER_BYTES);
@@ -131,7 +134,7 @@ export function readHeader(bytes: Uint8Array, at: number): RecordHeader | null {
   };
 }
 
-/** The entries of the record at `at` as views, or null when one of them or their digest is bad. */
+/** Returns the record's entries as views, or null if an entry or the digest is invalid. */
 export function readRecordEntries(
   bytes: Uint8Array,
   at: number,
@@ -152,7 +155,7 @@ export function readRecordEntries(
       position += entry.bytes.length;
     }
   } catch (error) {
-    // Nothing is wrong with what a newer release wrote.
+    // An entry from a newer release is not corruption.
     if (error instanceof QuorliteError && error.code === 'NOT_SUPPORTED') throw error;
     return null;
   }
@@ -160,7 +163,6 @@ export function readRecordEntries(
   return entries;
 }
 
-/** Whether the magic number stands at `at`. */
 export function hasMagic(bytes: Uint8Array, at: number): boolean {
   return (
     bytes[at] === (MAGIC & 255) &&

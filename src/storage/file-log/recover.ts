@@ -1,10 +1,10 @@
 /**
- * Whether a bad record in the log is a torn end, which is cut off, or damage, which is refused as `CORRUPT` (rule D5).
+ * Scans the log's segments at startup, and distinguishes a torn write from corruption (rule D5).
  *
- * The newest segment tells which older ones are needed; all must be there. Records are followed from the oldest one's
- * first to the first bad one. That one is *corruption* when any valid record behind it claims to be synced beyond it;
- * otherwise nothing at or behind it was ever acknowledged, and it is a *torn tail* (sectors of one unsynced batch may
- * land in any order).
+ * The newest segment names the oldest one that is needed, and all between them must exist. Records
+ * are followed up to the first invalid one. If any later valid record states that it was synced, it
+ * is corruption. Otherwise nothing from there on was acknowledged, and it is a torn write: sectors
+ * of an unsynced batch may reach the disk in any order.
  */
 import type { FileFolder } from '../../platform/files.ts';
 import type { Entry } from '../../wire/entry.ts';
@@ -22,33 +22,30 @@ import {
 import { isSeal } from './seal.ts';
 import type { SegmentFile } from './segment-pool.ts';
 
-/** A good record. */
 export interface ScannedRecord {
   readonly at: number;
   readonly header: RecordHeader;
   readonly entries: readonly Entry[];
 }
 
-/** A segment file with what stands in it. */
 export interface ScannedSegment {
   readonly file: SegmentFile;
   readonly content: Uint8Array;
   /** The opening record and those that follow it; empty in a file that was never used. */
   readonly records: ScannedRecord[];
-  /** Where the good records end. */
+  /** Offset after the last valid record. */
   end: number;
 }
 
-/** What the files say. */
 export interface ScannedLog {
   /** Segments that make up the log, oldest first; empty when it is new. */
   readonly live: readonly ScannedSegment[];
-  /** Files that hold nothing that is needed. */
+  /** Files that the log does not need. */
   readonly unused: readonly ScannedSegment[];
   readonly entries: readonly Entry[];
   /** Index of the first of `entries`, or of the next entry. */
   readonly firstIndex: number;
-  /** True when parts of an unsynced batch stand behind the end. */
+  /** True if parts of an unsynced batch follow the end. */
   readonly torn: boolean;
 }
 
@@ -83,7 +80,7 @@ function followRecords(segment: ScannedSegment): void {
   }
 }
 
-/** Puts the segments together; throws `CORRUPT` when something that was synced is missing or bad. */
+/** Combines the segments into a log. Throws `CORRUPT` if synced data is missing or invalid. */
 export function assembleLog(folder: FileFolder, segments: readonly ScannedSegment[]): ScannedLog {
   const byGeneration = new Map<number, ScannedSegment>();
   let newest: ScannedSegment | null = null;
@@ -98,7 +95,8 @@ export function assembleLog(folder: FileFolder, segments: readonly ScannedSegmen
     return { live: [], unused: segments, entries: [], firstIndex: 1, torn: false };
   }
   const last = newest.records.at(-1)!.header;
-  // Before older ones are looked for: a last record that is not the last one names segments that were not needed any more.
+  // Check this first: an outdated last record may name older segments that were legitimately
+  // recycled.
   if (isSeal(last)) throw missingSegment(folder, segments, last.generation + 1);
   refuseClaims(folder, segments, newest, last.sequence + 1);
   const live = liveSegments(folder, segments, byGeneration, newest);
@@ -110,7 +108,7 @@ function generationOf(segment: ScannedSegment): number {
   return segment.records[0]!.header.generation;
 }
 
-/** The segments from the oldest needed one to `newest`, their seams checked. */
+/** The segments from the oldest needed one to `newest`, with the links between them verified. */
 function liveSegments(
   folder: FileFolder,
   segments: readonly ScannedSegment[],
@@ -136,19 +134,24 @@ function liveSegments(
   return live;
 }
 
-/** Names the file that was segment `generation`: a bad one shows by other records of it, or by its size; else it is gone. */
+/**
+ * Builds the error for a lost segment. A corrupt file is identified by its other records or its
+ * size; otherwise the file is missing.
+ */
 function missingSegment(
   folder: FileFolder,
   segments: readonly ScannedSegment[],
   generation: number,
 ): QuorliteError {
-  const startless = segments.filter(({ records }) => records.length === 0);
+  const withoutOpening = segments.filter(({ records }) => records.length === 0);
   const damaged =
-    startless.find(
+    withoutOpening.find(
       ({ content }) =>
         findRecord(content, 0, (header) => header.generation === generation) !== null,
     ) ??
-    startless.find(({ content }) => content.length < LOG_SEGMENT_BYTES_MIN || !isZero(content));
+    withoutOpening.find(
+      ({ content }) => content.length < LOG_SEGMENT_BYTES_MIN || !isZero(content),
+    );
   if (damaged === undefined) {
     const what = `${folder.label}: log segment ${generation} is missing`;
     return new QuorliteError('CORRUPT', what, { outcome: 'unknown' });
@@ -162,8 +165,8 @@ function isZero(content: Uint8Array): boolean {
 }
 
 /**
- * A segment's opening record continues the chain of the one before it, which was synced by then (rule D7). It may take
- * the place of trailing empty records: claims that were never synced.
+ * Verifies that an opening record continues the chain of the previous segment, which was synced
+ * first (rule D7). It may replace trailing claims that were never synced.
  */
 function joinSegments(folder: FileFolder, before: ScannedSegment, opening: RecordHeader): void {
   const { records } = before;
@@ -178,7 +181,7 @@ function joinSegments(folder: FileFolder, before: ScannedSegment, opening: Recor
   throw corruptFile(labelOf(folder, before), before.end, 'a log record is corrupt');
 }
 
-/** Throws when a record anywhere behind the good ones claims that record `sequence` was synced. */
+/** Throws if any record after the valid ones states that record `sequence` was synced. */
 function refuseClaims(
   folder: FileFolder,
   segments: readonly ScannedSegment[],
@@ -187,7 +190,7 @@ function refuseClaims(
 ): void {
   const salt = newest === null ? undefined : newest.records[0]!.header.salt;
   for (const segment of segments) {
-    // Older segments are whole: their seams were checked.
+    // Older live segments are verified by their links.
     if (segment !== newest && segment.records.length > 0 && newest !== null) {
       const last = segment.records.at(-1)!.header;
       if (last.generation >= newest.records[0]!.header.oldestGeneration) continue;
@@ -199,7 +202,7 @@ function refuseClaims(
     );
     if (claim === null) continue;
     const { generation } = readHeader(segment.content, claim)!;
-    // A later segment with a bad start tells of itself.
+    // The record belongs to a later segment whose opening record is corrupt.
     if (newest !== null && generation > generationOf(newest)) {
       throw missingSegment(folder, segments, generation);
     }
@@ -222,12 +225,15 @@ function findRecord(
   return null;
 }
 
-/** Whether a file holds any record of a generation behind `generation`. */
-export function holdsRecordBehind(segment: ScannedSegment, generation: number): boolean {
+/** Whether the file holds a record of a generation later than `generation`. */
+export function hasLaterGeneration(segment: ScannedSegment, generation: number): boolean {
   return findRecord(segment.content, 0, (header) => header.generation > generation) !== null;
 }
 
-/** Whether a batch began behind the end of the newest segment; what older generations left there does not count. */
+/**
+ * Whether a partial batch follows the end of the newest segment. Leftovers from the file's earlier
+ * use do not count.
+ */
 function hasTornTail(newest: ScannedSegment): boolean {
   const { content, end } = newest;
   const { generation, salt } = newest.records[0]!.header;
@@ -237,7 +243,7 @@ function hasTornTail(newest: ScannedSegment): boolean {
   return hasMagic(content, end) && readHeader(content, end) === null;
 }
 
-/** Replays the records: each replaces the entries at and behind its first index. */
+/** Replays the records. Each one replaces the entries from its first index on. */
 function joinEntries(
   folder: FileFolder,
   live: readonly ScannedSegment[],

@@ -1,7 +1,7 @@
 /**
- * Which entries of a damaged log can still be read, and where some are missing. Nothing is written. Every good record
- * is found, wherever it stands, and put in the order in which it was written; where one is missing in between, nobody
- * knows what it held, and a new piece begins.
+ * Reads what remains of a corrupt log, without writing. It finds every valid record at any offset
+ * and sorts them in write order. A missing record has unknown content, so a new piece starts after
+ * each gap.
  */
 import type { FileFolder } from '../../platform/files.ts';
 import type { Entry, LogIndex } from '../../wire/entry.ts';
@@ -17,16 +17,16 @@ import {
 } from './record.ts';
 import { isSeal } from './seal.ts';
 
-interface GoodRecord {
+interface ValidRecord {
   readonly header: RecordHeader;
   readonly entries: readonly Entry[];
-  /** Its file is shorter than it was. */
+  /** The record's file was truncated. */
   readonly cut: boolean;
 }
 
-/** Reads what is left of a log that does not open. Throws `STORAGE_FAILED` when its files cannot be read. */
+/** Throws `STORAGE_FAILED` if the files cannot be read. */
 export function salvageLog(folder: FileFolder): SalvagedLog {
-  const records = goodRecords(folder);
+  const records = validRecords(folder);
   const salt = newestOf(records)?.header.salt;
   const ordered = inOrder(records.filter(({ header }) => header.salt === salt));
   const last = ordered.at(-1);
@@ -41,7 +41,7 @@ export function salvageLog(folder: FileFolder): SalvagedLog {
   };
 }
 
-function goodRecords(folder: FileFolder): GoodRecord[] {
+function validRecords(folder: FileFolder): ValidRecord[] {
   try {
     return folder
       .list()
@@ -52,12 +52,12 @@ function goodRecords(folder: FileFolder): GoodRecord[] {
   }
 }
 
-function recordsIn(folder: FileFolder, name: string): GoodRecord[] {
+function recordsIn(folder: FileFolder, name: string): ValidRecord[] {
   const handle = folder.open(name, { create: false });
   const content = new Uint8Array(handle.size());
   const bytes = content.subarray(0, readFully(handle, content, 0));
   handle.close();
-  const found: GoodRecord[] = [];
+  const found: ValidRecord[] = [];
   for (let at = 0; at < bytes.length; ) {
     const header = hasMagic(bytes, at) ? readHeader(bytes, at) : null;
     const entries = header && readRecordEntries(bytes, at, header);
@@ -69,20 +69,23 @@ function recordsIn(folder: FileFolder, name: string): GoodRecord[] {
   return found;
 }
 
-function newestOf(records: readonly GoodRecord[]): GoodRecord | undefined {
-  return records.reduce<GoodRecord | undefined>(
+function newestOf(records: readonly ValidRecord[]): ValidRecord | undefined {
+  return records.reduce<ValidRecord | undefined>(
     (newest, record) => (newest && !isLater(record, newest) ? newest : record),
     undefined,
   );
 }
 
-function isLater({ header: a }: GoodRecord, { header: b }: GoodRecord): boolean {
+function isLater({ header: a }: ValidRecord, { header: b }: ValidRecord): boolean {
   return a.generation === b.generation ? a.sequence > b.sequence : a.generation > b.generation;
 }
 
-/** In the order of writing; of two with one number, the opening record of a later segment took the other's place. */
-function inOrder(records: readonly GoodRecord[]): GoodRecord[] {
-  const bySequence = new Map<number, GoodRecord>();
+/**
+ * Sorts by sequence number. Of two records with the same number, the later segment's opening record
+ * wins.
+ */
+function inOrder(records: readonly ValidRecord[]): ValidRecord[] {
+  const bySequence = new Map<number, ValidRecord>();
   for (const record of records) {
     const other = bySequence.get(record.header.sequence);
     if (!other || isLater(record, other)) bySequence.set(record.header.sequence, record);
@@ -90,7 +93,7 @@ function inOrder(records: readonly GoodRecord[]): GoodRecord[] {
   return [...bySequence.values()].sort((a, b) => a.header.sequence - b.header.sequence);
 }
 
-function piecesOf(records: readonly GoodRecord[]): { first: LogIndex; entries: Entry[] }[] {
+function piecesOf(records: readonly ValidRecord[]): { first: LogIndex; entries: Entry[] }[] {
   const pieces: { first: LogIndex; entries: Entry[] }[] = [];
   let before: RecordHeader | null = null;
   for (const { header, entries } of records) {

@@ -1,25 +1,24 @@
 /**
- * How a log file says that the log goes on behind it, so that a missing newest file is noticed. An empty record says
- * so: it claims to be synced itself, which only one that was written after its successor can know. Without it, a log
- * whose newest segment is gone would look whole.
+ * A seal is an empty record that marks a segment as having a successor. Without it, a log whose
+ * newest segment is lost would look complete. A seal states that it is itself synced, which no
+ * ordinary record does.
  */
 import { writeFully } from '../file-io.ts';
 import { BatchBuffer, type LogState } from './batch-buffer.ts';
 import { RECORD_HEADER_BYTES, type RecordHeader } from './record.ts';
 import type { LiveSegment } from './segment-pool.ts';
 
-/** The end of a segment, as it was when the next one was begun. */
+/** A segment, and the log's state when the next one was opened. */
 export interface Seal {
   readonly segment: LiveSegment;
   readonly state: LogState;
 }
 
-/** Whether the log goes on behind a record that is the last one of its segment. */
 export function isSeal({ sequence, syncedThrough }: RecordHeader): boolean {
   return syncedThrough >= sequence;
 }
 
-/** Writes the seal once the opening record of the next segment is synced; not synced itself. */
+/** Call this once the next segment's opening record is synced. The seal itself is not synced. */
 export function writeSeal({ segment, state }: Seal): void {
   if (segment.end + RECORD_HEADER_BYTES > segment.file.bytes) return;
   const buffer = new BatchBuffer();

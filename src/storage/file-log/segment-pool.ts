@@ -1,14 +1,13 @@
 /**
- * Makes, reuses and removes the files of the log; `../limits.ts` says how large they are and how many empty ones are
- * kept. They are filled with zeros and synced before use, so that a later sync has no metadata to write. A file's name
- * says nothing (rule D7): order and identity are in its records.
+ * Preallocates, recycles and removes log segment files. They are zero-filled and synced before use,
+ * so that later syncs write no metadata. File names have no meaning; order and identity are in the
+ * records (rule D7).
  */
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
 import { writeFully } from '../file-io.ts';
 import { LOG_FIRST_SEGMENT_BYTES, LOG_SPARES_MAX, ZERO_SLICE_BYTES } from '../limits.ts';
 
-/** A segment's file. */
 export interface SegmentFile {
   readonly name: string;
   readonly handle: FileHandle;
@@ -19,13 +18,12 @@ export interface SegmentFile {
 export interface LiveSegment {
   readonly file: SegmentFile;
   readonly generation: number;
-  /** Where its next record goes. */
+  /** Offset of the next record. */
   end: number;
   /** Highest index of an entry in it that may still be needed; 0 for none. */
   maxIndex: number;
 }
 
-/** Told once of the file that was asked for, or why there is none. */
 export type Provided = (error: FileError | null, file: SegmentFile | null) => void;
 
 /** A file that is being filled with zeros. */
@@ -33,13 +31,12 @@ interface Preparation {
   readonly file: SegmentFile;
   filled: number;
   syncing: boolean;
-  /** Who waits for it. */
+  /** Callback of the batch that waits for this file. */
   provided: Provided | null;
 }
 
 const ZEROS = new Uint8Array(ZERO_SLICE_BYTES);
 
-/** Keeps spare files ready, in the background. */
 export class SegmentPool {
   readonly #folder: FileFolder;
   readonly #timers: Timers;
@@ -50,12 +47,12 @@ export class SegmentPool {
   #nextNumber = 1;
   /** The next spare. */
   #preparation: Preparation | null = null;
-  /** A file of another size, which somebody waits for. */
-  #special: Preparation | null = null;
+  /** An oversized file that a batch is waiting for. */
+  #oversized: Preparation | null = null;
   #timer: TimerHandle | null = null;
   #closed = false;
 
-  /** `sliceBytes`: a file of so many is filled on the spot. */
+  /** Files of up to `sliceBytes` are filled synchronously. */
   constructor(
     folder: FileFolder,
     timers: Timers,
@@ -70,7 +67,7 @@ export class SegmentPool {
     this.#sliceBytes = sliceBytes;
   }
 
-  /** What the names of all segment files have in common, for messages. */
+  /** A glob for the segment files, for error messages. */
   get pattern(): string {
     return `${this.#prefix}-*.seg`;
   }
@@ -86,31 +83,32 @@ export class SegmentPool {
   }
 
   /**
-   * A file of at least `bytes` bytes, zeroed or recycled, durable: a spare, or a small one that is filled on the spot. Null when
-   * it is large: `provided` gets it. Throws `FileError` (`no-space`) and leaves nothing behind.
+   * Returns a durable file of at least `bytes`: a spare, or a small one filled synchronously.
+   * Otherwise returns null and passes the file to `provided` later. Throws `FileError` (`no-space`)
+   * without leaving a file.
    */
   provide(bytes: number, provided: Provided): SegmentFile | null {
-    const isUsual = bytes <= this.#segmentBytes;
-    const spare = isUsual ? this.#spares.pop() : undefined;
+    const isStandardSize = bytes <= this.#segmentBytes;
+    const spare = isStandardSize ? this.#spares.pop() : undefined;
     if (spare !== undefined) return spare;
-    const begun = isUsual ? this.#preparation : null;
+    const begun = isStandardSize ? this.#preparation : null;
     const preparation = begun ?? this.#start(Math.max(bytes, this.#segmentBytes));
     if (preparation.file.bytes <= this.#sliceBytes) return this.#finishNow(preparation);
     preparation.provided = provided;
-    if (isUsual) this.#preparation = preparation;
-    else this.#special = preparation;
+    if (isStandardSize) this.#preparation = preparation;
+    else this.#oversized = preparation;
     if (begun === null) this.#timers.soon(() => this.#slice(preparation));
     return null;
   }
 
-  /** The file of a new log: a small one, unless there are spares. */
+  /** The first segment of a new log: a spare, or a small file. */
   first(): SegmentFile {
     const bytes = Math.min(this.#segmentBytes, LOG_FIRST_SEGMENT_BYTES);
     return this.#spares.pop() ?? this.#finishNow(this.#start(bytes));
   }
 
-  /** Takes a file that the log no longer needs. */
-  give(file: SegmentFile): void {
+  /** Recycles or removes a file that the log no longer needs. */
+  recycle(file: SegmentFile): void {
     if (file.bytes === this.#segmentBytes && this.#spares.length < LOG_SPARES_MAX) {
       this.#spares.push(file);
     } else {
@@ -118,13 +116,15 @@ export class SegmentPool {
     }
   }
 
-  /** Removes a file. */
   discard(file: SegmentFile): void {
     file.handle.close();
     this.#folder.remove(file.name);
   }
 
-  /** Starts to prepare a spare in slices when there is none. A full disk is no error until the file is needed. */
+  /**
+   * Prepares a spare in the background if there is none. A full disk is not an error until the file
+   * is needed.
+   */
   prepare(): void {
     if (this.#closed || this.#spares.length > 0 || this.#preparation !== null) return;
     if (this.#timer !== null) return;
@@ -143,12 +143,12 @@ export class SegmentPool {
   close(): void {
     this.#closed = true;
     if (this.#timer !== null) this.#timers.cancel(this.#timer);
-    for (const preparation of [this.#preparation, this.#special]) {
+    for (const preparation of [this.#preparation, this.#oversized]) {
       // A sync in flight still uses its handle; its callback closes it.
       if (preparation !== null && !preparation.syncing) preparation.file.handle.close();
     }
     this.#preparation = null;
-    this.#special = null;
+    this.#oversized = null;
     for (const spare of this.#spares) spare.handle.close();
     this.#spares.length = 0;
   }
@@ -167,12 +167,12 @@ export class SegmentPool {
   }
 
   #isWanted(preparation: Preparation): boolean {
-    return preparation === this.#preparation || preparation === this.#special;
+    return preparation === this.#preparation || preparation === this.#oversized;
   }
 
   #forget(preparation: Preparation): void {
     if (this.#preparation === preparation) this.#preparation = null;
-    if (this.#special === preparation) this.#special = null;
+    if (this.#oversized === preparation) this.#oversized = null;
   }
 
   #slice(preparation: Preparation): void {
@@ -194,7 +194,7 @@ export class SegmentPool {
     const { file, provided } = preparation;
     preparation.syncing = false;
     if (!this.#isWanted(preparation)) {
-      // Taken or closed meanwhile; `#finishNow` has synced for itself.
+      // The file was taken or the pool closed meanwhile. `#finishNow` does its own sync.
       if (this.#closed) file.handle.close();
       return;
     }
@@ -210,7 +210,7 @@ export class SegmentPool {
     else provided(null, file);
   }
 
-  /** A full disk is no error until the file is needed. */
+  /** The error is reported only if a batch is waiting for the file. */
   #failed(preparation: Preparation, error: unknown): void {
     this.#abandon(preparation);
     if (!(error instanceof FileError)) throw error;
@@ -235,7 +235,7 @@ export class SegmentPool {
     try {
       this.discard(preparation.file);
     } catch {
-      // The disk is failing already; the file is a spare without records, which the next open removes.
+      // The disk is already failing. The file has no records, and the next open cleans it up.
     }
   }
 

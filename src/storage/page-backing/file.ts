@@ -1,5 +1,6 @@
 /**
- * Where database pages go that memory has no room for: a file, emptied when it is opened and removed when it is closed.
+ * A scratch file for database pages that are evicted from memory. It is emptied on open and removed
+ * on close.
  */
 import { PAGE_SIZE, type PageBacking } from '../../../wasm/page-store.ts';
 import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
@@ -20,7 +21,7 @@ export function openFileBacking(folder: FileFolder, name: string = SCRATCH_FILE)
   });
 }
 
-/** Removes what a process that died has left; a failure costs space only. */
+/** Removes the scratch file, for example after a crash. Failures are ignored. */
 export function removeFileBacking(folder: FileFolder, name: string = SCRATCH_FILE): void {
   try {
     if (folder.exists(name)) folder.remove(name);
@@ -34,7 +35,7 @@ class FileBacking implements PageBacking {
   readonly #name: string;
   readonly #handle: FileHandle;
   readonly #label: string;
-  /** Pages whose places follow each other, on their way into one write. */
+  /** Combines pages with consecutive slots into one write. */
   readonly #gather: Uint8Array = new Uint8Array(GATHER_PAGES * PAGE_SIZE);
 
   constructor(folder: FileFolder, name: string, handle: FileHandle) {
@@ -67,7 +68,7 @@ class FileBacking implements PageBacking {
 
   close(): void {
     try {
-      // Where files without names are kept for a while, too, the room is given back now.
+      // Frees the space now, even on file systems that delay the deletion.
       this.#handle.truncate(0);
       this.#handle.close();
     } catch (error) {
@@ -83,7 +84,7 @@ class FileBacking implements PageBacking {
   }
 }
 
-/** How many places follow each other from `from` on, as far as they fit into one write. */
+/** Number of consecutive slots starting at `from`, limited to one write. */
 function runLength(places: Int32Array, from: number, count: number): number {
   const most = Math.min(count - from, GATHER_PAGES);
   let length = 1;

@@ -1,23 +1,22 @@
 /**
- * Where database pages go that memory has no room for, in a Durable Object: rows of its SQL storage. They are
- * `place → BLOB`, through a synchronous call such as `ctx.storage.sql.exec`. User SQL never comes here. The table is
- * there from the first page on until it is closed: most databases have no use for it, and making it costs each start of
- * an object time and written rows.
+ * Scratch storage for evicted database pages in a Durable Object: a table from slot to BLOB,
+ * accessed through `ctx.storage.sql.exec`. User SQL never runs here. The table is created with the
+ * first page, because most databases never need it, and creating it costs startup time and billed
+ * rows.
  *
- * A statement there takes at most 100 variables and a value at most 2 MB: pages are values of their own, 50 to a statement.
+ * A statement may have 100 variables and a value 2 MB, so each page is one value, with 50 pages per
+ * statement.
  */
 import { PAGE_SIZE, type PageBacking } from '../../../wasm/page-store.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 
-/** A value as it goes into such a storage. */
 export type RowParam = number | string | Uint8Array;
 
-/** The one call that is needed: runs a statement and gives its rows as objects by column. */
+/** Runs a statement synchronously and returns its rows as objects. */
 export interface RowStorage {
   exec(sql: string, ...params: RowParam[]): Iterable<{ readonly [column: string]: unknown }>;
 }
 
-/** Pages that one statement takes. */
 const PAGES_PER_STATEMENT = 50;
 const TABLE = 'scratch_pages';
 
@@ -81,7 +80,7 @@ class RowBacking implements PageBacking {
     try {
       this.#exec(`DROP TABLE IF EXISTS ${TABLE}`);
     } catch (error) {
-      // It costs space only, and not for long: the next opening clears it.
+      // This only wastes space until the next open drops the table.
       if (!(error instanceof QuorliteError)) throw error;
     }
   }
@@ -95,7 +94,7 @@ class RowBacking implements PageBacking {
   }
 }
 
-/** A page that was freed leaves its row: the place's next page replaces it. */
+/** A freed page's row remains until its slot is reused. */
 function insertSql(rows: number): string {
   return `INSERT OR REPLACE INTO ${TABLE} (place, page) VALUES ${'(?, ?), '.repeat(rows - 1)}(?, ?)`;
 }

@@ -1,9 +1,8 @@
 /** Which calls of a door are counted and timed. The meter stands in front of rights and limits: it sees what the caller sees. */
 import type { Callback, NodeService } from '../../node/contract.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, writeName } from '../operation-names.ts';
 import { overriding } from '../overriding.ts';
-import type { RequestMeter } from './requests.ts';
+import { type RequestMeter, readName, writeName } from './requests.ts';
 
 /** The same service, whose answers `meter` counts. A stream of rows counts until it is open. */
 export function meteredService(

@@ -2,7 +2,7 @@
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, waitsForNews, writeName } from '../operation-names.ts';
+import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { SpanAttributes, Tracer } from './contract.ts';
 

@@ -2,7 +2,7 @@
 import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, waitsForNews, writeName } from '../operation-names.ts';
+import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { NodeTracing, SpanAttributes, TraceParent, Tracer } from './contract.ts';
 import { Timeline } from './timeline.ts';

@@ -1,4 +1,7 @@
-/** Writes on their way to storage, and the messages that may leave only when they are durable (rules E1, D2, D4). */
+/**
+ * Tracks storage writes in progress, and holds the messages that must wait until they are durable
+ * (rules E1, D2, D4).
+ */
 import { assert } from '../wire/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
@@ -12,7 +15,6 @@ interface PendingWrite {
   readonly held: Message[];
 }
 
-/** What became durable. */
 export interface Completion {
   readonly upTo: LogIndex;
   readonly term: Term;
@@ -20,16 +22,17 @@ export interface Completion {
 }
 
 /**
- * Writes in order. Completions may arrive in any order (rule D10): a write counts once all before it are complete.
- * A truncation lowers what the writes before it claim, so an old completion never vouches for an entry that a later
- * write replaces, even by one of the same index and term (the ABA race of rule D11).
+ * Writes may complete in any order, but one counts only when all earlier ones are complete (rule
+ * D10). A truncation lowers the index that earlier writes cover. An old completion therefore never
+ * makes a replacement entry durable, even one with the same index and term (the ABA race of rule
+ * D11).
  */
 export class WriteQueue {
   #next = 1;
   #pending: PendingWrite[] = [];
   #held: Message[] = [];
 
-  /** Keeps `message` back until everything that the core knows by now is durable. */
+  /** Holds `message` until the core's current state is durable. */
   hold(message: Message): void {
     const { length } = this.#held;
     if (length > 0 && supersedes(message, this.#held[length - 1]!))
@@ -37,7 +40,10 @@ export class WriteQueue {
     else this.#held.push(message);
   }
 
-  /** Begins a write after which the log is durable up to (upTo, term); held messages wait for it. Returns its token. */
+  /**
+   * Registers a write that makes the log durable up to (upTo, term), and returns its token. Held
+   * messages wait for it.
+   */
   begin(upTo: LogIndex, term: Term): number {
     const token = this.#next++;
     this.#pending.push({ token, upTo, term, done: false, held: this.#held });
@@ -45,12 +51,14 @@ export class WriteQueue {
     return token;
   }
 
-  /** A token for a write that nobody waits for. */
+  /** Returns a token for a write that needs no sync. */
   unsynced(): number {
     return this.#next++;
   }
 
-  /** No write began: held messages wait for the newest one under way. Returns them when there is none. */
+  /**
+   * Attaches held messages to the newest pending write. If there is none, returns them for sending.
+   */
   settle(): Message[] {
     const held = this.#held;
     if (held.length === 0) return held;
@@ -61,7 +69,7 @@ export class WriteQueue {
     return [];
   }
 
-  /** The log was truncated behind `last`. */
+  /** Records that the log was truncated after `last`. */
   clip(last: LogIndex, term: Term): void {
     for (const write of this.#pending) {
       if (write.upTo <= last) continue;
@@ -70,7 +78,9 @@ export class WriteQueue {
     }
   }
 
-  /** Storage completed `token`. Returns what became durable by it, null when earlier writes are still under way. */
+  /**
+   * Completes a write. Returns the newly durable prefix, or null while earlier writes are pending.
+   */
   complete(token: number): Completion | null {
     assert(token < this.#next, () => `storage completed write ${token}, which was never begun`);
     const completed = this.#pending.find((write) => write.token === token);
@@ -86,7 +96,7 @@ export class WriteQueue {
   }
 }
 
-/** An acknowledgement says all that an earlier one of the same session said. */
+/** A later acknowledgement of the same session makes an earlier one redundant. */
 function supersedes(message: Message, earlier: Message): boolean {
   return (
     message.type === MessageType.appendReply &&

@@ -1,11 +1,13 @@
-/** When the leader appends a change of the membership, and when it ends the joint configuration. */
+/**
+ * Appends membership entries on the leader, including the entry that leaves a joint configuration.
+ */
 import { type Entry, EntryKind, makeEntry } from '../wire/entry.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
 import { encodeMembershipEntry } from '../wire/membership-bytes.ts';
 import type { Core } from './core.ts';
 import { isJoint } from './membership.ts';
 
-/** Appends one at the leader; the next one waits until it is applied. */
+/** Appends a membership entry. The next change must wait until this one is applied. */
 export function appendChange(core: Core, change: MembershipEntry): Entry {
   const payload = encodeMembershipEntry(change);
   const entry = makeEntry(core.term, core.log.last + 1, EntryKind.membership, payload);
@@ -16,8 +18,8 @@ export function appendChange(core: Core, change: MembershipEntry): Entry {
 }
 
 /**
- * Leader: leaves a joint configuration as soon as it is applied. Looked at on every apply, since the entry that
- * leaves may have been lost with an earlier leader or held back by a transfer (rule M3).
+ * Leaves a joint configuration once it is applied. The leader checks after every apply, because the
+ * leave entry may have been lost with an earlier leader or delayed by a transfer (rule M3).
  */
 export function maybeLeaveJoint(core: Core): void {
   if (core.role !== 'leader' || core.transfer !== null || !isJoint(core.membership)) return;

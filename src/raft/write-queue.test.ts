@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MessageType } from '../wire/message.ts';
 import { draft } from './draft.ts';
-import { WriteQueue } from './writes.ts';
+import { WriteQueue } from './write-queue.ts';
 
 function ack(index: number, session = 1): ReturnType<typeof draft> {
   const message = draft(MessageType.appendReply, 1, 2, 3);
