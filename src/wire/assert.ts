@@ -1,12 +1,12 @@
-/** Assertions stay on in production: a broken invariant stops the node, loudly. */
+/** Assertions. They stay enabled in production, where a failed one stops the node. */
 
-/** Thrown by `assert`; a node that sees one stops. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }
 
 /**
- * Throws `AssertionError` unless `condition` holds. `message` may be a function, so that a hot path pays nothing.
+ * Throws `AssertionError` unless `condition` holds. Pass `message` as a function to avoid building
+ * it on a hot path.
  *
  * @example
  * assert(index > commit, () => `truncating at ${index}, but ${commit} is committed`);
@@ -21,7 +21,7 @@ export function must<T>(value: T | null | undefined, message = 'a value must be 
   return value;
 }
 
-/** Ends an exhaustive `switch`. */
+/** Marks the default case of an exhaustive `switch`. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${JSON.stringify(value)}`);
 }

@@ -1,6 +1,6 @@
 /**
- * How bytes in JSON are written and read: as Base64 (RFC 4648, section 4). Over byte tables, since `btoa` and `atob`
- * would go through a text of one unit per byte.
+ * Base64 (RFC 4648, section 4) for bytes in JSON. It uses lookup tables, because `btoa` and `atob`
+ * need an intermediate string.
  */
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
@@ -41,8 +41,8 @@ export function encodeBase64(bytes: Uint8Array): string {
 }
 
 /**
- * The bytes of a Base64 text; padding may be left out. Null for other letters, a wrong length, or bits that no encoder
- * would set (two texts never mean the same bytes, padding aside).
+ * Decodes Base64 with or without padding. Returns null for invalid characters, an invalid length or
+ * nonzero trailing bits, so each byte string has one encoding apart from padding.
  */
 export function decodeBase64(text: string): Uint8Array | null {
   let length = text.length;

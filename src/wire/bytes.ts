@@ -1,41 +1,51 @@
 /**
- * How integers, texts and bytes are written in messages, the log and files, and what is refused as malformed:
- * little-endian, over one growable buffer. Unsigned integers up to 2^53 − 1 are written as LEB128 varints (`uint`) or
- * as fixed eight bytes (`u53`); nothing here uses BigInt except `int64`.
+ * Binary encoding primitives for messages, the log and files. Everything is little-endian. Unsigned
+ * integers up to 2^53 − 1 are LEB128 varints (`uint`) or eight bytes (`u53`). Only `int64` uses
+ * BigInt.
  */
 import { badRequest, type QuorliteError } from './error.ts';
 
-/** How messages begin about what is wrong with a statement's text. */
+/** The subject of error messages about a statement's SQL. */
 export const SQL_TEXT = 'the SQL text';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
-const wholeDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const bomDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const TWO_32 = 4294967296;
-/** Integers are split here: 28 bits are four groups of seven, and 53 − 28 fit into 32-bit arithmetic. */
+/**
+ * Large varints are split here: 28 bits are four groups of seven, and the other 25 fit 32-bit
+ * arithmetic.
+ */
 const TWO_28 = 268435456;
-/** Up to this many UTF-16 units, copying ASCII by hand beats `TextDecoder`, and `TextEncoder`. */
+/**
+ * Up to these lengths, copying ASCII in a loop is faster than `TextDecoder` and `TextEncoder`
+ * respectively.
+ */
 const SHORT_TEXT = 48;
 const SHORT_WRITTEN = 80;
-/** Texts of so many bytes are worth a closer look. */
+/** Strings of at least this length take a separate path. */
 const LONG_TEXT = 16 * 1024;
-/** Units of short texts, by length. A text that is joined unit by unit stays a chain of pieces, thirty times its size. */
+/**
+ * Reusable arrays of char codes, by length. Concatenating characters would build a rope thirty
+ * times the string's size.
+ */
 const CODES: number[][] = [];
-let quick: QuickText | null = null;
+let nativeUtf8: QuickText | null = null;
 
-/** What a runtime does with long texts faster than `TextDecoder`. */
+/** A runtime's faster alternative to `TextDecoder` for long strings. */
 export interface QuickText {
-  /** The text of bytes; null leaves them to `TextDecoder`, as for all that is no UTF-8 or has a byte-order mark. */
+  /**
+   * Returns null to fall back to `TextDecoder`, for example for invalid UTF-8 or a byte-order mark.
+   */
   decode(bytes: Uint8Array): string | null;
   isUtf8(bytes: Uint8Array): boolean;
 }
 
-/** Has long texts decoded and looked at by `faster` where it can. */
-export function speedUpTexts(faster: QuickText): void {
-  quick = faster;
+export function speedUpTexts(implementation: QuickText): void {
+  nativeUtf8 = implementation;
 }
 
-/** Texts whose bytes are there already, in pieces. */
+/** Strings that were encoded in advance, with their UTF-8 chunks. */
 export type EncodedTexts = ReadonlyMap<string, readonly Uint8Array[]>;
 
 /** Lets a statement omit its SQL if the previous statement in the batch has the same. See `BatchBuilder`. */
@@ -46,27 +56,28 @@ export interface SqlDeduplicator {
   wrote(sql: string, at: number, end: number): void;
 }
 
-/** Writes into a buffer that grows by doubling. Views handed out stay valid: growing copies, never moves. */
+/**
+ * Writes into a buffer that grows by doubling. Growing copies the buffer, so earlier views stay
+ * valid.
+ */
 export class ByteWriter {
   bytes: Uint8Array;
   length = 0;
-  /** In the writer of a batch: the text that its next statement need not repeat. */
-  above: SqlDeduplicator | null = null;
-  /** Long texts that need not be encoded. */
+  /** Set only on the writer of a `BatchBuilder`. */
+  deduplicator: SqlDeduplicator | null = null;
   encoded: EncodedTexts | null = null;
-  /** Made when first needed: most writers never need one. */
+  /** Created lazily, because most writers never need it. */
   #view: DataView | null = null;
 
-  /** `room`: how many bytes it has at first, or those bytes. */
-  constructor(room: number | Uint8Array = 256) {
-    this.bytes = typeof room === 'number' ? new Uint8Array(room) : room;
+  /** `initial` is the initial capacity, or the buffer to use. */
+  constructor(initial: number | Uint8Array = 256) {
+    this.bytes = typeof initial === 'number' ? new Uint8Array(initial) : initial;
   }
 
-  #floats(): DataView {
+  #dataView(): DataView {
     return (this.#view ??= new DataView(this.bytes.buffer, this.bytes.byteOffset));
   }
 
-  /** Makes room for `count` more bytes. */
   reserve(count: number): void {
     const need = this.length + count;
     if (need <= this.bytes.length) return;
@@ -106,13 +117,13 @@ export class ByteWriter {
 
   f64(value: number): void {
     this.reserve(8);
-    this.#floats().setFloat64(this.length, value, true);
+    this.#dataView().setFloat64(this.length, value, true);
     this.length += 8;
   }
 
   int64(value: bigint): void {
     this.reserve(8);
-    this.#floats().setBigInt64(this.length, value, true);
+    this.#dataView().setBigInt64(this.length, value, true);
     this.length += 8;
   }
 
@@ -139,24 +150,24 @@ export class ByteWriter {
     this.length = at + 1;
   }
 
-  /** Raw bytes, no length. */
+  /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): void {
     this.reserve(value.length);
     this.bytes.set(value, this.length);
     this.length += value.length;
   }
 
-  /** Length, then bytes. */
+  /** Writes a length prefix, then the bytes. */
   blob(value: Uint8Array): void {
     this.uint(value.length);
     this.raw(value);
   }
 
   /**
-   * Length in bytes, then UTF-8. Half a surrogate pair becomes U+FFFD, as everywhere on the web; in what users send, which
-   * `given` names at the beginning of a message, it is a `BAD_REQUEST`.
+   * Writes the byte length, then UTF-8. A lone surrogate becomes U+FFFD. For user input, pass
+   * `label`: a lone surrogate is then a `BAD_REQUEST` whose message starts with it.
    */
-  text(value: string, given?: string): void {
+  text(value: string, label?: string): void {
     const units = value.length;
     if (units <= SHORT_WRITTEN) {
       this.reserve(units + 1);
@@ -178,12 +189,12 @@ export class ByteWriter {
       this.#pieces(pieces);
       return;
     }
-    if (given) refuseHalfPairs(value, given);
+    if (label) refuseHalfPairs(value, label);
     if (units >= LONG_TEXT) {
       this.#longText(value);
       return;
     }
-    // With room for the worst case nothing is allocated.
+    // Reserve the worst case, so that the string can be encoded in place.
     const from = this.length + uintBytes(units);
     this.reserve(3 * units + 16);
     const { written } = encoder.encodeInto(value, this.bytes.subarray(from));
@@ -200,7 +211,10 @@ export class ByteWriter {
     for (const piece of pieces) this.raw(piece);
   }
 
-  /** Encoded in its place: most have as many bytes as units, so that their length stands before them at once. */
+  /**
+   * Encodes in place, assuming ASCII for the length prefix, and corrects the prefix if that was
+   * wrong.
+   */
   #longText(value: string): void {
     const { length } = value;
     const start = this.length;
@@ -228,7 +242,7 @@ export class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
 
-  /** The bytes written so far, as a buffer of their own; the writer starts again from nothing. */
+  /** Returns a copy of the bytes written, and resets the writer. */
   take(): Uint8Array {
     const taken = this.bytes.slice(0, this.length);
     this.length = 0;
@@ -236,18 +250,20 @@ export class ByteWriter {
   }
 }
 
-/** Bytes that `uint` takes. */
 function uintBytes(value: number): number {
   let bytes = 1;
   for (let left = value; left > 127; left = Math.floor(left / 128)) bytes++;
   return bytes;
 }
 
-/** Throws `BAD_REQUEST` for half a surrogate pair, which no UTF-8 can hold; `given` begins the message. */
-export function refuseHalfPairs(value: string, given: string): void {
-  // Texts of Latin letters are not looked through for this.
+/**
+ * Throws `BAD_REQUEST` for a lone surrogate, which UTF-8 cannot represent. `label` starts the
+ * message.
+ */
+export function refuseHalfPairs(value: string, label: string): void {
+  // This takes constant time for one-byte strings.
   if (value.isWellFormed()) return;
-  throw badRequest(`${given} has half a surrogate pair at ${value.search(/\p{Cs}/u)}`);
+  throw badRequest(`${label} has half a surrogate pair at ${value.search(/\p{Cs}/u)}`);
 }
 
 /** Reads what `ByteWriter` wrote. Malformed input is a `BAD_REQUEST`, never an out-of-range read. */
@@ -263,7 +279,7 @@ export class ByteReader {
     this.end = end;
   }
 
-  #floats(): DataView {
+  #dataView(): DataView {
     const { bytes } = this;
     return (this.#view ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   }
@@ -298,11 +314,11 @@ export class ByteReader {
   }
 
   f64(): number {
-    return this.#floats().getFloat64(this.#take(8), true);
+    return this.#dataView().getFloat64(this.#take(8), true);
   }
 
   int64(): bigint {
-    return this.#floats().getBigInt64(this.#take(8), true);
+    return this.#dataView().getBigInt64(this.#take(8), true);
   }
 
   uint(): number {
@@ -320,7 +336,6 @@ export class ByteReader {
     }
   }
 
-  /** Goes past `count` bytes. */
   skip(count: number): void {
     this.#take(count);
   }
@@ -337,19 +352,19 @@ export class ByteReader {
   }
 
   /**
-   * A text without the byte-order mark that may begin it. `given` is what `ByteWriter` called it: readers of other kinds tell
-   * texts apart by it.
+   * Reads a string and strips a leading byte-order mark. `label` is the one passed to
+   * `ByteWriter.text`; subclasses use it to recognise SQL.
    */
-  text(_given?: string): string {
+  text(_label?: string): string {
     return this.#text(false);
   }
 
-  /** A text of which every character counts, as in values. */
+  /** Reads a string and preserves a leading byte-order mark, as values require. */
   wholeText(): string {
     return this.#text(true);
   }
 
-  #text(isWhole: boolean): string {
+  #text(keepBom: boolean): string {
     const length = this.uint();
     const at = this.#take(length);
     if (length <= SHORT_TEXT) {
@@ -358,7 +373,7 @@ export class ByteReader {
       for (let i = 0; i < length; i++) bits |= codes[i] = this.bytes[at + i]!;
       if (bits < 128) return String.fromCharCode(...codes);
     }
-    return decodeUtf8(this.bytes.subarray(at, at + length), isWhole);
+    return decodeUtf8(this.bytes.subarray(at, at + length), keepBom);
   }
 
   /** Throws unless everything was read. */
@@ -367,12 +382,12 @@ export class ByteReader {
   }
 }
 
-/** The text of bytes, without a byte-order mark at its begin unless `isWhole`. Throws `BAD_REQUEST`. */
-export function decodeUtf8(bytes: Uint8Array, isWhole: boolean = false): string {
-  const text = bytes.length >= LONG_TEXT && quick !== null ? quick.decode(bytes) : null;
+/** Strips a leading byte-order mark unless `keepBom` is set. Throws `BAD_REQUEST`. */
+export function decodeUtf8(bytes: Uint8Array, keepBom: boolean = false): string {
+  const text = bytes.length >= LONG_TEXT && nativeUtf8 !== null ? nativeUtf8.decode(bytes) : null;
   if (text !== null) return text;
   try {
-    return (isWhole ? wholeDecoder : decoder).decode(bytes);
+    return (keepBom ? bomDecoder : decoder).decode(bytes);
   } catch {
     throw malformed('text is not valid UTF-8');
   }
@@ -380,22 +395,24 @@ export function decodeUtf8(bytes: Uint8Array, isWhole: boolean = false): string 
 
 /** Throws `BAD_REQUEST` where `decodeUtf8` would. */
 export function refuseNoUtf8(bytes: Uint8Array): void {
-  if (quick === null || !quick.isUtf8(bytes)) decodeUtf8(bytes);
+  if (nativeUtf8 === null || !nativeUtf8.isUtf8(bytes)) decodeUtf8(bytes);
 }
 
-/** What `read` gives `count` times. (`Array.from` with a length takes several times as long.) */
+/** Calls `read` `count` times. This is several times faster than `Array.from` with a length. */
 export function repeated<T>(count: number, read: () => T): T[] {
   const items: T[] = [];
   for (let i = 0; i < count; i++) items.push(read());
   return items;
 }
 
-/** The `BAD_REQUEST` for bytes that make no sense. */
 export function malformed(what: string): QuorliteError {
   return badRequest(`malformed bytes: ${what}`);
 }
 
-/** Reads a list behind its length, which no list of bytes can lie about for long. */
+/**
+ * Reads a count and that many items. The count is checked against the remaining bytes before any
+ * allocation.
+ */
 export function readCounted<T>(input: ByteReader, read: () => T): T[] {
   const count = input.uint();
   if (count > input.remaining) throw malformed('count');
@@ -422,7 +439,7 @@ export class Slabs {
   #slab = new Uint8Array(0);
   #used = 0;
 
-  /** So many zeros. */
+  /** Returns `length` zero bytes. */
   take(length: number): Uint8Array {
     if (length > SLAB_BYTES / 8) return new Uint8Array(length);
     if (this.#used + length > this.#slab.length) {

@@ -1,70 +1,72 @@
 /**
- * How the writes in one log entry are laid out: each with the session, sequence or idempotency key that keeps it from
- * being applied twice.
+ * Format of a batch of commands in a log entry. Each command has a session and sequence number, or
+ * an idempotency key, so that it is applied once.
  *
  * Payload of a `commands` entry:
  *
- *     f64   wall: milliseconds since 1970 that SQL sees while the entry is applied
+ *     f64   wall: Unix time in milliseconds that SQL sees while the entry is applied
  *     f64   elapsed: replicated monotonic milliseconds (expiry of sessions, keys, leases)
  *     32 B  seed of all randomness in the entry
  *     u32   number of commands
  *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags,
- *           [key: text scope, text key, 16 B body hash], [text of `scope.ts`], u32 length, operation bytes
+ *           [key: text scope, text key, 16 B body hash], [text: see `scope.ts`],
+ *           u32 length, operation bytes
  *
- * An `execute` whose text is that of the last one before it that has any leaves it out (`FLAG_TEXT_ABOVE`).
+ * An `execute` omits its SQL if it equals the last SQL in the entry (`FLAG_REPEATS_SQL`). Batches
+ * often repeat one statement, so this halves the log and the network traffic.
  */
 import { ByteReader, ByteWriter, malformed, type Slabs, type SqlDeduplicator } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
 import { FLAG_TEXT_ABOVE, Op } from './operation.ts';
 
-/** Bytes of an entry's seed. */
 export const SEED_BYTES = 32;
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
 const FIRST_COMMAND = ENTRY_HEADER_BYTES + BATCH_HEADER_BYTES;
-/** In an `execute`: behind its code and its flags. */
+/** Offset of the SQL in an `execute`, after its code and flags. */
 const TEXT_AT = 2;
 const FLAG_KEY = 1;
-/** From feature level 2 on. */
+/** Requires feature level 2. */
 export const FLAG_SCOPE = 2;
-/** Bytes of the hash of a keyed request's body. */
 export const KEY_HASH_BYTES = 16;
 
 /** A client's idempotency key (HTTP). */
 export interface IdempotencyKey {
-  /** Name of the token it belongs to: keys of different tokens never meet. */
+  /** The name of the owning token. Each token has its own key space. */
   readonly scope: string;
   readonly key: string;
   /** First 16 bytes of SHA-256 over the operation. */
   readonly hash: Uint8Array;
 }
 
-/** Who sent a command, for exactly-once. */
+/** Identifies a command for exactly-once execution. */
 export interface CommandHeader {
-  /** 0 for commands of the node itself that need no session (opening one, ticks). */
+  /** 0 for commands that need no session, such as `openSession` and ticks. */
   readonly session: number;
-  /** Grows by one per command of a session, from 1. */
+  /** Counts the session's commands, from 1. */
   readonly sequence: number;
-  /** The client has every answer below this sequence: their results may go. */
+  /**
+   * The client has received all responses below this sequence, so their results can be discarded.
+   */
   readonly acknowledged: number;
   readonly key?: IdempotencyKey | undefined;
 }
 
 /** A command as read from an entry; `body` is a view. */
 export interface Command extends CommandHeader {
-  /** Its token and tables (`scope.ts`). */
+  /** The token and its allowed tables (see `scope.ts`). */
   readonly scope?: string | undefined;
   readonly body: Uint8Array;
 }
 
-/** Where a command stands in its batch. */
+/** The position of a command in its batch. */
 export interface CommandRange {
   readonly start: number;
   readonly end: number;
-  /** Where the text stands that it refers to, 0 when it has its own. */
+  /** Offset of the earlier SQL that it refers to; 0 if it contains its own. */
   readonly textAt: number;
 }
 
-/** Gathers commands for one entry in its final bytes. */
+/** Encodes commands directly into the record of a log entry. */
 export class BatchBuilder implements SqlDeduplicator {
   readonly writer: ByteWriter;
   count = 0;
@@ -82,20 +84,22 @@ export class BatchBuilder implements SqlDeduplicator {
   #currentAt = 0;
   #currentEnd = 0;
 
-  /** `capacity`: expected bytes; it grows when needed. */
+  /** `capacity` is the expected size. The buffer grows if needed. */
   constructor(capacity: number = 4096, slabs?: Slabs) {
-    const room = Math.max(capacity, FIRST_COMMAND + 256);
-    this.writer = new ByteWriter(slabs?.take(room) ?? room);
+    const size = Math.max(capacity, FIRST_COMMAND + 256);
+    this.writer = new ByteWriter(slabs?.take(size) ?? size);
     this.writer.length = FIRST_COMMAND;
-    this.writer.above = this;
+    this.writer.deduplicator = this;
   }
 
-  /** Bytes of the record so far. */
   get bytes(): number {
     return this.writer.length;
   }
 
-  /** Starts a command; the caller writes the operation into `writer` and calls `end`, or `cancel` when that threw. */
+  /**
+   * Starts a command. The caller writes the operation to `writer`, then calls `end`, or `cancel` if
+   * that threw.
+   */
   begin(
     session: number,
     sequence: number,
@@ -146,7 +150,7 @@ export class BatchBuilder implements SqlDeduplicator {
     this.#currentEnd = end;
   }
 
-  /** Writes a well-formed operation that was encoded elsewhere, without its text where that stands above. */
+  /** Writes a valid operation that was encoded elsewhere, omitting repeated SQL. */
   writeEncoded(operation: Uint8Array): void {
     const { writer } = this;
     if (operation[0] === Op.execute) {
@@ -163,7 +167,7 @@ export class BatchBuilder implements SqlDeduplicator {
     writer.raw(operation);
   }
 
-  /** Ends the command; returns where it begins in the record, header and all. It ends where the record does by now. */
+  /** Finishes the command and returns the offset of its header in the record. */
   end(): number {
     const { writer } = this;
     writer.u32At(this.#bodyAt - 4, writer.length - this.#bodyAt);
@@ -176,19 +180,22 @@ export class BatchBuilder implements SqlDeduplicator {
     return this.#commandAt;
   }
 
-  /** Takes back the command that `begin` started. */
+  /** Discards the command that `begin` started. */
   cancel(): void {
     this.writer.length = this.#commandAt;
   }
 
-  /** Takes back the newest command, which began at `start` and was ended. */
+  /** Discards the last finished command, which starts at `start`. */
   cancelLast(start: number): void {
     this.writer.length = start;
     this.#previousSql = null;
     this.count--;
   }
 
-  /** Appends a command that is already encoded (forwarded by another node). With its `body`, which ends it, it may lose its text. */
+  /**
+   * Appends an encoded command, such as a forwarded one. If its trailing `body` is given, repeated
+   * SQL is omitted.
+   */
   append(command: Uint8Array, body?: Uint8Array): void {
     const { writer } = this;
     this.#currentSql = null;
@@ -205,7 +212,7 @@ export class BatchBuilder implements SqlDeduplicator {
     this.end();
   }
 
-  /** A copy of a command that stands alone, with its text where it only referred to one. */
+  /** Returns a self-contained copy of a command, with omitted SQL restored. */
   copy({ start, end, textAt }: CommandRange): Uint8Array {
     const { bytes } = this.writer;
     if (textAt === 0) return bytes.slice(start, end);
@@ -230,7 +237,10 @@ export class BatchBuilder implements SqlDeduplicator {
   }
 }
 
-/** Appends the length and the bytes of an `execute` in `[start, end)`, with the text at `textAt` that it only referred to. */
+/**
+ * Writes the length and bytes of the `execute` in `[start, end)`, restoring its omitted SQL from
+ * `textAt`.
+ */
 export function writeWithText(
   out: ByteWriter,
   bytes: Uint8Array,
@@ -247,7 +257,6 @@ export function writeWithText(
   out.raw(bytes.subarray(start + 2, end));
 }
 
-/** What stands before the commands of an entry. */
 export interface BatchHeader {
   readonly wall: number;
   readonly elapsed: number;
@@ -263,14 +272,14 @@ export function readBatchHeader(input: ByteReader): BatchHeader {
   return { wall, elapsed, seed, count: input.u32() };
 }
 
-/** Reads commands one by one, into fields of its own: every replica does that with every command. */
+/** Reads commands into its own fields, to avoid an allocation per command on every replica. */
 export class CommandReader implements CommandHeader {
   session = 0;
   sequence = 0;
   acknowledged = 0;
   key: IdempotencyKey | undefined = undefined;
   scope = '';
-  /** Where the operation begins. */
+  /** Offset of the operation. */
   start = 0;
 
   /** Reads the next command and leaves `input` at its end. Throws `BAD_REQUEST` when its framing is broken. */
@@ -292,7 +301,6 @@ export class CommandReader implements CommandHeader {
   }
 }
 
-/** Reads the next command. */
 export function readCommand(input: ByteReader): Command {
   const command = new CommandReader();
   command.next(input);
@@ -308,7 +316,7 @@ export function readCommand(input: ByteReader): Command {
   };
 }
 
-/** Reads one command that stands alone (forwarding). */
+/** Decodes a self-contained command, such as a forwarded one. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const input = new ByteReader(bytes);
   const command = readCommand(input);

@@ -1,9 +1,11 @@
 /**
- * How a remote client gets to know which constraint its write broke. The encoding of errors, which the log and
- * checkpoints share, has no room for that, and a client cannot ask the schema. Clients that know no notes leave them
- * unread.
+ * Sends violated constraints to remote clients as a trailer after the outcome. The error encoding
+ * is shared with the log and checkpoints and has no field for them, and a client cannot look up the
+ * schema. Older clients ignore the trailer.
  *
- *     list of { uint 0 the outcome's own error, else 1 + position of the statement that failed; text constraint as JSON }
+ *     list of { uint position, text constraint as JSON }
+ *
+ * Position 0 is the outcome's own error, and n + 1 is statement n.
  */
 import type { ByteReader, ByteWriter } from './bytes.ts';
 import type { Constraint } from './constraint.ts';
@@ -11,10 +13,10 @@ import { amendError, type QuorliteError } from './error.ts';
 import { readJsonText } from './json-text.ts';
 import { type CommandOutcome, failureOf } from './result.ts';
 
-/** Calls `map` for each error of an outcome; 0 is its own, 1 that of the first statement. */
+/** Calls `map` for each error of an outcome, with its position as defined above. */
 export function mapErrors(
   outcome: CommandOutcome,
-  map: (error: QuorliteError, place: number) => QuorliteError,
+  map: (error: QuorliteError, position: number) => QuorliteError,
 ): CommandOutcome {
   if (!outcome.ok) {
     const error = map(outcome.error, 0);
@@ -28,23 +30,23 @@ export function mapErrors(
   return { ...outcome, result: { ...result, results } };
 }
 
-/** Appends the notes behind an outcome; nothing when there are none. */
+/** Writes nothing if no error has a constraint. */
 export function writeConstraintNotes(out: ByteWriter, outcome: CommandOutcome): void {
   if (failureOf(outcome) === null) return;
   const notes: (readonly [place: number, constraint: Constraint])[] = [];
-  mapErrors(outcome, (error, place) => {
-    if (error.constraint !== undefined) notes.push([place, error.constraint]);
+  mapErrors(outcome, (error, position) => {
+    if (error.constraint !== undefined) notes.push([position, error.constraint]);
     return error;
   });
   if (notes.length === 0) return;
   out.uint(notes.length);
-  for (const [place, constraint] of notes) {
-    out.uint(place);
+  for (const [position, constraint] of notes) {
+    out.uint(position);
     out.text(JSON.stringify(constraint));
   }
 }
 
-/** `outcome` with the notes between `input` and `end`, if there are any. */
+/** Adds the constraints from the trailer, if there is one, to the errors of `outcome`. */
 export function readConstraintNotes(
   input: ByteReader,
   end: number,
@@ -55,8 +57,8 @@ export function readConstraintNotes(
   for (let left = input.uint(); left > 0; left--) {
     notes.set(input.uint(), readJsonText(input));
   }
-  return mapErrors(outcome, (error, place) => {
-    const constraint = notes.get(place);
+  return mapErrors(outcome, (error, position) => {
+    const constraint = notes.get(position);
     return constraint === undefined ? error : amendError(error, { constraint });
   });
 }

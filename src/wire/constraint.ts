@@ -1,10 +1,9 @@
 /**
- * Which constraint a statement broke (kind, table, columns), as far as SQLite's code and message tell. SQLite tells it
- * by its code and, in a message for people, by names: `t.a, t.b` may be two columns or one with a strange name. What
- * code and message leave open stays out, until somebody who has the schema fills it in.
+ * Parses the violated constraint (kind, table, columns) from SQLite's error code and message. The
+ * message is ambiguous: `t.a, t.b` may be two columns or one with an odd name. Ambiguous fields are
+ * omitted, for code with access to the schema to fill in.
  */
 
-/** Kinds of constraints. `datatype` is that of a column of a STRICT table. */
 export const CONSTRAINT_KINDS = [
   'unique',
   'notNull',
@@ -39,30 +38,33 @@ const KINDS: { readonly [sqliteCode: string]: ConstraintKind } = {
 };
 
 const CODE = /^SQLITE_CONSTRAINT(?:_(\w+))?$/;
-/** What stands in front of the names; a migration's failure says more. */
+/** Matches the prefix before the names, including the one that a failed migration adds. */
 const NAMES =
   /^(?:migration \d+ "[^"]*" failed: )?(?:(?:UNIQUE|NOT NULL|CHECK) constraint failed: |cannot store \w+ value in \w+ column )(.*)$/s;
-/** Longer messages are cut short before they travel. */
+/** Longer messages may have been truncated. */
 const MESSAGE_UNITS = 1000;
 const INDEX = /^index '(.*)'$/s;
 
-/** The part of SQLite's message that names what was broken; null when there is none, or not all of it. */
+/**
+ * The part of SQLite's message that names the constraint; null if it is absent or may be truncated.
+ */
 export function brokenNames(message: string): string | null {
   if (message.length > MESSAGE_UNITS) return null;
   return NAMES.exec(message)?.[1] ?? null;
 }
 
-/** The name in `index 'name'`, null when `names` is no such text. */
+/** Extracts the name from `index 'name'`; null for any other string. */
 export function brokenIndex(names: string): string | null {
   return INDEX.exec(names)?.[1]?.replaceAll("''", "'") ?? null;
 }
 
-/** What SQLite's code and message say for certain; undefined when no constraint of these kinds was broken. */
+/** Returns the unambiguous fields, or undefined if the error is not a violation of a known kind. */
 export function constraintOf(sqliteCode: string, message: string): Constraint | undefined {
   const code = CODE.exec(sqliteCode);
   if (code === null) return undefined;
   const names = brokenNames(message);
-  // R-Tree has no code of its own for that; what a trigger raises has.
+  // R-Tree reports uniqueness without an extended code. A trigger's RAISE always has one, so it
+  // cannot be confused.
   const isUnique = code[1] === undefined && names !== null && message.startsWith('UNIQUE');
   const kind = isUnique ? 'unique' : KINDS[code[1] ?? ''];
   if (kind === undefined) return undefined;
@@ -73,6 +75,8 @@ export function constraintOf(sqliteCode: string, message: string): Constraint | 
     const name = brokenIndex(names);
     return name === null ? { kind } : { kind, name };
   }
-  const isOpen = names.includes('.', dot + 1) || names.includes(', ');
-  return isOpen ? { kind } : { kind, table: names.slice(0, dot), columns: [names.slice(dot + 1)] };
+  const isAmbiguous = names.includes('.', dot + 1) || names.includes(', ');
+  return isAmbiguous
+    ? { kind }
+    : { kind, table: names.slice(0, dot), columns: [names.slice(dot + 1)] };
 }

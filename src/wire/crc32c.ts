@@ -1,7 +1,7 @@
 /**
- * The checksum of log entries, messages and files: CRC-32C. Castagnoli's polynomial, reflected 0x82F63B78, slicing by
- * 8: eight bytes per round through eight tables. M. Kounavis, F. Berry: "A Systematic Approach to Building High
- * Performance, Software-based, CRC Generators" (2005).
+ * CRC-32C, the checksum of log entries, messages and files. It uses the reflected Castagnoli
+ * polynomial and slicing-by-8 (M. Kounavis, F. Berry: "A Systematic Approach to Building High
+ * Performance, Software-based, CRC Generators", 2005).
  */
 
 const POLYNOMIAL = 0x82f63b78;
@@ -33,18 +33,20 @@ function buildTables(): Int32Array[] {
   return tables;
 }
 
-/** Bytes from which on a faster way is taken. */
+/** Inputs of at least this size use the accelerated implementation, if there is one. */
 const LONG_BYTES = 1024;
-let sumOfEights: ((bytes: Uint8Array, previous: number) => number) | null = null;
+let accelerated: ((bytes: Uint8Array, previous: number) => number) | null = null;
 
-/** Has long inputs summed by `sum`, where a runtime has a faster way to the same result. It gets multiples of 8 bytes. */
+/**
+ * Installs an accelerated implementation for long inputs. It is called with multiples of 8 bytes.
+ */
 export function speedUpCrc32c(sum: (bytes: Uint8Array, previous: number) => number): void {
-  sumOfEights = sum;
+  accelerated = sum;
 }
 
 /**
- * CRC-32C of `bytes[start, end)`, as an unsigned 32-bit number. `previous` is the checksum of what came before, so
- * that `crc32c(b, 0, b.length, crc32c(a))` is the checksum of a followed by b.
+ * CRC-32C of `bytes[start, end)`, as an unsigned 32-bit number. `previous` continues an earlier
+ * checksum: `crc32c(b, 0, b.length, crc32c(a))` is the checksum of a followed by b.
  *
  * @example
  * crc32c(new TextEncoder().encode('123456789')) === 0xe3069283;
@@ -57,9 +59,9 @@ export function crc32c(
 ): number {
   let crc = ~previous;
   let at = start;
-  if (sumOfEights !== null && end - start >= LONG_BYTES) {
+  if (accelerated !== null && end - start >= LONG_BYTES) {
     at = end - ((end - start) % 8);
-    crc = ~sumOfEights(bytes.subarray(start, at), previous);
+    crc = ~accelerated(bytes.subarray(start, at), previous);
   }
   for (const last = end - 8; at <= last; at += 8) {
     crc ^= bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);

@@ -1,23 +1,23 @@
 /**
- * Which encodings a file of SQL or configuration may have: UTF-8, or UTF-16 with a byte-order mark. Anything else is
- * refused by name, line and byte: a guess would store other letters than those that were typed.
+ * Decodes SQL and configuration files: UTF-8, or UTF-16 with a byte-order mark. Anything else is
+ * rejected with file name, line and byte, because guessing the encoding could store wrong
+ * characters.
  */
 import { type ErrorCode, QuorliteError } from './error.ts';
 
 interface Encoding {
   readonly name: 'UTF-8' | 'UTF-16';
   readonly markBytes: number;
-  /** Whether the high byte of a unit comes first. */
   readonly bigEndian: boolean;
 }
 
 const NOTHING = new Uint8Array(0);
-/** Ends a text where DOS and its heirs wrote it: `copy a.sql+b.sql` does so still. */
+/** Ctrl-Z, the DOS end-of-file marker. `copy a.sql+b.sql` still appends it. */
 const END_OF_FILE = 0x1a;
 
 /**
- * The text of a whole file, without its byte-order mark and a Ctrl-Z at its end; a line feed ends its lines, alone or behind a carriage return.
- * `name` is how messages call the file. Throws `code`.
+ * Decodes a whole file, without its byte-order mark and a trailing Ctrl-Z. Lines end in LF or CRLF.
+ * Errors have the code `code` and call the file `name`.
  *
  * @example
  * decodeText(Uint8Array.of(0xff, 0xfe, 0x41, 0x00), 'a.txt'); // 'A'
@@ -28,16 +28,16 @@ export function decodeText(
   code: ErrorCode = 'BAD_REQUEST',
 ): string {
   const text = new TextDecoding(name, code).push(bytes, true);
-  // Old editors end lines with a carriage return alone: comments would go on to the end of the file.
+  // With CR-only line ends, a line comment would extend to the end of the file.
   return text.includes('\n') ? text : text.replaceAll('\r', '\n');
 }
 
-/** Decodes a text that comes in pieces, cut anywhere. */
+/** A streaming decoder. Chunks may be split at any byte. */
 export class TextDecoding {
   readonly #name: string;
   readonly #code: ErrorCode;
   #encoding: Encoding | null = null;
-  /** The beginning of a mark or of a character, whose end has not come yet. */
+  /** An incomplete byte-order mark or character. */
   #held: Uint8Array = NOTHING;
   /** Bytes and line ends before `#held`. */
   #bytes = 0;
@@ -48,11 +48,14 @@ export class TextDecoding {
     this.#code = code;
   }
 
-  /** The text that is complete with these bytes; `last` when no more come. Throws for what is no text. */
+  /**
+   * Returns the characters that are now complete. Set `last` for the final chunk. Throws for
+   * invalid input.
+   */
   push(bytes: Uint8Array, last: boolean = false): string {
     let piece = join(this.#held, bytes);
     if (this.#encoding === null) {
-      // Three bytes tell every mark.
+      // Three bytes identify any byte-order mark.
       if (piece.length < 3 && !last) {
         this.#held = new Uint8Array(piece);
         return '';
@@ -64,7 +67,7 @@ export class TextDecoding {
     const encoding = this.#encoding;
     const ordered = encoding.bigEndian ? swapPairs(piece) : piece;
     const end = last ? piece.length : endOfCharacters(ordered, encoding);
-    // Copied: a stream may fill its buffer anew.
+    // Copy, because a stream may reuse its buffer.
     this.#held = new Uint8Array(piece.subarray(end));
     const text = this.#decode(ordered.subarray(0, end), encoding);
     return last && text.charCodeAt(text.length - 1) === END_OF_FILE ? text.slice(0, -1) : text;
@@ -94,7 +97,6 @@ export class TextDecoding {
   }
 }
 
-/** Line ends in a part of a text. */
 export function countLineEnds(text: string, from: number = 0, to: number = text.length): number {
   let count = 0;
   for (let at = text.indexOf('\n', from); at >= 0 && at < to; at = text.indexOf('\n', at + 1)) {
@@ -110,13 +112,13 @@ function encodingOf([first, second, third]: Uint8Array): Encoding {
   return { name: 'UTF-8', markBytes: marked ? 3 : 0, bigEndian: false };
 }
 
-/** The mark is gone already: a further one is text. */
+/** The byte-order mark was already removed, so another one is content. */
 function decoderOf({ name }: Encoding): TextDecoder {
   const label = name === 'UTF-8' ? 'utf-8' : 'utf-16le';
   return new TextDecoder(label, { fatal: true, ignoreBOM: true });
 }
 
-/** The end of the last character that is complete, and is not one that may end the file. */
+/** The end of the last complete character, excluding a trailing Ctrl-Z. */
 function endOfCharacters(bytes: Uint8Array, encoding: Encoding): number {
   const { length } = bytes;
   if (encoding.name === 'UTF-16') {
@@ -133,7 +135,7 @@ function endOfCharacters(bytes: Uint8Array, encoding: Encoding): number {
   return length;
 }
 
-/** How many bytes the character at `at` should have; 1 for what begins none. */
+/** The expected length of the character at `at`; 1 for an invalid lead byte. */
 function characterBytes(bytes: Uint8Array, at: number, encoding: Encoding): number {
   if (encoding.name === 'UTF-16') return isHighSurrogate(bytes, at) ? 4 : 2;
   const first = bytes[at]!;
@@ -145,7 +147,7 @@ function isHighSurrogate(bytes: Uint8Array, at: number): boolean {
   return (bytes[at + 1]! & 0xfc) === 0xd8;
 }
 
-/** Where bytes begin that are no character. */
+/** Offset of the first invalid character. */
 function firstWrong(bytes: Uint8Array, encoding: Encoding): number {
   const decoder = decoderOf(encoding);
   for (let at = 0; at < bytes.length; ) {

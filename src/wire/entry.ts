@@ -1,6 +1,6 @@
 /**
- * How a log entry is laid out, on disk and on the network, and when it is refused as damaged or too new. The leader
- * encodes it once; the same bytes are written, sent and applied, and the checksum holds from proposal to apply.
+ * Format of a log entry, on disk and on the network. The leader encodes it once. The same bytes are
+ * written, sent and applied, so the checksum protects them from proposal to apply.
  *
  * Record, little-endian:
  *
@@ -22,30 +22,27 @@ import type { Steps } from './long-result.ts';
 
 /** A position in the log; the first entry has index 1. */
 export type LogIndex = number;
-/** A leadership period; grows forever. */
+/** The number of an election period. */
 export type Term = number;
-/** Who takes part in consensus: a random 53-bit id minted when a storage is created, never used again. */
+/** A participant in consensus: a random 53-bit id, generated with its storage and never reused. */
 export type ReplicaId = number;
 
-/** Bytes before the payload. */
 export const ENTRY_HEADER_BYTES = 32;
 /** Version of the record that this release writes. */
 export const ENTRY_VERSION = 1;
 
-/** What an entry is for. */
 export const EntryKind = {
   /** The no-op with which a leader starts its term. */
   empty: 0,
   /** A batch of clients' commands. */
   commands: 1,
-  /** A change of the membership. */
   membership: 2,
-  /** A raise of the feature level, above 1: releases that know no levels stop here. */
+  /** Raises the feature level above 1. Releases without feature levels stop at this entry. */
   level: 3,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-/** Flag: holds a command marked `slow`. */
+/** Flag: the entry contains a command marked `slow`. */
 export const ENTRY_SLOW = 1;
 
 /** One entry of the log. `bytes` is the whole record and never changes once stamped. */
@@ -56,19 +53,17 @@ export interface Entry {
   readonly bytes: Uint8Array;
 }
 
-/** The bytes behind the header. */
 export function entryPayload(entry: Entry): Uint8Array {
   return entry.bytes.subarray(ENTRY_HEADER_BYTES);
 }
 
-/** Whether the entry holds a command marked `slow`. */
 export function entryIsSlow(entry: Entry): boolean {
   return (entry.bytes[25]! & ENTRY_SLOW) !== 0;
 }
 
 /**
- * Turns a record whose payload stands at offset `ENTRY_HEADER_BYTES` into an entry: writes header and checksum in
- * place. `record` belongs to the entry from now on.
+ * Writes the header and checksum in place, before the payload at `ENTRY_HEADER_BYTES`. The entry
+ * takes ownership of `record`.
  */
 export function stampEntry(
   record: Uint8Array,
@@ -90,7 +85,7 @@ export function stampEntry(
   return { term, index, kind, bytes: record };
 }
 
-/** An entry made of a payload that has no header room yet (copies it). */
+/** Like `stampEntry`, but copies the payload into a new record. */
 export function makeEntry(
   term: Term,
   index: LogIndex,
@@ -104,8 +99,8 @@ export function makeEntry(
 }
 
 /**
- * Reads the record that starts at `at`; the entry is a view of `bytes`. Throws `CORRUPT` when length, version or
- * checksum are wrong, `NOT_SUPPORTED` for what a newer release wrote.
+ * Reads the record at `at` as a view of `bytes`. Throws `CORRUPT` for an invalid length, version or
+ * checksum, and `NOT_SUPPORTED` for an entry kind from a newer release.
  */
 export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
   if (bytes.length - at < ENTRY_HEADER_BYTES) throw corrupt('a record is truncated');
@@ -128,17 +123,17 @@ export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
   return { term: getU53(view, 8), index: getU53(view, 16), kind: kind as EntryKind, bytes: record };
 }
 
-/** Checks the checksum of an entry that was kept in memory. */
+/** Verifies the checksum of an entry in memory. */
 export function verifyEntry(entry: Entry): boolean {
   const { bytes } = entry;
   const view = new DataView(bytes.buffer, bytes.byteOffset, ENTRY_HEADER_BYTES);
   return view.getUint32(4, true) === crc32c(bytes, 8);
 }
 
-/** Bytes of an entry that is worth `verifyInSteps`. */
+/** Entries of at least this size should use `verifyInSteps`. */
 export const LONG_ENTRY_BYTES: number = 1024 * 1024;
 
-/** The same, step by step: whoever takes the steps gives way between them. */
+/** Like `verifyEntry`, but yields periodically so that the caller can release the event loop. */
 export function* verifyInSteps({ bytes }: Entry): Steps<boolean> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, ENTRY_HEADER_BYTES);
   let sum = 0;

@@ -1,4 +1,4 @@
-/** Compares proofs of a secret in a time that depends on the lengths only. */
+/** Constant-time comparison for secrets. Only the lengths affect the timing. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   let difference = 0;

@@ -1,7 +1,6 @@
 /**
- * Which HTTP status each error code has, and which errors may be tried again. These are operating errors: what a caller
- * can meet without anybody having made a programming mistake. The codes are part of the public surface and never change
- * their meaning.
+ * `QuorliteError` and its codes, for operational errors as opposed to bugs. The codes are public
+ * API and never change their meaning.
  */
 import type { Constraint } from './constraint.ts';
 
@@ -107,7 +106,7 @@ export interface ErrorDetails {
   readonly cause?: unknown;
 }
 
-/** Details that an error has only when they are known. */
+/** Properties that are set only when known. */
 const OPTIONAL = [
   'sqliteCode',
   'sqliteErrno',
@@ -139,7 +138,7 @@ export class QuorliteError extends Error {
   readonly outcome: Outcome;
   /** Whether the same call may succeed later. Repeating a write is safe only if `outcome` is `not-applied`. */
   readonly retryable: boolean;
-  // Declared, not defined: an error that is printed shows what it has.
+  // `declare` avoids undefined properties, which would clutter a printed error.
   /** SQLite's symbolic result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
   declare readonly sqliteCode: string | undefined;
   /** SQLite's extended result code, such as 2067. */
@@ -177,12 +176,11 @@ export class QuorliteError extends Error {
   }
 }
 
-/** A `BAD_REQUEST` that needs no more words than `message`. */
 export function badRequest(message: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', message);
 }
 
-/** The same error with another message or other details. */
+/** Returns a copy of the error with a different message or details. */
 export function amendError(
   error: QuorliteError,
   changes: ErrorDetails & { readonly message?: string | undefined },
@@ -191,12 +189,15 @@ export function amendError(
   return new QuorliteError(code, changes.message ?? message, { ...error, cause, ...changes });
 }
 
-/** Whether the error has a code of SQLite that nobody has read yet. */
+/** Whether the error has a SQLite code whose details have not been parsed yet. */
 export function lacksReading({ sqliteCode, sqliteErrno }: QuorliteError): boolean {
   return sqliteCode !== undefined && sqliteErrno === undefined;
 }
 
-/** The error with what `read` (`readSqlite`) finds in its code and message; what is known of the constraint stays. */
+/**
+ * Adds the details that `read` (`parseSqliteError`) finds in the code and message. An existing
+ * constraint takes precedence.
+ */
 export function withReading(
   error: QuorliteError,
   read: (sqliteCode: string, message: string) => ErrorDetails,
@@ -207,13 +208,13 @@ export function withReading(
   return amendError(error, constraint === undefined ? reading : { ...reading, constraint });
 }
 
-/** What browsers say of a module that cannot be loaded; servers have a code for it. */
+/** Browsers report a failed dynamic import only by message. Server runtimes have a code. */
 const NOT_LOADED = /dynamically imported module|importing a module script failed/i;
 const NOT_FOUND = new Set<unknown>(['ERR_MODULE_NOT_FOUND', 'MODULE_NOT_FOUND']);
 
 /**
- * Turns anything thrown into a `QuorliteError`. A module that is loaded late and is not there is `NOT_READY`; what else is
- * not one already was a failure of ours: `CORRUPT`, unknown.
+ * Converts any thrown value to a `QuorliteError`. A failed dynamic import becomes `NOT_READY`.
+ * Anything else is an internal error, reported as `CORRUPT`.
  */
 export function asQuorliteError(error: unknown, outcome: Outcome = 'unknown'): QuorliteError {
   if (error instanceof QuorliteError) return error;

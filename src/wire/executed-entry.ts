@@ -1,11 +1,13 @@
 /**
- * What observers get of a log entry: what its commands did to the database, and nothing of who sent them.
+ * Rewrites a log entry for observers, so that it has the commands' effects but not their senders.
  *
- * An observer knows no sessions and no idempotency keys, so it cannot tell by itself which commands a replica would have
- * executed. Whoever feeds it can: it applied the entry. It passes on an entry of the same index, term, times and seed
- * with as many commands, since a command's randomness depends on its place. Every command comes without session, sequence
- * and key; one that did nothing (a duplicate, one of an unknown session, one refused) and one about sessions becomes a `tick`, which does nothing either. Commands that failed stay: what they did before they
- * failed decides how the entry is redone. The result is an ordinary entry with a checksum of its own.
+ * An observer has no sessions or idempotency keys, so it cannot decide which commands to execute.
+ * The feeding node has applied the entry and knows. It produces an entry with the same index, term,
+ * times, seed and number of commands, because a command's randomness depends on its position.
+ * Sessions, sequences and keys are stripped. Skipped commands (duplicates, unknown sessions,
+ * rejections) and session operations become no-op ticks. Failed commands remain, because their
+ * partial work decides how the entry is redone. The result is an ordinary entry with its own
+ * checksum.
  */
 
 import { holdsSecrets } from '../modules/operations.ts';
@@ -25,13 +27,12 @@ import { FIRST_MODULE_CODE, FLAG_TEXT_ABOVE, Op } from './operation.ts';
 import { tablesPart } from './scope.ts';
 
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
-/** Fewest bytes of a command: three varints, flags, length. */
+/** Minimum size of a command: three varints, flags and length. */
 const COMMAND_BYTES = 8;
 
-/** Tells of a command, by its place in its entry, whether it did nothing. */
+/** Whether the command at this position in the entry was skipped. */
 export type IsSkipped = (ordinal: number) => boolean;
 
-/** The entry as observers get it; its `bytes` are its own. */
 export function executedEntry(entry: Entry, isSkipped: IsSkipped): Entry {
   const { term, index, kind, bytes } = entry;
   if (kind === EntryKind.level) return entry;
@@ -44,13 +45,14 @@ export function executedEntry(entry: Entry, isSkipped: IsSkipped): Entry {
   return stampEntry(stripper.out.take(), term, index, EntryKind.commands, flags);
 }
 
-/** Rewrites one record. */
 class Stripper {
   readonly out: ByteWriter;
   readonly #bytes: Uint8Array;
   readonly #input: ByteReader;
   readonly #reader = new CommandReader();
-  /** The newest text of an `execute` in the input, and the one that stands in the output; 0 before the first. */
+  /**
+   * Offsets in the input of its latest SQL, and of the latest SQL copied to the output; 0 if none.
+   */
   #textAt = 0;
   #writtenTextAt = 0;
 
@@ -60,7 +62,7 @@ class Stripper {
     this.out = new ByteWriter(bytes.length + 64);
   }
 
-  /** False when nothing in the entry can be read, so that nobody applied anything of it. */
+  /** Returns false if the batch header is invalid, in which case no replica applied anything. */
   strip(isSkipped: IsSkipped): boolean {
     const { out } = this;
     const headerEnd = ENTRY_HEADER_BYTES + BATCH_HEADER_BYTES;
@@ -71,7 +73,7 @@ class Stripper {
     let readable = true;
     for (let ordinal = 0; ordinal < count; ordinal++) {
       const start: number = readable ? this.#skipHeader() : -1;
-      // Broken framing: this command and all behind it were refused.
+      // After a framing error, this command and all later ones were rejected.
       readable = start >= 0;
       if (!readable) this.#writeTick();
       else this.#command(start, isSkipped(ordinal));
@@ -79,7 +81,7 @@ class Stripper {
     return true;
   }
 
-  /** Reads up to the operation and tells where it begins; leaves the input at its end. -1 when that makes no sense. */
+  /** Reads the next command and returns the offset of its operation, or -1 if it is malformed. */
   #skipHeader(): number {
     try {
       this.#reader.next(this.#input);
@@ -96,14 +98,14 @@ class Stripper {
     const end = this.#input.at;
     const isExecute = op === Op.execute;
     const refers = isExecute && (bytes[start + 1]! & FLAG_TEXT_ABOVE) !== 0;
-    // Commands that did nothing have texts, too, which others may refer to.
+    // Later commands may refer to the SQL of a skipped one.
     if (isExecute && !refers) this.#textAt = start + 2;
     if (skipped || !isForObservers(op)) {
       this.#writeTick();
     } else {
       this.#begin(tablesPart(this.#reader.scope));
       if (refers && this.#textAt !== this.#writtenTextAt) {
-        // Its text stood in a command that is gone.
+        // The command that contained its SQL was replaced by a tick.
         writeWithText(this.out, bytes, start, end, this.#textAt);
       } else {
         this.out.u32(end - start);
@@ -119,7 +121,10 @@ class Stripper {
     this.out.u8(Op.tick);
   }
 
-  /** Session 0, sequence 0, nothing acknowledged, no key; the tables of its token decide whether it fails. */
+  /**
+   * Writes a header without session or key. The token's tables remain, because they decide whether
+   * the command fails.
+   */
   #begin(tables: string): void {
     for (let i = 0; i < 3; i++) this.out.u8(0);
     this.out.u8(tables ? FLAG_SCOPE : 0);
@@ -127,7 +132,10 @@ class Stripper {
   }
 }
 
-/** Operations of the database, those that nobody knows included (they fail there), cluster settings, and modules without secrets. */
+/**
+ * Observers get SQL operations (including unknown codes, which fail there too), settings, and
+ * module operations without secrets.
+ */
 function isForObservers(op: number): boolean {
   return op <= Op.migrate || op === Op.settings || (op >= FIRST_MODULE_CODE && !holdsSecrets(op));
 }

@@ -1,6 +1,6 @@
-/** What an export can be asked for, and how the files of a folder follow each other in one stream. */
+/** Export formats, and the framing of several files in one stream. */
 
-/** A SQLite file, a dump as `sqlite3` writes it, CSV, CSV with tabs, JSON lines. */
+/** `sql` is a dump like that of the `sqlite3` shell. */
 export const EXPORT_FORMATS = ['sqlite', 'sql', 'csv', 'tsv', 'jsonl'] as const;
 
 /** The file format of an export. */
@@ -27,18 +27,17 @@ export interface ExportForm {
   readonly folder?: boolean | undefined;
 }
 
-/** Stands before and behind the name of a file in a folder: UTF-8 has no such byte. */
+/** Encloses each file name in a folder stream. This byte never occurs in UTF-8. */
 export const FILE_MARK = 0xff;
 
-/** The file of a folder that has all but the rows of ordinary tables. */
+/** The file in a folder export that has everything except the rows of ordinary tables. */
 export const SCHEMA_FILE = 'schema.sql';
 
-/** Whether a file of this format is the rows of one table. */
 export function holdsOneTable(format: ExportFormat): format is 'csv' | 'tsv' | 'jsonl' {
   return format !== 'sqlite' && format !== 'sql';
 }
 
-/** A table's name as that of a file on any system; `decodeURIComponent` gives it back. */
+/** Escapes a table name into a portable file name. `decodeURIComponent` reverses it. */
 export function fileNameOf(table: string): string {
   return table.replace(
     /^[-. ]|^(?=(?:con|prn|aux|nul|com\d|lpt\d)(?:\.|$)).|[\p{Cc}%/\\:*?"<>|]/giu,

@@ -1,14 +1,16 @@
 /**
- * Which feature levels this release can apply, and which release brought each. A level is a replicated number that says
- * what the entries of a log may do. Releases run beside each other while the nodes of a cluster are exchanged one by
- * one, and every replica must make the same of every entry: what a release does differently it does from a level on
- * that all members can apply.
+ * Feature levels. The level is a replicated number that defines how log entries are applied. During
+ * a rolling upgrade, replicas of different releases must compute the same results, so new behaviour
+ * is tied to a level that all members support.
  *
- * | level | since | brings |
+ * | level | since | adds |
  * | --- | --- | --- |
  * | 1 | 0.1 | |
- * | 2 | 0.2 | a statement's own ids and counts, foreign keys off in every script, barred numbers, guards that see through every join, operations of modules, this level itself |
- * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only, `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU cache eviction, cache reservations |
+ * | 2 | 0.2 | per-statement row ids and counts, foreign keys off in every script, barred node ids,
+ * guards that see through every join, module operations, feature levels |
+ * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only,
+ * `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU
+ * cache eviction, cache reservations |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
@@ -16,13 +18,13 @@ import { QuorliteError } from './error.ts';
 /** Oldest and newest level that a release can apply. */
 export type LevelRange = readonly [oldest: number, newest: number];
 
-/** What this release can apply. */
+/** The levels that this release supports. */
 export const FEATURE_LEVELS: LevelRange = [1, 3];
 
-/** What a peer that says nothing about it can apply. */
+/** Assumed for a peer that reports no levels. */
 export const FIRST_LEVELS: LevelRange = [1, 1];
 
-/** The release that brought each level, for people. */
+/** The release that introduced each level, for messages. */
 const RELEASES: readonly string[] = ['', '0.1', '0.2', '0.3'];
 
 /** Names the releases that can apply `level`. */
@@ -31,17 +33,16 @@ export function releaseOf(level: number): string {
   return release === undefined ? 'a newer release' : `Quorlite ${release} or newer`;
 }
 
-/** What an entry that raises the level says. */
+/** The payload of a `level` entry. */
 export interface LevelChange {
-  /** In force from the next entry on. */
+  /** Takes effect with the next entry. */
   readonly level: number;
-  /** The cluster begins with it, and with the settings of new clusters. */
+  /** The entry is part of the bootstrap, so the default settings for new clusters apply too. */
   readonly founding: boolean;
 }
 
 const FLAG_FOUNDING = 1;
 
-/** The payload of such an entry. */
 export function encodeLevelChange({ level, founding }: LevelChange): Uint8Array {
   const out = new ByteWriter(8);
   out.uint(level);
@@ -49,7 +50,7 @@ export function encodeLevelChange({ level, founding }: LevelChange): Uint8Array 
   return out.take();
 }
 
-/** The opposite of `encodeLevelChange`; what later releases append belongs to a level that is refused. */
+/** Trailing bytes are ignored: only a level that this release rejects anyway can have them. */
 export function decodeLevelChange(payload: Uint8Array): LevelChange {
   const input = new ByteReader(payload);
   return { level: input.uint(), founding: (input.u8() & FLAG_FOUNDING) !== 0 };

@@ -1,4 +1,4 @@
-/** What a node sends to its observers, as bytes: the other end of `observe.ts`. */
+/** The feeding node's side of the observer protocol in `observe.ts`. */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import {
   type FeedPage,
@@ -12,7 +12,7 @@ import { finishFrame } from './stream.ts';
 
 const HASH_BYTES = 8;
 
-/** The opposite of `writeObserve`; the hashes are a copy. */
+/** The returned hashes are a copy. */
 export function readObserve(input: ByteReader, end: number): ObserveRequest {
   const flags = input.u8();
   const request = {
@@ -30,7 +30,7 @@ export function readObserve(input: ByteReader, end: number): ObserveRequest {
   return request;
 }
 
-/** Appends a position behind its part byte. */
+/** The caller writes the `FeedPart` byte first. */
 export function writePosition(out: ByteWriter, position: FeedPosition): void {
   out.uint(position.asked);
   out.uint(position.index);
@@ -39,7 +39,7 @@ export function writePosition(out: ByteWriter, position: FeedPosition): void {
   out.text(position.hash);
 }
 
-/** Appends a snapshot's beginning behind its part byte. */
+/** Writes a snapshot's header. The caller writes the `FeedPart` byte first. */
 export function writeFeedSnapshot(out: ByteWriter, snapshot: FeedSnapshot): void {
   out.text(snapshot.history);
   out.uint(snapshot.index);
@@ -51,7 +51,7 @@ export function writeFeedSnapshot(out: ByteWriter, snapshot: FeedSnapshot): void
   out.text(snapshot.pageHash);
   out.uint(snapshot.sections);
   out.uint(snapshot.pages.length);
-  // Gaps are small: neighbours tend to change together.
+  // Delta encoding is compact, because adjacent pages tend to change together.
   let last = 0;
   for (const page of snapshot.pages) {
     out.uint(page - last);
@@ -59,7 +59,7 @@ export function writeFeedSnapshot(out: ByteWriter, snapshot: FeedSnapshot): void
   }
 }
 
-/** Appends a page; as many as fit stand behind one part byte. */
+/** Any number of pages may follow one `FeedPart` byte. */
 export function writeFeedPage(out: ByteWriter, { page, hashLo, hashHi, bytes }: FeedPage): void {
   out.uint(page);
   out.u32(hashLo >>> 0);

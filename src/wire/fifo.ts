@@ -1,10 +1,9 @@
-/** A queue that is as fast when it is long: `shift()` moves all that stays of a long array. */
+/** A queue with amortised O(1) `shift`. `Array.shift` is O(n) on long arrays. */
 
-/** First in, first out. */
 export class Fifo<T> {
   length = 0;
   #items: T[] = [];
-  /** Where the first one is; those before it were taken. */
+  /** Index of the first item that has not been removed. */
   #head = 0;
 
   push(item: T): void {
@@ -12,13 +11,12 @@ export class Fifo<T> {
     this.length++;
   }
 
-  /** Takes the first one, undefined when there is none. */
   shift(): T | undefined {
     const item = this.#items[this.#head];
     if (item === undefined) return undefined;
     this.#head++;
     this.length--;
-    // What was taken goes when it is half of all: each one is moved once at most, on average.
+    // Compacting when half of the array is unused moves each item at most once on average.
     if (this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
@@ -26,18 +24,18 @@ export class Fifo<T> {
     return item;
   }
 
-  /** Takes out those that `which` says, all of them without it. */
-  takeAll(which: (item: T) => boolean = () => true): T[] {
+  /** Removes and returns the items that match; by default, all. */
+  takeAll(matches: (item: T) => boolean = () => true): T[] {
     const taken: T[] = [];
     this.filter((item) => {
-      if (!which(item)) return true;
+      if (!matches(item)) return true;
       taken.push(item);
       return false;
     });
     return taken;
   }
 
-  /** Keeps those that `keep` says. */
+  /** Filters in place. */
   filter(keep: (item: T) => boolean): void {
     this.#items = this.#items.slice(this.#head).filter(keep);
     this.#head = 0;

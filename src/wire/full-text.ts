@@ -65,7 +65,10 @@ function sourceAtLevel2(definition: string): string | null {
   return folded(found?.[1] ?? found?.[2] ?? '') || null;
 }
 
-/** The virtual table that would keep a table of this lower-case name for itself; any other name as it is. */
+/**
+ * Maps the lower-case name of a shadow table to its virtual table. Other names are returned
+ * unchanged.
+ */
 export function ownerOfShadow(name: string): string {
   return name.replace(/_(node|rowid|parent|data|idx|content|docsize|config)$/, '');
 }

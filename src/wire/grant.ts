@@ -1,4 +1,4 @@
-/** What a token may do: its rights, the names that it is narrowed to, its limits; and how large all that may be. */
+/** A token's permissions (rights, restrictions and limits) and their validation. */
 import { badRequest } from './error.ts';
 import type { Role } from './module-operation.ts';
 import { didYouMean } from './nearest.ts';
@@ -7,10 +7,9 @@ import { folded } from './sql-names.ts';
 /** A right of a token. Every right includes `read`, and `admin` includes all rights. `observe` lets an observer replicate the database. */
 export type Right = Role | 'observe';
 
-/** All of them. */
 export const RIGHTS: readonly Right[] = ['read', 'write', 'observe', 'admin'];
 
-/** The lists that narrow a token, with what each means. */
+/** The restriction lists, with their descriptions. */
 export const SCOPES = {
   tables: 'Tables that the token can use',
   readTables: 'Tables that the token can only read',
@@ -20,7 +19,7 @@ export const SCOPES = {
   locks: 'Locks that the token can use',
 } as const;
 
-/** The limits of a token. Each node counts for itself. */
+/** Each node enforces these separately. */
 export const TOKEN_LIMITS = [
   'readsPerSecond',
   'writesPerSecond',
@@ -35,7 +34,6 @@ export const TOKEN_LIMITS = [
   'transactions',
 ] as const;
 
-/** A list that narrows. */
 export type ScopeName = keyof typeof SCOPES;
 
 /** Rate limits and quotas of a token, by name. Each is a positive integer, and each node enforces it separately. */
@@ -53,33 +51,31 @@ export interface Grant extends Readonly<Partial<Record<ScopeName, readonly strin
   readonly limits?: TokenLimits | undefined;
 }
 
-/** All lists. */
 export const SCOPE_NAMES: readonly ScopeName[] = Object.keys(SCOPES) as ScopeName[];
 
-/** Characters of a grant as JSON: its tables go into the log with each write. */
+/** Maximum JSON length of a grant. Its tables are written to the log with every write. */
 const MAX_GRANT_LENGTH = 4096;
 
-/** Whether a grant includes a right. */
 export function hasRight({ rights }: Grant, right: Right): boolean {
   return right === 'read' || rights.includes(right) || rights.includes('admin');
 }
 
-/** Whether it has any list. */
+/** Whether the grant has any restriction list. */
 export function isNarrowed(grant: Grant): boolean {
   return SCOPE_NAMES.some((name) => grant[name] !== undefined);
 }
 
-/** Whether a list has a name. */
+/** Whether any pattern matches `name`. */
 export function covers(patterns: readonly string[] | undefined, name: string): boolean {
   return patterns !== undefined && (patterns.includes(name) || coversAll(patterns, name));
 }
 
-/** Whether a list has all names that begin with `prefix`. */
+/** Whether the patterns match every name that starts with `prefix`. */
 export function coversAll(patterns: readonly string[] | undefined, prefix: string): boolean {
   return (patterns ?? []).some((one) => one.endsWith('*') && prefix.startsWith(one.slice(0, -1)));
 }
 
-/** Checks a grant from outside. Throws `BAD_REQUEST`. */
+/** Validates an untrusted grant. Throws `BAD_REQUEST`. */
 export function readGrant(given: unknown): Grant {
   const grant = withFields<Grant>(given, 'a token', ['rights', ...SCOPE_NAMES, 'limits']);
   const { rights, limits = {} } = grant;
@@ -103,7 +99,10 @@ export function readGrant(given: unknown): Grant {
   return grant;
 }
 
-/** The lists add up: whoever means one as an exception to the other would grant more than intended. */
+/**
+ * The lists are additive. Using `readTables` as an exception to `tables` would grant more than
+ * intended.
+ */
 function checkReadTables({ rights, tables = [], readTables = [] }: Grant): void {
   const written = rights.includes('write') ? tables.map(folded) : [];
   const both = readTables.find((name) => covers(written, folded(name)));

@@ -1,4 +1,4 @@
-/** Writes bytes as hexadecimal digits. */
+/** Hexadecimal encoding. */
 
 /** Lower-case hexadecimal digits, two for each byte. */
 export function hexOf(bytes: Uint8Array): string {

@@ -1,30 +1,35 @@
-/** What an import says to the state machine, and what its tables are called until they are published (decision 0030). */
+/**
+ * The requests that an import sends to the state machine, and the names of its staging tables
+ * (decision 0030).
+ */
 
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { flagged, type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
 import { folded } from './sql-names.ts';
 
-/** The table with the one row of an unfinished import; all that belongs to it begins so. */
+/**
+ * The single-row table of an unfinished import. All of the import's objects start with this name.
+ */
 export const JOURNAL = 'quorlite_import';
-/** Its rows of `sqlite_schema`, as they will be published. */
+/** Holds the rows of `sqlite_schema` as they will be published. */
 export const STAGED_SCHEMA = '"quorlite_import:schema"';
-/** Stands before the names of its tables and indexes. */
+/** Name prefix of staged tables and indexes. */
 export const STAGED = 'quorlite_import_';
-/** Tables of SQLite and of Quorlite that an import may have rows for, with their columns. */
+/** System tables that an import may fill, with their columns. */
 export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
   ['sqlite_sequence', 'name, seq'],
   ['sqlite_stat1', 'tbl, idx, stat'],
   ['quorlite_migrations', 'id INTEGER PRIMARY KEY, name, hash, applied_at'],
 ]);
-/** What an INSERT may say of conflicts. Append only. */
+/** Conflict clauses of an INSERT. Append only. */
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];
-/** So many rows are staged by one statement. */
+/** Rows per staging statement. */
 export const GROUP_ROWS = 32;
 
-/** After `loading` what is left of an import is swept away. */
+/** In the states after `loading`, the import's leftovers are swept. */
 export type ImportState = 'loading' | 'published' | 'discarded';
 
-/** One statement. An error has its `line` as `offset`. */
+/** One statement. Errors report its `line` in their `offset`. */
 export interface StatementStep {
   readonly type: 'statement';
   readonly sql: string;
@@ -37,17 +42,17 @@ export interface RowsStep {
   readonly table: string;
   /** Position in `CONFLICTS`. */
   readonly conflict: number;
-  /** None: all of the table. */
+  /** Empty means all columns. */
   readonly columns: readonly string[];
-  /** Values in each row, and the positions of those that are not inserted. */
+  /** Number of values per row, and the positions of those that are not inserted. */
   readonly width: number;
   readonly unused: readonly number[];
   readonly count: number;
-  /** Of each row its line, then its values. */
+  /** For each row, its line number and then its values. */
   readonly bytes: Uint8Array;
 }
 
-/** What the slices of an import consist of. */
+/** An element of an import's slices. */
 export type Step = StatementStep | RowsStep;
 
 /** Creates the staged schema. */
@@ -57,33 +62,33 @@ export interface Begin {
   readonly name: string;
   readonly checksum: number;
   readonly schema: readonly StatementStep[];
-  /** Tables of virtual ones whose rows will come. */
+  /** Shadow tables to empty, because the import supplies their rows. */
   readonly emptied: readonly string[];
-  /** All is undone afterwards. */
+  /** A dry run, which is rolled back. */
   readonly isTrial?: boolean;
 }
 
-/** The slice with a number, from 1. One that has come before does nothing. */
+/** Loads one slice. Slices are numbered from 1, and a duplicate is ignored. */
 export interface Load {
   readonly type: 'load';
   readonly id: string;
   readonly slice: number;
-  /** Of all up to here. */
+  /** Running checksum of all slices so far. */
   readonly checksum: number;
-  /** Encoded steps: rows for staged tables, and what runs when they are published. */
+  /** Encoded steps: rows for the staged tables, and steps that run on publishing. */
   readonly staged: Uint8Array;
   readonly deferred: Uint8Array;
 }
 
-/** Makes all of it visible. Objects are named by `objectKey`. */
+/** Makes the import visible. Objects are identified by `objectKey`. */
 export interface Publish {
   readonly type: 'publish';
   readonly id: string;
   readonly slices: number;
-  /** Objects of the database that go, and staged ones that do not come. */
+  /** Existing objects to drop, and staged objects to leave out. */
   readonly replaced: readonly string[];
   readonly withheld: readonly string[];
-  /** Names of tables whose counters stay as they are. */
+  /** Tables whose counters are not changed. */
   readonly untouched: readonly string[];
   /** Deferred steps begin with foreign keys off. */
   readonly isScript?: boolean;
@@ -91,7 +96,7 @@ export interface Publish {
   readonly checksKeys?: boolean;
 }
 
-/** Gives up what is not published, and deletes a part of what is left. */
+/** Discards an unpublished import, and deletes a part of the leftovers. */
 export interface Sweep {
   readonly type: 'sweep';
   readonly id: string;
@@ -108,7 +113,6 @@ const BYTES: Layout<Uint8Array> = {
 const NAMES = list(TEXT);
 const STATEMENT = record<Body<StatementStep>>({ sql: TEXT, line: UINT });
 
-/** The bytes of a step. */
 export const STEP: Layout<Step> = oneOf<Step>('step of an import', {
   statement: STATEMENT,
   rows: record<Body<RowsStep>>({
@@ -122,7 +126,6 @@ export const STEP: Layout<Step> = oneOf<Step>('step of an import', {
   }),
 });
 
-/** The bytes of a request. */
 export const IMPORT_REQUEST: Layout<ImportRequest> = oneOf<ImportRequest>('request of an import', {
   begin: flagged<Body<Begin>>(
     { isTrial: 1 },
@@ -148,19 +151,18 @@ export const IMPORT_REQUEST: Layout<ImportRequest> = oneOf<ImportRequest>('reque
   sweep: record<Body<Sweep>>({ id: TEXT }),
 });
 
-/** A request on its own. */
 export function encodeImportRequest(request: ImportRequest): Uint8Array {
   const out = new ByteWriter();
   IMPORT_REQUEST.write(out, request);
   return out.view();
 }
 
-/** Steps that stand one behind the other. */
+/** Decodes concatenated steps. */
 export function* stepsIn(bytes: Uint8Array): Generator<Step> {
   for (const input = new ByteReader(bytes); input.remaining > 0; ) yield STEP.read(input);
 }
 
-/** Equal for objects that cannot stand in one schema: triggers have names of their own. */
+/** A key that is equal for objects whose names conflict. Triggers have their own namespace. */
 export function objectKey(type: string, name: string): string {
   return (type === 'trigger' ? '!' : ' ') + folded(name);
 }

@@ -1,4 +1,7 @@
-/** Which JavaScript objects count as bytes when they are passed as values, and what the refusal of others says. */
+/**
+ * Helpers for user-supplied parameters: recognises binary values, and builds errors for invalid
+ * ones.
+ */
 import { amendError, type ErrorDetails, QuorliteError } from './error.ts';
 
 /** A plain object or interface with one property per named parameter. Excludes arrays, dates, maps, promises and functions. */
@@ -11,7 +14,9 @@ export type NamedInput = object & {
 
 const BUFFER = /^\[object (Shared)?ArrayBuffer\]$/;
 
-/** The bytes of an ArrayBuffer or of any view of one, of whatever realm, without a copy; null for all else. */
+/**
+ * Views an ArrayBuffer or any view of one, from any realm, as bytes. Returns null for other values.
+ */
 export function bytesOf(value: unknown): Uint8Array | null {
   if (value instanceof Uint8Array) return value;
   if (ArrayBuffer.isView(value)) {
@@ -21,7 +26,7 @@ export function bytesOf(value: unknown): Uint8Array | null {
   return isBuffer ? new Uint8Array(value as ArrayBuffer) : null;
 }
 
-/** The refusal of what SQL has no value for: `BAD_REQUEST`. */
+/** The `BAD_REQUEST` for a value that has no SQL equivalent. */
 export function noValue(value: unknown): QuorliteError {
   const message = `${kindOf(value)} is not a valid SQL value: pass null, a number, a bigint, a string, a boolean, a Date or bytes`;
   return new QuorliteError('BAD_REQUEST', message, { hint: hintFor(value) });
@@ -42,17 +47,17 @@ function hintFor(value: unknown): string | undefined {
   return typeof value === 'object' ? 'convert it to a string with JSON.stringify' : undefined;
 }
 
-/** `error`, told of the parameter at a position from 1, or with a name. */
+/** Prefixes an error's message with the parameter's name or one-based position. */
 export function ofParameter(error: unknown, parameter: number | string): unknown {
-  return told(error, `parameter ${parameter}: `);
+  return annotate(error, `parameter ${parameter}: `);
 }
 
-/** `error`, told of a statement of a transaction, and of one of its lists of parameters; both from 0. */
+/** Adds the zero-based positions of the statement and of its parameter list to an error. */
 export function ofStatement(error: unknown, statement: number, list?: number): unknown {
-  return told(error, list === undefined ? '' : `many[${list}]: `, { statement });
+  return annotate(error, list === undefined ? '' : `many[${list}]: `, { statement });
 }
 
-function told(error: unknown, where: string, details?: ErrorDetails): unknown {
+function annotate(error: unknown, where: string, details?: ErrorDetails): unknown {
   if (!(error instanceof QuorliteError)) return error;
   return amendError(error, { ...details, message: where + error.message });
 }

@@ -7,7 +7,7 @@ export function readJson(text: string, toNumber: (source: string) => unknown): u
 
 const CODE = { quote: 34, comma: 44, bracket: 91, backslash: 92, brace: 123 } as const;
 
-/** Trusts the text: it is JSON, and no deeper than the stack. */
+/** Assumes valid JSON that is not nested deeper than the stack allows. */
 class Reader {
   readonly #text: string;
   readonly #toNumber: (source: string) => unknown;
@@ -37,7 +37,7 @@ class Reader {
     }
   }
 
-  /** The next character that is no blank. */
+  /** Skips white space and returns the next character code. */
   #peek(): number {
     for (;;) {
       const code = this.#text.charCodeAt(this.#at);
@@ -65,14 +65,17 @@ class Reader {
     return raw.includes('\\') ? (JSON.parse(text.slice(start, end + 1)) as string) : raw;
   }
 
-  /** Whether another element follows; steps over the comma, or the bracket at the end. */
+  /** Consumes a comma or closing bracket, and returns whether another element follows. */
   #more(): boolean {
     const more = this.#peek() === CODE.comma;
     this.#at++;
     return more;
   }
 
-  /** Steps over the opening bracket; true when the closing one, two characters behind it in ASCII, follows at once. */
+  /**
+   * Consumes the opening bracket, and the closing one if it follows. In ASCII their codes differ by
+   * two.
+   */
   #isEmpty(opening: number): boolean {
     this.#at++;
     if (this.#peek() !== opening + 2) return false;
@@ -110,7 +113,7 @@ class Reader {
   }
 }
 
-/** Gives an object a field as `JSON.parse` does: `__proto__` is one like any other. */
+/** Sets a property as `JSON.parse` does, treating `__proto__` as an ordinary name. */
 export function setField(object: { [name: string]: unknown }, name: string, value: unknown): void {
   if (name === '__proto__') {
     const field = { value, writable: true, enumerable: true, configurable: true };
@@ -120,7 +123,7 @@ export function setField(object: { [name: string]: unknown }, name: string, valu
   }
 }
 
-/** Digits, signs, the point, `e` and `E`; false behind the end. */
+/** Matches digits, signs, the decimal point, `e` and `E`. */
 function isOfNumber(code: number): boolean {
   return (
     (code >= 48 && code <= 57) || code === 46 || code === 45 || code === 43 || (code | 32) === 101

@@ -1,7 +1,7 @@
-/** JSON within bytes, which is malformed like any other field when it is none. */
+/** JSON fields in binary messages. */
 import { type ByteReader, malformed } from './bytes.ts';
 
-/** Reads a text of JSON. */
+/** Throws `BAD_REQUEST` for invalid JSON. */
 export function readJsonText<T>(input: ByteReader): T {
   const text = input.text();
   try {

@@ -1,30 +1,31 @@
-/** Describes the bytes of a value once, for writing and for reading: lists, records, flags, and one of several kinds. */
+/**
+ * Combinators that define a binary format once for both writing and reading: lists, records, flags
+ * and tagged unions.
+ */
 import { type ByteReader, type ByteWriter, malformed, readCounted } from './bytes.ts';
 
-/** The bytes of a `T`. */
+/** The binary format of a `T`. */
 export interface Layout<T, Whole = unknown> {
-  /** `whole`: the record that it is a field of. */
+  /** `whole` is the enclosing record. */
   write(out: ByteWriter, value: T, whole?: Whole): void;
-  /** Throws `BAD_REQUEST` for what is malformed. */
+  /** Throws `BAD_REQUEST` for malformed input. */
   read(input: ByteReader): T;
 }
 
 type Fields<T> = { readonly [K in keyof T]: Layout<Exclude<T[K], undefined>, T> };
 type Untyped = { [name: string]: unknown };
 
-/** A whole number from 0 on. */
 export const UINT: Layout<number> = {
   write: (out, value) => out.uint(value),
   read: (input) => input.uint(),
 };
 
-/** A text that no caller gave. */
+/** A string that is not user input, so lone surrogates are not rejected. */
 export const TEXT: Layout<string> = {
   write: (out, value) => out.text(value),
   read: (input) => input.text(),
 };
 
-/** Numbers by their names. */
 export const NAMED_NUMBERS: Layout<{ readonly [name: string]: number }> = {
   write(out, numbers) {
     out.uint(Object.keys(numbers).length);
@@ -36,7 +37,7 @@ export const NAMED_NUMBERS: Layout<{ readonly [name: string]: number }> = {
   read: (input) => Object.fromEntries(readCounted(input, () => [input.text(), input.f64()])),
 };
 
-/** How many there are, then each. */
+/** A count followed by the items. */
 export function list<T>(item: Layout<T>): Layout<readonly T[]> {
   return {
     write(out, items) {
@@ -47,14 +48,15 @@ export function list<T>(item: Layout<T>): Layout<readonly T[]> {
   };
 }
 
-/** Fields in the order in which they are named. */
+/** Fields in declaration order. */
 export function record<T>(fields: Fields<T>): Layout<T> {
   return flagged({}, fields);
 }
 
 /**
- * The same behind a byte of flags. A field with a bit is there when the bit is set; a bit without a field is a boolean, which is
- * read as true or not at all. Without bits there is no such byte.
+ * A record preceded by a flags byte. A field that has a bit is present only if the bit is set. A
+ * bit without a field is a boolean, read as true or absent. If there are no bits, the byte is
+ * omitted.
  */
 export function flagged<T>(
   bits: { readonly [K in keyof T]?: number },
@@ -62,7 +64,7 @@ export function flagged<T>(
 ): Layout<T> {
   const flags = Object.entries(bits) as [string, number][];
   const parts = Object.entries(fields) as [string, Layout<unknown>][];
-  const isThere = (name: string, byte: number): boolean =>
+  const isPresent = (name: string, byte: number): boolean =>
     (~byte & (bits[name as keyof T] ?? 0)) === 0;
   return {
     write(out, value) {
@@ -72,19 +74,20 @@ export function flagged<T>(
         if (from[name] || (from[name] === 0 && name in fields)) byte |= bit;
       }
       if (flags.length > 0) out.u8(byte);
-      for (const [name, part] of parts) if (isThere(name, byte)) part.write(out, from[name], from);
+      for (const [name, part] of parts)
+        if (isPresent(name, byte)) part.write(out, from[name], from);
     },
     read(input) {
       const into: Untyped = {};
       const byte = flags.length > 0 ? input.u8() : 0;
       for (const [name, bit] of flags) if (byte & bit) into[name] = true;
-      for (const [name, part] of parts) if (isThere(name, byte)) into[name] = part.read(input);
+      for (const [name, part] of parts) if (isPresent(name, byte)) into[name] = part.read(input);
       return into as T;
     },
   };
 }
 
-/** One of several kinds: a byte with its place among `layouts`, which is therefore append only, then its fields. */
+/** A tagged union. The tag byte is the position in `layouts`, which is therefore append only. */
 export function oneOf<T extends { readonly type: string }>(
   what: string,
   layouts: { readonly [K in T['type']]: Layout<Omit<Extract<T, { readonly type: K }>, 'type'>> },

@@ -1,12 +1,15 @@
-/** How scripts saved on Windows are read: the line ends that their first line has become line feeds. */
+/** Normalises the line ends of scripts to LF. */
 
-/** Makes line feeds of what ends the first line; text in other ends is a value's own, and stays. */
+/**
+ * Converts the kind of line end that the first line has. Other kinds are assumed to be part of
+ * values, and are preserved.
+ */
 export class LineEnds {
   #kind: '\n' | '\r\n' | '\r' | null = null;
   /** A carriage return whose line feed may follow. */
   #held = '';
 
-  /** Further text, `last` when none follows. */
+  /** Converts the next chunk. Set `last` for the final one. */
   push(piece: string, last: boolean = false): string {
     let text = this.#held + piece;
     this.#held = '';

@@ -1,53 +1,54 @@
 /**
- * What client and node say to each other about a live query and a cached one. Both are reads of the kind that modules have, so
- * whatever carries those carries them. The answer is the query's rows behind one more row, whose first value is the head.
+ * The protocol of live and cached queries. Both are module reads, so every transport supports them.
+ * The response is the query's rows preceded by one extra row, whose first value is the head.
  */
 import type { Column } from './result.ts';
 import type { SqlValue } from './value.ts';
 
-/** SQL, its parameters (encoded), the version that the caller has or '', waitMs. The head is a `LiveHead` as JSON. */
+/**
+ * Arguments: SQL, encoded parameters, the caller's version or '', waitMs. The head is a `LiveHead`
+ * as JSON.
+ */
 export const LIVE = 'query.live';
 /**
- * SQL, its parameters (encoded), the version that the caller has or ''. The head is the version of the rows, '' when they must not be
- * kept. With the caller's version no rows come.
+ * Arguments: SQL, encoded parameters, the caller's version or ''. The head is the result's version,
+ * or '' if it must not be cached. If it equals the caller's version, the rows are omitted.
  */
 export const CACHED = 'query.cached';
 
-/** Rows as arrays. */
 export type Rows = readonly (readonly SqlValue[])[];
 
-/** Columns with their rows. */
 export interface Table {
   readonly columns: readonly Column[];
   readonly rows: Rows;
 }
 
-/** Where rows stand in a list: the position of the first, and how many follow each other from there. */
+/** A range of consecutive rows. */
 export type Run = [start: number, count: number];
 
-/** The head of a live query's answer. With the caller's version there is no news. */
+/** The head of a live query's response. If `version` equals the caller's, nothing has changed. */
 export interface LiveHead {
   readonly version: string;
-  /** The result, out of the caller's rows followed by those of the answer; absent: the answer has all rows. */
+  /**
+   * The new result, as ranges in the caller's rows followed by the response's rows. If absent, the
+   * response has all rows.
+   */
   readonly runs?: readonly Run[];
 }
 
-/** The head needs a column, also where a PRAGMA has none. */
+/** The head needs a column even if the result has none, as with some PRAGMAs. */
 const HEAD_ALONE: readonly Column[] = [{ name: '', decltype: 'head' }];
 
-/** An answer. */
 export function withHead(head: string, table?: Table): Table {
   const columns = table?.columns.length ? table.columns : HEAD_ALONE;
   return { columns, rows: [columns.map((_, i) => (i ? null : head)), ...(table?.rows ?? [])] };
 }
 
-/** What `withHead` was given. */
 export function splitHead({ columns, rows }: Table): Table & { readonly head: string } {
   const isAlone = columns[0]!.name === '' && columns[0]!.decltype === 'head';
   return { head: rows[0]![0] as string, columns: isAlone ? [] : columns, rows: rows.slice(1) };
 }
 
-/** Positions as runs. */
 export function runsOf(positions: readonly number[]): Run[] {
   const runs: Run[] = [];
   for (const position of positions) {
@@ -58,7 +59,7 @@ export function runsOf(positions: readonly number[]): Run[] {
   return runs;
 }
 
-/** Roughly the memory that rows take, bytes. */
+/** Estimates the memory of rows in bytes. */
 export function memoryOf(rows: Rows): number {
   let bytes = 0;
   for (const row of rows) {

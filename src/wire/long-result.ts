@@ -1,6 +1,6 @@
 /**
- * Which results are so long that they are written and read in steps, so that others have their turn. The bytes are
- * those of `writeOutcome`.
+ * Incremental encoding and decoding of large results, so that they do not block the event loop. The
+ * format is that of `writeOutcome`.
  */
 import type { ByteReader, ByteWriter } from './bytes.ts';
 import {
@@ -17,10 +17,13 @@ import {
 import type { SqlValue } from './value.ts';
 import { readCell, writeCell } from './whole-reals.ts';
 
-/** From so many rows or statements on, or bytes of values, a result is worth steps. */
+/**
+ * A result is processed incrementally from this many rows or statements, or this many bytes of
+ * values.
+ */
 const MANY_ROWS = 2000;
 const MANY_BYTES = 256 * 1024;
-/** Rows, values or statements of a step, and their bytes. */
+/** Limits of one step. */
 const STEP_ITEMS = 64;
 const STEP_BYTES = 64 * 1024;
 
@@ -29,7 +32,6 @@ export type Steps<T> = Generator<void, T, void>;
 type Part = StatementResult | StatementFailure;
 type Rows = readonly (readonly SqlValue[])[];
 
-/** Whether rows are worth steps. */
 export function areLong(rows: Rows): boolean {
   if (rows.length >= MANY_ROWS) return true;
   let bytes = 0;
@@ -41,7 +43,6 @@ export function areLong(rows: Rows): boolean {
   return bytes >= MANY_BYTES;
 }
 
-/** Whether an outcome is worth steps. */
 export function isLongOutcome(outcome: CommandOutcome): boolean {
   if (!outcome.ok) return false;
   const { result } = outcome;
@@ -57,12 +58,12 @@ export function isLongOutcome(outcome: CommandOutcome): boolean {
   return false;
 }
 
-/** Tells when a step has done enough. */
-class Measure {
+/** Decides when a step has reached its limits. */
+class StepBudget {
   #items = 0;
   #from: number;
 
-  /** `at`: where the bytes stand. */
+  /** `at` is the current byte offset. */
   constructor(at: number) {
     this.#from = at;
   }
@@ -83,12 +84,12 @@ export function* writeLongOutcome(out: ByteWriter, outcome: CommandOutcome): Ste
   };
   function* writeParts(parts: readonly Part[]): Steps<void> {
     out.uint(parts.length);
-    const measure = new Measure(out.length);
+    const budget = new StepBudget(out.length);
     for (const part of parts) {
       rest = [];
       writePart(out, part, rows);
       yield* rest;
-      if (measure.isFull(out.length)) yield;
+      if (budget.isFull(out.length)) yield;
     }
   }
   writeOutcome(out, outcome, rows, (_, parts) => {
@@ -100,16 +101,18 @@ export function* writeLongOutcome(out: ByteWriter, outcome: CommandOutcome): Ste
 /** `writeRows` in steps. */
 export function* writeLongRows(out: ByteWriter, rows: Rows): Steps<void> {
   out.uint(rows.length);
-  const measure = new Measure(out.length);
+  const budget = new StepBudget(out.length);
   for (const row of rows) {
     for (let column = 0; column < row.length; column++) {
       writeCell(out, row, column);
-      if (measure.isFull(out.length)) yield;
+      if (budget.isFull(out.length)) yield;
     }
   }
 }
 
-/** `readOutcome` in steps: what it gives is filled while they are taken. */
+/**
+ * `readOutcome` in steps. Rows and statements are filled in after the outcome object is created.
+ */
 export function* readLongOutcome(input: ByteReader): Steps<CommandOutcome> {
   let rest: Iterable<void> = [];
   const rows = (_: ByteReader, width: number): SqlValue[][] => {
@@ -118,12 +121,12 @@ export function* readLongOutcome(input: ByteReader): Steps<CommandOutcome> {
     return list;
   };
   function* readParts(known: KnownColumns, parts: Part[]): Steps<void> {
-    const measure = new Measure(input.at);
+    const budget = new StepBudget(input.at);
     for (let left = input.uint(); left > 0; left--) {
       rest = [];
       parts.push(readPart(input, known, rows));
       yield* rest;
-      if (measure.isFull(input.at)) yield;
+      if (budget.isFull(input.at)) yield;
     }
   }
   const outcome = readOutcome(input, rows, (_, known) => {
@@ -136,13 +139,13 @@ export function* readLongOutcome(input: ByteReader): Steps<CommandOutcome> {
 }
 
 function* readLongRows(input: ByteReader, width: number, rows: SqlValue[][]): Steps<void> {
-  const measure = new Measure(input.at);
+  const budget = new StepBudget(input.at);
   for (let left = readRowCount(input, width); left > 0; left--) {
     const row: SqlValue[] = [];
     rows.push(row);
     for (let column = 0; column < width; column++) {
       readCell(input, row, column);
-      if (measure.isFull(input.at)) yield;
+      if (budget.isFull(input.at)) yield;
     }
   }
 }

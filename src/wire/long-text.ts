@@ -1,23 +1,26 @@
-/** From which length on a text is encoded and decoded in steps, so that others have their turn. */
+/**
+ * Incremental UTF-8 encoding and decoding of long strings, so that they do not block the event
+ * loop.
+ */
 import { type ByteReader, decodeUtf8, refuseHalfPairs } from './bytes.ts';
 import type { Steps } from './long-result.ts';
 
-/** Texts of so many UTF-16 units are worth steps. */
+/** Strings of at least this many UTF-16 units are processed incrementally. */
 export const LONG_TEXT_UNITS: number = 512 * 1024;
-/** Units, or bytes, of a step. */
+/** UTF-16 units or bytes per step. */
 const STEP = 256 * 1024;
 
 const encoder = new TextEncoder();
 
-/** The text as UTF-8, in pieces. Throws `BAD_REQUEST` as `ByteWriter.text` does. */
-export function* encodeLongText(value: string, given: string): Steps<Uint8Array[]> {
+/** Encodes to UTF-8 chunks. Throws `BAD_REQUEST` as `ByteWriter.text` does. */
+export function* encodeLongText(value: string, label: string): Steps<Uint8Array[]> {
   const pieces: Uint8Array[] = [];
   for (let at = 0; at < value.length; ) {
     let end = Math.min(at + STEP, value.length);
-    // Its second half may follow.
+    // Do not split a surrogate pair.
     if (end < value.length && (value.charCodeAt(end - 1) & 0xfc00) === 0xd800) end--;
     const piece = value.slice(at, end);
-    if (!piece.isWellFormed()) refuseHalfPairs(value, given);
+    if (!piece.isWellFormed()) refuseHalfPairs(value, label);
     pieces.push(encoder.encode(piece));
     at = end;
     yield;
@@ -25,7 +28,7 @@ export function* encodeLongText(value: string, given: string): Steps<Uint8Array[
   return pieces;
 }
 
-/** What `input.text()` gives. */
+/** `ByteReader.text` in steps. */
 export function* readLongText(input: ByteReader): Steps<string> {
   const start = input.at;
   const bytes = input.blob();
@@ -36,7 +39,8 @@ export function* readLongText(input: ByteReader): Steps<string> {
   const pieces: string[] = [];
   for (let at = 0; at < bytes.length; ) {
     let end = Math.min(at + STEP, bytes.length);
-    for (let back = 0; back < 3 && end < bytes.length && isInside(bytes[end]!); back++) end--;
+    for (let back = 0; back < 3 && end < bytes.length && isContinuationByte(bytes[end]!); back++)
+      end--;
     pieces.push(decodeUtf8(bytes.subarray(at, end), at > 0));
     at = end;
     yield;
@@ -44,7 +48,6 @@ export function* readLongText(input: ByteReader): Steps<string> {
   return pieces.join('');
 }
 
-/** Whether a byte goes on with a character. */
-function isInside(byte: number): boolean {
+function isContinuationByte(byte: number): boolean {
   return (byte & 0xc0) === 0x80;
 }

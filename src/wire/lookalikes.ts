@@ -1,6 +1,6 @@
 /**
- * The hint after SQL or settings were pasted with curly quotes, odd spaces or full-width letters. Word processors, web
- * pages and input methods put such characters where a plain one is meant.
+ * Error hints for SQL or configuration that was pasted with curly quotes, unusual spaces or
+ * full-width letters. Word processors, web pages and input methods substitute these for ASCII.
  */
 
 const PLAIN: { readonly [char: string]: string } = {
@@ -23,7 +23,7 @@ const PLAIN: { readonly [char: string]: string } = {
 };
 
 /**
- * What to do about the first such character of a text that was not understood; undefined when it has none.
+ * Returns a hint about the first lookalike character in `text`, or undefined if there is none.
  *
  * @example
  * lookalikeIn('“a”'); // 'replace U+201C (“) with "'
@@ -31,7 +31,7 @@ const PLAIN: { readonly [char: string]: string } = {
 export function lookalikeIn(text: string): string | undefined {
   for (const char of text) {
     const code = char.codePointAt(0)!;
-    // The full-width forms are ASCII, moved.
+    // Full-width forms are ASCII at a fixed offset.
     const wide = code > 0xff00 && code < 0xff5f ? String.fromCharCode(code - 0xfee0) : undefined;
     const plain = PLAIN[char] ?? wide;
     if (plain === undefined) continue;
@@ -42,7 +42,7 @@ export function lookalikeIn(text: string): string | undefined {
   return undefined;
 }
 
-/** The same for the word of an SQL text at which an error points. */
+/** Like `lookalikeIn`, for the word at an error's offset. */
 export function lookalikeAt(sql: string, offset: number | undefined): string | undefined {
   if (offset === undefined || offset < 0) return undefined;
   return lookalikeIn(/^[^ \t\r\n'"(),;]*/.exec(sql.slice(offset, offset + 200))![0]);

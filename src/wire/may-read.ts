@@ -1,9 +1,12 @@
-/** Which statements are tried as reads by whoever does not know what they do. */
+/** Guesses whether a statement is a read, for callers that accept both reads and writes. */
 import { skipBlank } from './sql-tokenizer.ts';
 
 const READS = /(?:select|values|with|explain|pragma)\b/iy;
 
-/** False for what is certainly no read. SQLite decides about the rest: `WITH … INSERT` is answered with `SQL_READ_ONLY`, and then is a write. */
+/**
+ * False if the statement is certainly not a read. SQLite decides the rest: `WITH … INSERT` fails
+ * with `SQL_READ_ONLY`, and is then retried as a write.
+ */
 export function mayRead(sql: string): boolean {
   READS.lastIndex = skipBlank(sql, 0, true);
   return READS.test(sql);

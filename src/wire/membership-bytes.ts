@@ -1,4 +1,4 @@
-/** Who belongs to the cluster, and changes of that, as bytes of the log and of checkpoints. */
+/** Binary encoding of memberships and membership entries, for the log and checkpoints. */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import type { ReplicaId } from './entry.ts';
 import { type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
@@ -14,7 +14,7 @@ const MEMBERSHIP = record<Membership>({
   members: list(MEMBER),
 });
 
-/** A removal that bars the node has a code of its own. */
+/** A removal that bars the node has its own tag. */
 const CODED_CHANGE = oneOf<MemberChange | { readonly type: 'bar'; readonly replica: ReplicaId }>(
   'member change',
   {
@@ -40,16 +40,14 @@ const ENTRY = oneOf<MembershipEntry>('membership entry', {
   leave: record({}),
 });
 
-/** Bytes of a whole membership, as checkpoints and snapshots carry it. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const out = new ByteWriter();
   MEMBERSHIP.write(out, membership);
-  // The first release takes nothing behind the members, and knows of no barred numbers.
+  // Release 0.1 rejects trailing bytes, so the list is written only if there are barred ids.
   if (membership.barred !== undefined) IDS.write(out, membership.barred);
   return out.take();
 }
 
-/** The opposite of `encodeMembership`. */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const input = new ByteReader(bytes);
   const membership = {
@@ -60,14 +58,12 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   return membership;
 }
 
-/** Payload of a membership entry. */
 export function encodeMembershipEntry(entry: MembershipEntry): Uint8Array {
   const out = new ByteWriter();
   ENTRY.write(out, entry);
   return out.take();
 }
 
-/** The opposite of `encodeMembershipEntry`. */
 export function decodeMembershipEntry(payload: Uint8Array): MembershipEntry {
   const input = new ByteReader(payload);
   const entry = ENTRY.read(input);

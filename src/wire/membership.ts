@@ -1,13 +1,12 @@
 /**
- * Membership as it stands in the log: who votes, who learns, and under which number and address each replica is known.
- * The raft core decides who counts; numbers and addresses are data that it carries along (rule M12).
+ * Membership types. Consensus uses only the replica ids; node ids and addresses are attributes that
+ * it carries along (rule M12).
  */
 import type { ReplicaId } from './entry.ts';
 
-/** How operators know a replica. */
 export interface MemberInfo {
   readonly replica: ReplicaId;
-  /** The number in `nodes`. */
+  /** The node id, as in the `nodes` option. */
   readonly node: number;
   /** The advertised URL, or '' when it cannot be dialled. */
   readonly url: string;
@@ -17,44 +16,46 @@ export interface MemberInfo {
 export interface Membership {
   /** Voters of the incoming (or only) half. */
   readonly voters: readonly ReplicaId[];
-  /** Voters of the outgoing half while joint, else empty. */
+  /** Voters of the outgoing half while joint; otherwise empty. */
   readonly outgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
   /** Voters of the outgoing half that become learners when the joint state is left (rule M5). */
   readonly learnersNext: readonly ReplicaId[];
-  /** Addresses of everybody named above. */
+  /** Node id and address of each replica above. */
   readonly members: readonly MemberInfo[];
   /**
-   * Numbers that operators took out, the newest last: who comes under one of them stays out until it is added. Absent:
-   * none; from feature level 2 on.
+   * Node ids that an operator removed, newest last. A node with such an id cannot rejoin until it
+   * is added explicitly. Absent if there are none. Requires feature level 2.
    */
   readonly barred?: readonly number[] | undefined;
 }
 
-/** From this feature level on numbers are barred. */
+/** The feature level that introduced barred node ids. */
 export const BARS_FROM_LEVEL = 2;
 
-/** One step of a change. */
+/** A change to one replica. */
 export type MemberChange =
   | { readonly type: 'voter'; readonly member: MemberInfo }
   | { readonly type: 'learner'; readonly member: MemberInfo }
   | {
       readonly type: 'remove';
       readonly replica: ReplicaId;
-      /** Its number is barred; from feature level 2 on. */
+      /** Also bars its node id. Requires feature level 2. */
       readonly bars?: true | undefined;
     };
 
 /**
- * What a membership entry holds: `found` sets the first membership of a cluster (only at index 1); `change` enters a
- * joint configuration (or applies directly when no voter changes); `leave` leaves the joint one.
+ * The payload of a membership entry.
+ * - `found` bootstraps the cluster with its first membership, only at index 1.
+ * - `change` enters a joint configuration, or applies directly if no voter changes.
+ * - `leave` leaves the joint configuration.
  */
 export type MembershipEntry =
   | { readonly type: 'found'; readonly members: readonly MemberInfo[] }
   | { readonly type: 'change'; readonly changes: readonly MemberChange[] }
   | { readonly type: 'leave' };
 
-/** Nobody: the membership of a pristine node. */
+/** The membership of a node that has not joined a cluster. */
 export const EMPTY_MEMBERSHIP: Membership = {
   voters: [],
   outgoing: [],
@@ -63,7 +64,6 @@ export const EMPTY_MEMBERSHIP: Membership = {
   members: [],
 };
 
-/** A cluster of one. */
 export function soleVoter(member: MemberInfo): Membership {
   return { ...EMPTY_MEMBERSHIP, voters: [member.replica], members: [member] };
 }

@@ -1,8 +1,8 @@
-/** Which messages consensus has (appends, heartbeats, votes), what their fields mean, and their bytes. */
+/** Raft messages and their encoding. */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import { type Entry, type LogIndex, type ReplicaId, readEntry, type Term } from './entry.ts';
 
-/** Kinds of message. Numbers are part of the wire format: append only. */
+/** The numbers are part of the wire format: append only. */
 export const MessageType = {
   preVote: 1,
   preVoteReply: 2,
@@ -12,7 +12,10 @@ export const MessageType = {
   appendReply: 6,
   heartbeat: 7,
   heartbeatReply: 8,
-  /** The leader has a snapshot for a follower whose next entry is compacted away; the bytes travel on their own lane. */
+  /**
+   * Announces a snapshot for a follower whose next entry is compacted. The data travels on a
+   * separate lane.
+   */
   snapshot: 9,
   timeoutNow: 10,
   /** A follower asks the leader for a read index. */
@@ -24,7 +27,8 @@ export const MessageType = {
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 /**
- * One message. A single shape for all kinds keeps the core monomorphic; unused fields are 0, false or empty.
+ * All message types share one shape, which keeps the core monomorphic. Unused fields are 0, false
+ * or empty.
  */
 export interface Message {
   readonly type: MessageType;
@@ -37,31 +41,37 @@ export interface Message {
   /** Term of the entry at `index`. */
   readonly logTerm: Term;
   /**
-   * The sender's commit index; in heartbeats min(match, commit) (rule R2). Votes and their replies name its term in
-   * `hintTerm`, so that whoever holds that entry learns that it is committed.
+   * The sender's commit index; in heartbeats min(match, commit) (rule R2). Vote messages put its
+   * term in `hintTerm`, so that a replica with that entry learns that it is committed.
    */
   readonly commit: LogIndex;
   readonly reject: boolean;
   /**
-   * A campaign or request that leadership transfer asked for: overrides the lease (rule P3). appendReply: somebody at the sender
-   * waits for entries, so none should be held back.
+   * In a vote request: overrides the lease, for a leadership transfer (rule P3). In an appendReply:
+   * a caller on the follower is waiting for entries, so the leader should not delay them.
    */
   readonly force: boolean;
   /**
-   * Rejected append: the follower's own (index, term) with index <= probe and term <= probe term (rule R5).
-   * While a replica recovers: its replies carry the nonce of its boot in `hintTerm` (accepting replies) and heartbeats
-   * answer with the same nonce and, in `hintIndex`, the entry that ends the recovery once it is durable there; 0 before
-   * that entry is known.
+   * In a rejected append: the follower's last (index, term) that does not exceed the probe's (rule
+   * R5).
+   *
+   * During recovery: the follower's accepting replies carry its boot nonce in `hintTerm`.
+   * Heartbeats echo the nonce, with the recovery target in `hintIndex`, or 0 while there is none.
    */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
-  /** Replies: the sender recovers from a lost boot, so its acknowledgement does not count (rule D12). */
+  /**
+   * In replies: the sender may have lost entries, so its acknowledgement does not count (rule D12).
+   */
   readonly recovering: boolean;
-  /** Read sequence: heartbeats carry the highest one asked, replies echo it (rule L2). readIndex: the asker's own sequence. */
+  /**
+   * Heartbeats carry the latest read round, and replies echo it (rule L2). In readIndex: the
+   * follower's request number.
+   */
   readonly read: number;
   /**
-   * Replication session that an append, a heartbeat and their replies belong to (rule R8). A heartbeat of session 0
-   * only tells a commit index: nobody waits for its reply, so there is none.
+   * The replication session of an append, a heartbeat or a reply (rule R8). A heartbeat with
+   * session 0 only carries the commit index, and gets no reply.
    */
   readonly session: number;
   readonly entries: readonly Entry[];
@@ -71,7 +81,7 @@ const FLAG_REJECT = 1;
 const FLAG_FORCE = 2;
 const FLAG_RECOVERING = 4;
 
-/** Appends the bytes of `message` to `out`; its entries, which come last, may be left to the caller. */
+/** Encodes a message. With `withEntries: false`, the caller must append the entries' bytes. */
 export function writeMessage(
   out: ByteWriter,
   message: Message,
@@ -97,7 +107,7 @@ export function writeMessage(
   if (withEntries) for (const entry of message.entries) out.raw(entry.bytes);
 }
 
-/** Reads one message up to the end of `input`; its entries are views of the input, their checksums verified. */
+/** Decodes a message. Its entries are views of the input, with verified checksums. */
 export function readMessage(input: ByteReader): Message {
   const type = input.u8();
   if (type < MessageType.preVote || type > MessageType.removed) {

@@ -1,22 +1,25 @@
 /**
- * What client, node, API and state machine share of a module's operation. It is asked like a statement of SQL, with a list of
- * values, and answers like one, with rows: so everything that carries statements carries it, too.
+ * The description of a module operation, shared by client, node, API and state machine. Like a SQL
+ * statement, an operation takes a list of values and returns rows, so all code that carries
+ * statements carries it too.
  */
 import type { SqlInput } from './value.ts';
 
 /** The permission level that an operation requires. */
 export type Role = 'read' | 'write' | 'admin';
 
-/** An operation of a module. */
 export interface ModuleOperation {
   /** First byte of the operation in the log, from `FIRST_MODULE_CODE` on. Append only. */
   readonly code: number;
-  /** Begins with the module's: `counters.add`. Stands for the text of a statement in transactions and reads. */
+  /**
+   * Prefixed with the module, as in `counters.add`. It takes the place of the SQL in transactions
+   * and reads.
+   */
   readonly name: string;
-  /** Feature level that it needs. */
+  /** The minimum feature level. */
   readonly since: number;
   readonly role: Role;
-  /** A read that waits for news, as thousands may: it gives way to other work, and any node serves it as well as the leader. */
+  /** A long-polling read. Thousands may wait, so it has low priority, and any node may serve it. */
   readonly listens?: true;
 }
 
@@ -30,7 +33,6 @@ export interface ListOptions {
   readonly limit?: number | undefined;
 }
 
-/** An operation with its arguments. */
 export interface ModuleCall {
   readonly operation: ModuleOperation;
   readonly params: readonly SqlInput[];

@@ -1,7 +1,7 @@
-/** Which name "did you mean …?" offers after a misspelt one, and how near it must be. */
+/** "Did you mean …?" suggestions for misspelt names. */
 
 /**
- * The candidate nearest to `name`, letter case and separators aside, or null when none is near enough to be offered.
+ * The candidate closest to `name`, ignoring case and separators; null if none is close enough.
  *
  * @example
  * nearest('data_dri', ['dataDir', 'listen']); // 'dataDir'
@@ -20,7 +20,7 @@ export function nearest(name: string, candidates: Iterable<string>): string | nu
   return bestDistance <= Math.max(2, Math.floor(wanted.length / 2)) ? best : null;
 }
 
-/** `; did you mean X?` as the end of a message, or '' when nothing is near. */
+/** Returns the message suffix `; did you mean X?`, or '' if no candidate is close. */
 export function didYouMean(name: string, candidates: Iterable<string>): string {
   const candidate = nearest(name, candidates);
   return candidate === null ? '' : `; did you mean ${candidate}?`;

@@ -1,44 +1,45 @@
 /**
- * Frames between an observer and the node that feeds it, inside the client protocol. The observer asks once (`observe`),
- * the node answers with `feed` frames until either side ends it:
+ * The observer protocol, carried in the client protocol. The observer sends one `observe` frame,
+ * and the feeding node streams `feed` frames until either side stops:
  *
- *     entries   executed entries, one behind the other, from the index asked for on
- *     position  how far the node is, when the observer asked (it grants 0 bytes)
- *     behind    the entries are not there any more: the observer asks again, for a snapshot
- *     snapshot  what it is of, then `section` and `pages` until everything is there; entries follow
+ *     entries   consecutive executed entries, from the requested index on
+ *     position  the node's position; the observer requests it by granting 0 bytes of credit
+ *     behind    the entries are compacted, so the observer must request a snapshot
+ *     snapshot  a header, then `section` and `pages` frames; entries follow
  */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import { type Entry, readEntry } from './entry.ts';
 import { finishFrame } from './stream.ts';
 
-/** In the first byte of an `observe`: a snapshot is wanted. */
+/** Flag of an `observe`: requests a snapshot. */
 export const FLAG_SNAPSHOT = 1;
-/** In the first byte of an `observe`: hashes of pages follow. */
+/** Flag of an `observe`: page hashes follow. */
 export const FLAG_HASHES = 2;
 
-/** What an observer asks for. */
 export interface ObserveRequest {
-  /** Cluster id that it has data of, '' when none. */
+  /** The cluster id of the observer's data; '' if it has none. */
   readonly history: string;
   /** The last entry that it has applied. */
   readonly index: number;
   readonly term: number;
   /** Its engine: name, version and hash joined by `/`. */
   readonly engine: string;
-  /** Bytes of feed that may come before more are granted. */
+  /** Initial flow control credit in bytes. */
   readonly credit: number;
-  /** Entries are gathered for so long before they are sent, unless the observer asks; 0: sent at once. */
+  /**
+   * Entries are buffered for this long, unless the observer requests a position. 0 sends them
+   * immediately.
+   */
   readonly wakeMs: number;
-  /** A snapshot is wanted, since the entries are gone or its own pages are wrong. */
+  /** Requests a snapshot, because the entries are compacted or the observer's pages are wrong. */
   readonly snapshot: boolean;
   /**
-   * Hashes of its pages, 8 bytes each as in a checkpoint, from page 1 on: pages with the same hash are not sent again.
-   * Empty when it has none.
+   * Hashes of the observer's pages from page 1 on, 8 bytes each as in a checkpoint. Matching pages
+   * are not sent. May be empty.
    */
   readonly hashes: Uint8Array;
 }
 
-/** Appends the body of an `observe`. */
 export function writeObserve(out: ByteWriter, request: ObserveRequest): void {
   const { hashes } = request;
   out.u8((request.snapshot ? FLAG_SNAPSHOT : 0) | (hashes.length > 0 ? FLAG_HASHES : 0));
@@ -60,22 +61,20 @@ export const FeedPart = {
   section: 5,
   pages: 6,
 } as const;
-/** First byte of a `feed` frame. */
 export type FeedPart = (typeof FeedPart)[keyof typeof FeedPart];
 
-/** How far the feeding node is. */
+/** The feeding node's applied position. */
 export interface FeedPosition {
-  /** How many times the observer had asked by then. */
+  /** Number of position requests that the node had received. */
   readonly asked: number;
   readonly index: number;
   readonly term: number;
-  /** How far behind the leader the node may be; null when it does not know. */
+  /** Upper bound of the node's lag behind the leader; null if unknown. */
   readonly lagMs: number | null;
   /** Hash of its database at `index`. */
   readonly hash: string;
 }
 
-/** The opposite of `writePosition`. */
 export function readPosition(input: ByteReader, end: number): FeedPosition {
   const asked = input.uint();
   const index = input.uint();
@@ -86,7 +85,10 @@ export function readPosition(input: ByteReader, end: number): FeedPosition {
   return { asked, index, term, lagMs: lagMs < 0 ? null : lagMs, hash };
 }
 
-/** Entries up to the end of a frame, each checked. They are copies: the frame's bytes may be used again. */
+/**
+ * Reads and verifies the entries of a frame. They are copied, because the frame's buffer may be
+ * reused.
+ */
 export function readEntries(input: ByteReader, end: number): Entry[] {
   const bytes = input.raw(end - input.at).slice();
   const entries: Entry[] = [];
@@ -98,7 +100,7 @@ export function readEntries(input: ByteReader, end: number): Entry[] {
   return entries;
 }
 
-/** What a snapshot is of. */
+/** The header of a snapshot. */
 export interface FeedSnapshot {
   readonly history: string;
   readonly index: number;
@@ -109,13 +111,12 @@ export interface FeedSnapshot {
   /** Pages of the whole database, and their hash. */
   readonly pageCount: number;
   readonly pageHash: string;
-  /** Pages that follow, ascending; the others are as the observer has them. */
+  /** The pages that follow, ascending. The observer already has the others. */
   readonly pages: Int32Array;
-  /** Sections that come before the pages. */
+  /** Number of sections that precede the pages. */
   readonly sections: number;
 }
 
-/** The opposite of `writeFeedSnapshot`. */
 export function readFeedSnapshot(input: ByteReader, end: number): FeedSnapshot {
   const head = {
     history: input.text(),
@@ -142,7 +143,6 @@ export function readFeedSnapshot(input: ByteReader, end: number): FeedSnapshot {
   return { ...head, pages };
 }
 
-/** A section with all its pairs. */
 export interface FeedSection {
   readonly section: string;
   readonly pairs: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
@@ -157,7 +157,6 @@ export function readFeedSection(input: ByteReader, end: number): FeedSection {
   return { section, pairs };
 }
 
-/** A page with its hash. */
 export interface FeedPage {
   readonly page: number;
   readonly hashLo: number;

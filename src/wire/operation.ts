@@ -1,6 +1,7 @@
 /**
- * Which operations a write can be (statement, transaction, batch, migration, settings), with their codes and flags in
- * the log. The same bytes travel from the client through the log to every replica, so they are encoded once.
+ * Encoding of write operations: statement, transaction, batch, migration, settings and module
+ * calls. The same bytes travel from the client through the log to every replica, so they are
+ * encoded once.
  */
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
 import { QuorliteError } from './error.ts';
@@ -24,19 +25,27 @@ export const Op = {
   migrate: 4,
   openSession: 16,
   closeSession: 17,
-  /** Lets what is due expire; proposed by the leader when no write comes. */
+  /**
+   * Advances the log's clock so that records expire. The leader proposes it when there are no
+   * writes.
+   */
   tick: 18,
   settings: 24,
 } as const;
-/** Codes from here on belong to modules (`src/modules`). Behind them stand the arguments, as parameters do. */
+/**
+ * Codes from here on belong to modules (`src/modules`). Their arguments follow, encoded as
+ * parameters.
+ */
 export const FIRST_MODULE_CODE = 32;
 export type Op = (typeof Op)[keyof typeof Op];
-/** A step of an interactive transaction (`transaction-steps.ts`). It has no session, and is in no log. */
+/**
+ * A step of an interactive transaction (`transaction-steps.ts`). It has no session and is never
+ * logged.
+ */
 export const STEP_CODE = 30;
-/** The step that commits writes: the leader puts the transaction's transcript in its place. */
+/** The step that commits writes. The leader replaces it with the transaction's transcript. */
 export const COMMIT_CODE = 31;
 
-/** Whether an operation with this code is one of those two. */
 export function isStep(code: number | undefined): boolean {
   return code === STEP_CODE || code === COMMIT_CODE;
 }
@@ -53,7 +62,7 @@ export interface Statement {
   readonly expect?: Expectation | undefined;
 }
 
-/** A module's operation among the statements of a transaction: its name, and its arguments as `params`. */
+/** A module operation within a transaction. `sql` is its name, and `params` are its arguments. */
 export interface CallStatement extends Statement {
   readonly call: true;
 }
@@ -76,7 +85,7 @@ export interface Migration {
   readonly sql: string;
 }
 
-/** An operation in JavaScript's shape. */
+/** An operation before encoding. */
 export type Operation =
   | {
       readonly op: 'execute';
@@ -88,9 +97,9 @@ export type Operation =
   | {
       readonly op: 'txn';
       readonly statements: readonly (Statement | CallStatement)[];
-      /** There are operations of modules among them; found out unless given. */
+      /** Whether there are module operations among the statements. Computed if absent. */
       readonly calls?: boolean | undefined;
-      /** It is a request of an import (`import-steps.ts`). */
+      /** The transaction is an import request (`import-steps.ts`). */
       readonly imports?: boolean | undefined;
       readonly transcript?: Uint8Array | undefined;
       readonly guard?: Guard | undefined;
@@ -109,37 +118,49 @@ export type Operation =
   | { readonly op: 'closeSession'; readonly session: number }
   | { readonly op: 'tick' }
   | { readonly op: 'settings'; readonly patch: { readonly [name: string]: number } }
-  /** An operation of a module. */
+  /** A module operation. */
   | { readonly op: 'call'; readonly code: number; readonly params: Params | undefined };
 
-// Bits of the byte behind the code of an `execute`, `txn` or `batch`.
+// Flags in the byte after the code of an `execute`, `txn` or `batch`.
 
-/** It may run long. */
+/** The operation may run for a long time. */
 export const FLAG_SLOW = 1;
-/** Of a `batch`: all of it takes effect, or nothing. */
+/** The `batch` runs as one transaction. */
 export const FLAG_ATOMIC = 2;
 const FLAG_GUARD = 4;
-/** In log entries alone: the text of this `execute` is that of the last one before it in the entry that has any. */
+/**
+ * Only in log entries: this `execute` omits its SQL, which equals the last SQL before it in the
+ * entry.
+ */
 export const FLAG_TEXT_ABOVE = 8;
-/** The sender makes objects of rows, so a result in which two columns have one name is an error; level 1 ignores it. */
+/**
+ * The client converts rows to objects, so duplicate column names are an error. Feature level 1
+ * ignores this flag.
+ */
 export const FLAG_DISTINCT = 16;
-/** A transaction holds operations of modules. */
+/** The transaction contains module operations. */
 const FLAG_CALLS = 32;
-/** Its one statement is a request of an import. It has `FLAG_CALLS`, too: its code comes with that of modules. */
+/**
+ * The transaction's only statement is an import request. `FLAG_CALLS` is set too, because the
+ * import code is loaded with the modules.
+ */
 const FLAG_IMPORT = 64;
-/** It is what an interactive transaction has run (`interactive/transcript.ts`); only leaders make one. */
+/**
+ * The transcript of an interactive transaction (`interactive/transcript.ts`). Only a leader creates
+ * one.
+ */
 export const FLAG_TRANSCRIPT = 128;
 
-// Bits of the byte behind the text of a statement in a transaction.
+// Flags in the byte after the SQL of a statement in a transaction.
 
-/** It has many lists of parameters. */
+/** Several parameter lists follow. */
 export const STATEMENT_MANY = 1;
-/** Behind the flags stands what it is expected to do. */
+/** An `Expectation` follows. */
 export const STATEMENT_EXPECT = 2;
-/** It is an operation of a module. */
+/** The statement is a module operation. */
 const STATEMENT_CALL = 4;
 
-/** SQL, of which a refusal says whose it is. */
+/** A SQL string. `whose` names it in encoding errors. */
 function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> {
   return {
     write: (out, sql, whole) => out.text(sql, whose(whole!)),
@@ -148,7 +169,7 @@ function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> 
 }
 
 const MIGRATION_TEXT = sqlText<Migration>(({ id }) => `migration ${id}`);
-/** What stands behind the code of a `migrate`. */
+/** The body of a `migrate` operation. */
 export const MIGRATIONS: Layout<readonly Migration[]> = list(
   record<Migration>({
     id: UINT,
@@ -157,19 +178,19 @@ export const MIGRATIONS: Layout<readonly Migration[]> = list(
   }),
 );
 const GUARD = record<Guard>({ index: UINT, tables: list(TEXT) });
-const MANNER = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
+const COMMON_FLAGS = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
 
 type Body<K> = Omit<Extract<Operation, { readonly op: K }>, 'op' | 'statements'>;
 type Described = Exclude<Operation['op'], 'execute' | 'call'>;
 
 /**
- * What stands behind the code of an operation. Statements with parameters, alone or behind the head of a `txn`, come by the hundred
- * thousand a second, and have functions of their own.
+ * The body of each operation, after its code. Statements and their parameters are the hot path, so
+ * they have hand-written functions instead.
  */
 const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   txn: flagged<Body<'txn'>>(
     {
-      ...MANNER,
+      ...COMMON_FLAGS,
       guard: FLAG_GUARD,
       calls: FLAG_CALLS,
       imports: FLAG_IMPORT,
@@ -181,7 +202,7 @@ const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
     },
   ),
   batch: flagged<Body<'batch'>>(
-    { ...MANNER, atomic: FLAG_ATOMIC },
+    { ...COMMON_FLAGS, atomic: FLAG_ATOMIC },
     { sql: sqlText(() => SQL_TEXT) },
   ),
   migrate: record({ migrations: MIGRATIONS }),
@@ -202,16 +223,16 @@ export function writeExecute(
   slow: boolean,
   distinct: boolean = false,
 ): void {
-  const { above } = out;
+  const { deduplicator } = out;
   const flags = (slow ? FLAG_SLOW : 0) | (distinct ? FLAG_DISTINCT : 0);
   out.u8(Op.execute);
-  if (above?.repeats(sql)) {
+  if (deduplicator?.repeats(sql)) {
     out.u8(flags | FLAG_TEXT_ABOVE);
   } else {
     out.u8(flags);
     const at = out.length;
     out.text(sql, SQL_TEXT);
-    above?.wrote(sql, at, out.length);
+    deduplicator?.wrote(sql, at, out.length);
   }
   writeParams(out, params);
 }
@@ -241,7 +262,6 @@ export function writeOperation(out: ByteWriter, operation: Operation): void {
   }
 }
 
-/** Whether a statement of a transaction is an operation of a module. */
 export function isCall(statement: Statement): statement is CallStatement {
   return 'call' in statement;
 }
@@ -252,7 +272,7 @@ function writeTransaction(out: ByteWriter, operation: Operation & { op: 'txn' })
   for (let i = 0; i < statements.length; i++) writeStatement(out, statements[i]!, i);
 }
 
-/** Appends what stands before the statements of a transaction. */
+/** Writes the part of a transaction before its statements. */
 export function beginTransaction(out: ByteWriter, operation: Operation & { op: 'txn' }): void {
   const { statements, slow, distinct, guard, imports, calls = statements.some(isCall) } = operation;
   out.u8(Op.txn);
@@ -260,7 +280,7 @@ export function beginTransaction(out: ByteWriter, operation: Operation & { op: '
   out.uint(statements.length);
 }
 
-/** Appends a statement; what is refused is told with its position. */
+/** Errors are annotated with the statement's position. */
 function writeStatement(out: ByteWriter, statement: Statement, position: number): void {
   let run: number | undefined;
   try {
@@ -273,7 +293,7 @@ function writeStatement(out: ByteWriter, statement: Statement, position: number)
   }
 }
 
-/** Appends what stands before the parameters of a statement, or before its lists of them. */
+/** Writes the part of a statement before its parameters. */
 export function beginStatement(out: ByteWriter, statement: Statement): void {
   const { sql, params, many, expect } = statement;
   if (many !== undefined && params !== undefined) {
@@ -286,17 +306,18 @@ export function beginStatement(out: ByteWriter, statement: Statement): void {
   if (many) out.uint(many.length);
 }
 
-/** A statement as read from bytes. */
 export interface DecodedStatement {
   readonly sql: string;
   readonly params: Params<BoundValue | Ref> | undefined;
   readonly many: readonly (Params<BoundValue | Ref> | undefined)[] | undefined;
   readonly expect: Expectation | undefined;
-  /** It is an operation of a module, whose name stands for the text. */
+  /** The statement is a module operation, and `sql` is its name. */
   readonly call: true | undefined;
 }
 
-/** An operation as read from bytes; `execute` is read by the state machine itself, without intermediate objects. */
+/**
+ * A decoded operation. The state machine decodes `execute` itself, without intermediate objects.
+ */
 export type DecodedOperation =
   | {
       readonly op: 'execute';
@@ -317,17 +338,20 @@ export type DecodedOperation =
     }
   | Exclude<Operation, { op: 'execute' | 'txn' | 'call' }>;
 
-/** Reads one operation up to the end of `input`, below `textAbove` in its entry. Throws `BAD_REQUEST` when malformed. */
+/**
+ * Decodes all of `input` as one operation. `previousSql` is the last SQL before it in its entry.
+ * Throws `BAD_REQUEST` if it is malformed.
+ */
 export function readOperation(
   input: ByteReader,
-  textAbove: string | null = null,
+  previousSql: string | null = null,
 ): DecodedOperation {
-  const operation = readBody(input, input.u8(), textAbove);
+  const operation = readBody(input, input.u8(), previousSql);
   input.finish();
   return operation;
 }
 
-function readBody(input: ByteReader, code: number, textAbove: string | null): DecodedOperation {
+function readBody(input: ByteReader, code: number, previousSql: string | null): DecodedOperation {
   if (code >= FIRST_MODULE_CODE) return { op: 'call', code, params: readParams(input) };
   const op = NAMES.get(code);
   switch (op) {
@@ -335,8 +359,8 @@ function readBody(input: ByteReader, code: number, textAbove: string | null): De
       throw malformed(`operation ${code}`);
     case 'execute': {
       const flags = input.u8();
-      const sql = flags & FLAG_TEXT_ABOVE ? textAbove : input.text(SQL_TEXT);
-      // On its own it has no text above it, and nobody may point at the text of somebody else.
+      const sql = flags & FLAG_TEXT_ABOVE ? previousSql : input.text(SQL_TEXT);
+      // A client's operation has no previous SQL, and must never refer to another client's.
       if (sql === null) throw malformed('a text that stands elsewhere');
       return { op: 'execute', slow: (flags & FLAG_SLOW) !== 0, sql, params: readParams(input) };
     }
@@ -351,7 +375,7 @@ function readBody(input: ByteReader, code: number, textAbove: string | null): De
   }
 }
 
-/** Reads a transaction behind its code; `read` reads each statement. */
+/** Reads a transaction after its code, using `read` for each statement. */
 export function readTransaction(
   input: ByteReader,
   read: typeof readStatement = readStatement,
@@ -360,7 +384,7 @@ export function readTransaction(
   return { op: 'txn', slow, guard, statements: readCounted(input, () => read(input)) };
 }
 
-/** Reads a statement of a transaction; `readList` reads each of many lists of parameters. */
+/** Reads a statement of a transaction, using `readList` for each list of `many`. */
 export function readStatement(
   input: ByteReader,
   readList: typeof readParams = readParams,
@@ -373,18 +397,17 @@ export function readStatement(
   return { sql, expect, many, params: many ? undefined : readParams(input), call };
 }
 
-/** Reads the guard of a transaction behind its flags. */
+/** Reads the guard that follows a transaction's flags, if there is one. */
 export function readGuard(input: ByteReader, flags: number): Guard | undefined {
   return flags & FLAG_GUARD ? GUARD.read(input) : undefined;
 }
 
-/** Whether the operation encoded at `at` is one of a module, or a transaction with some. */
+/** Whether the operation at `at` is a module operation, or a transaction that contains one. */
 export function hasCalls(bytes: Uint8Array, at: number): boolean {
   const op = bytes[at]!;
   return op >= FIRST_MODULE_CODE || (op === Op.txn && (bytes[at + 1]! & FLAG_CALLS) !== 0);
 }
 
-/** Whether a transaction with these flags is a request of an import. */
 export function isImport(flags: number): boolean {
   return (~flags & (FLAG_IMPORT | FLAG_CALLS)) === 0;
 }
@@ -398,7 +421,6 @@ export function operationIsSlow(bytes: Uint8Array, at: number = 0): boolean {
   );
 }
 
-/** Bytes of one operation on its own. */
 export function decodeOperation(bytes: Uint8Array): DecodedOperation {
   return readOperation(new ByteReader(bytes));
 }

@@ -1,4 +1,4 @@
-/** What the result of a write or a read consists of, and its bytes. */
+/** Results of reads and writes, and their encoding. */
 
 import { ByteReader, ByteWriter, malformed, readCounted, repeated } from './bytes.ts';
 import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from './error.ts';
@@ -14,12 +14,12 @@ export interface Column {
   readonly decltype: string | null;
 }
 
-/** Up to this many columns, comparing each with each is faster than a set. */
+/** Up to this many columns, pairwise comparison is faster than a set. */
 const FEW_COLUMNS = 16;
 
 /**
- * The first name that two columns share, null when all differ. Rows as objects keyed by name would lose one of the two,
- * so every surface refuses to make them.
+ * The first duplicate column name, or null. A row object would lose one of the columns, so every
+ * API rejects such results.
  *
  * @example
  * repeatedColumn([{ name: 'id', decltype: null }, { name: 'id', decltype: null }]); // 'id'
@@ -39,7 +39,7 @@ export function repeatedColumn(columns: readonly Column[]): string | null {
   return null;
 }
 
-/** What one statement did. `columns` and `rows` are there when it returned rows. */
+/** The result of one statement. `columns` and `rows` are set if it returned rows. */
 export interface StatementResult {
   readonly rowsAffected: number;
   readonly lastInsertRowid: number | bigint;
@@ -47,12 +47,11 @@ export interface StatementResult {
   readonly rows?: readonly (readonly SqlValue[])[] | undefined;
 }
 
-/** A statement of a non-atomic batch that failed; the others stand. */
+/** A failed statement of a non-atomic batch. The other statements still took effect. */
 export interface StatementFailure {
   readonly error: QuorliteError;
 }
 
-/** What an operation did. */
 export type OperationResult =
   | { readonly type: 'statement'; readonly result: StatementResult }
   | {
@@ -67,12 +66,15 @@ export type OperationResult =
   | { readonly type: 'settings'; readonly settings: { readonly [name: string]: number } }
   | { readonly type: 'done' };
 
-/** What became of a command, with the index of the entry that first applied it. */
+/** The outcome of a command, with the index of the entry that first applied it. */
 export type CommandOutcome =
   | { readonly ok: true; readonly index: number; readonly result: OperationResult }
   | { readonly ok: false; readonly index: number; readonly error: QuorliteError };
 
-/** Why a write failed, or the first of its statements that did: steps of transactions and batches that are not atomic succeed then. */
+/**
+ * The error of a write, or of its first failed statement. Transaction steps and non-atomic batches
+ * report `ok` even then.
+ */
 export function failureOf(outcome: CommandOutcome): QuorliteError | null {
   if (!outcome.ok) return outcome.error;
   if (outcome.result.type !== 'statements') return null;
@@ -82,7 +84,7 @@ export function failureOf(outcome: CommandOutcome): QuorliteError | null {
 
 const OUTCOMES: readonly Outcome[] = ['not-applied', 'applied', 'unknown'];
 
-/** Appends an error with everything that a caller may see; never its cause. */
+/** Writes the fields of an error that clients may see, which excludes its cause. */
 export function writeError(out: ByteWriter, error: QuorliteError): void {
   out.uint(ERROR_CODES.indexOf(error.code));
   out.text(error.message);
@@ -95,7 +97,6 @@ export function writeError(out: ByteWriter, error: QuorliteError): void {
   out.text(error.hint ?? '');
 }
 
-/** The opposite of `writeError`. */
 export function readError(input: ByteReader): QuorliteError {
   const code: ErrorCode = ERROR_CODES[input.uint()] ?? 'CORRUPT';
   const message = input.text();
@@ -117,7 +118,6 @@ export function readError(input: ByteReader): QuorliteError {
   });
 }
 
-/** Appends columns. */
 export function writeColumns(out: ByteWriter, columns: readonly Column[]): void {
   out.uint(columns.length);
   for (const { name, decltype } of columns) {
@@ -127,7 +127,6 @@ export function writeColumns(out: ByteWriter, columns: readonly Column[]): void 
   }
 }
 
-/** The opposite of `writeColumns`. */
 export function readColumns(input: ByteReader): Column[] {
   return readCounted(input, () => {
     const name = input.wholeText();
@@ -135,20 +134,21 @@ export function readColumns(input: ByteReader): Column[] {
   });
 }
 
-/** Appends rows of `width` columns. */
 export function writeRows(out: ByteWriter, rows: readonly (readonly SqlValue[])[]): void {
   out.uint(rows.length);
   for (const row of rows) for (let i = 0; i < row.length; i++) writeCell(out, row, i);
 }
 
-/** How many rows follow. Each has bytes of its own, so that a count alone makes none. */
+/**
+ * Reads a row count. Each row takes at least one byte, so a forged count cannot cause a large
+ * allocation.
+ */
 export function readRowCount(input: ByteReader, width: number): number {
   const count = input.uint();
   if (count > (width && input.remaining)) throw malformed('count');
   return count;
 }
 
-/** The opposite of `writeRows`. */
 export function readRows(input: ByteReader, width: number): SqlValue[][] {
   return repeated(readRowCount(input, width), () => {
     const row: SqlValue[] = [];
@@ -157,7 +157,7 @@ export function readRows(input: ByteReader, width: number): SqlValue[][] {
   });
 }
 
-/** Appends what one statement did; `rows` appends its rows. */
+/** Writes a statement's result, using `rows` for its rows. */
 export function writeStatement(
   out: ByteWriter,
   result: StatementResult,
@@ -171,14 +171,16 @@ export function writeStatement(
   rows(out, result.rows ?? []);
 }
 
-/** The columns of one result, which most results behind it share. */
+/**
+ * The most recently decoded columns and their byte range. Later results with the same bytes reuse
+ * them.
+ */
 export interface KnownColumns {
   start: number;
   end: number;
   columns: readonly Column[];
 }
 
-/** The opposite of `writeStatement`. */
 export function readStatement(
   input: ByteReader,
   known: KnownColumns,
@@ -210,10 +212,10 @@ const MIGRATED = /* @__PURE__ */ record({
   applied: /* @__PURE__ */ list(/* @__PURE__ */ record({ id: UINT, name: TEXT })),
 });
 
-/** Kinds of results by their codes. */
+/** Indexed by wire code. */
 const RESULT_TYPES = ['statement', 'statements', 'migrated', 'settings', 'done'] as const;
 
-/** Appends what one statement of several did. */
+/** Writes the result of one statement in a transaction or batch. */
 export function writePart(
   out: ByteWriter,
   part: StatementResult | StatementFailure,
@@ -225,7 +227,6 @@ export function writePart(
   else writeStatement(out, part, rows);
 }
 
-/** The opposite of `writePart`. */
 export function readPart(
   input: ByteReader,
   known: KnownColumns,
@@ -243,7 +244,7 @@ function readParts(input: ByteReader, known: KnownColumns): (StatementResult | S
   return readCounted(input, () => readPart(input, known));
 }
 
-/** Appends what became of a command. What may be long stands at the end: `rows`, or the `parts` of several statements. */
+/** The potentially large part comes last, so that `rows` and `parts` can write it incrementally. */
 export function writeOutcome(
   out: ByteWriter,
   outcome: CommandOutcome,
@@ -273,7 +274,6 @@ export function writeOutcome(
   }
 }
 
-/** The opposite of `writeOutcome`. */
 export function readOutcome(
   input: ByteReader,
   rows?: typeof readRows,
@@ -308,14 +308,13 @@ function readResult(
   }
 }
 
-/** Bytes of an outcome on its own, as sessions store them in checkpoints. */
+/** Encodes an outcome as sessions store it in checkpoints. */
 export function encodeOutcome(outcome: CommandOutcome): Uint8Array {
   const out = new ByteWriter(64);
   writeOutcome(out, outcome);
   return out.take();
 }
 
-/** The opposite of `encodeOutcome`. */
 export function decodeOutcome(bytes: Uint8Array): CommandOutcome {
   return readOutcome(new ByteReader(bytes));
 }

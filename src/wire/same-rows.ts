@@ -1,17 +1,19 @@
-/** Which rows of a result are the same as in the result before it: by their values, in linear time. */
+/** Matches the rows of two query results by value, in linear time. */
 import type { Rows, Table } from './live.ts';
 import type { Steps } from './long-result.ts';
 import type { SqlValue } from './value.ts';
 
-/** Rows of one step. */
 const STEP_ROWS = 64;
-/** Bytes that become text at once. */
+/** Bytes per `String.fromCharCode` call. */
 const PIECE_BYTES = 4096;
 
-/** For each row of `after` the position of an equal one in `before`, or -1. No position comes twice. */
+/**
+ * For each row of `after`, the position of an equal row in `before`, or -1. No position is used
+ * twice.
+ */
 export function* matchRows(before: Rows, after: Rows): Steps<number[]> {
   const from = after.map(() => -1);
-  // Most writes leave both ends as they were.
+  // Most writes leave a common prefix and suffix.
   let start = 0;
   let oldEnd = before.length;
   let end = after.length;
@@ -24,37 +26,36 @@ export function* matchRows(before: Rows, after: Rows): Steps<number[]> {
     if (end % STEP_ROWS === 0) yield;
   }
   if (start === oldEnd || start === end) return from;
-  // After a patch most rows are the very same arrays.
-  const left = new Map<Rows[number], number>();
-  for (let at = oldEnd - 1; at >= start; at--) left.set(before[at]!, at);
+  // After a patch, most rows are identical by reference.
+  const unmatched = new Map<Rows[number], number>();
+  for (let at = oldEnd - 1; at >= start; at--) unmatched.set(before[at]!, at);
   for (let at = start; at < end; at++) {
-    from[at] = left.get(after[at]!) ?? -1;
-    left.delete(after[at]!);
+    from[at] = unmatched.get(after[at]!) ?? -1;
+    unmatched.delete(after[at]!);
   }
-  const places = new Map<string, number[]>();
-  for (const [row, at] of left) {
+  const positions = new Map<string, number[]>();
+  for (const [row, at] of unmatched) {
     const text = valuesText(row);
-    if (!places.get(text)?.push(at)) places.set(text, [at]);
+    if (!positions.get(text)?.push(at)) positions.set(text, [at]);
     if (at % STEP_ROWS === 0) yield;
   }
   for (let at = start; at < end; at++) {
-    if (from[at]! < 0) from[at] = places.get(valuesText(after[at]!))?.pop() ?? -1;
+    if (from[at]! < 0) from[at] = positions.get(valuesText(after[at]!))?.pop() ?? -1;
     if (at % STEP_ROWS === 0) yield;
   }
   return from;
 }
 
-/** Whether what `matchRows` found says that every row of `before` stands where it stood, and no other. */
+/** Whether the result of `matchRows` shows the same rows in the same order. */
 export function isUnchanged(before: Rows, from: readonly number[]): boolean {
   return from.length === before.length && from.every((position, at) => position === at);
 }
 
-/** Whether rows of two results can be compared. */
 export function haveSameColumns(one: Table, other: Table): boolean {
   return JSON.stringify(one.columns) === JSON.stringify(other.columns);
 }
 
-/** A text that equal values have, and no others. */
+/** A string key that is equal exactly for equal values. */
 export function valuesText(values: readonly SqlValue[]): string {
   return values.map(valueText).join();
 }

@@ -1,4 +1,4 @@
-/** SQLite's result codes: their names by number and the other way round. */
+/** Converts between the numbers and names of SQLite's result codes. */
 
 const ROW = 100;
 const DONE = 101;
@@ -45,7 +45,7 @@ export function codeName(code: number): string {
 
 let numbers: Map<string, number> | null = null;
 
-/** The result code of a name that `codeName` gives, undefined for any other text. */
+/** The inverse of `codeName`; undefined for an unknown name. */
 export function codeNumber(name: string): number | undefined {
   numbers ??= new Map(allCodes().map((code) => [codeName(code), code]));
   return numbers.get(name);

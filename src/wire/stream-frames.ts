@@ -1,46 +1,50 @@
-/** Types of the client protocol's frames. Append only. As constants they take no room in bundles: import them as `StreamFrame`. */
+/**
+ * Frame types of the client protocol. Append only. Import them as `StreamFrame`; bundlers inline
+ * separate constants.
+ */
 
-/** Client: the versions that it speaks, whose token it holds, its nonce. */
+/** Client: supported versions, token id and nonce. */
 export const hello = 1;
-/** Server: the version chosen, its nonce, how to derive keys from the token. */
+/** Server: chosen version, nonce and key derivation parameters. */
 export const challenge = 2;
-/** Client: it knows the token. */
+/** Client: proof that it knows the token. */
 export const proof = 3;
-/** Server: it knows the verifier; limits of the connection. */
+/** Server: proof that it knows the verifier, and the connection's limits. */
 export const welcome = 4;
-/** Server: who leads, and who else there is. */
+/** Server: the leader and the members. */
 export const leader = 8;
-/** Either side; the other one answers with `pong`. */
+/** Either side. The other responds with `pong`. */
 export const ping = 9;
-/** Answer to `ping`. */
 export const pong = 10;
-/** Server: it stops; running requests are still answered, new ones belong elsewhere. */
+/**
+ * Server: it is shutting down. Running requests complete, and new ones should go to another node.
+ */
 export const goodbye = 11;
-/** Client: an operation for the log, once. */
+/** Client: a write operation, applied at most once. */
 export const write = 16;
 /** Client: a read. */
 export const query = 17;
-/** Client: what is rare enough for JSON. */
+/** Client: an infrequent request, with JSON arguments. */
 export const call = 18;
-/** Client: the answer is not wanted any more. */
+/** Client: cancels a request. */
 export const cancel = 19;
-/** Client: so many more bytes of rows or chunks may come. */
+/** Client: grants flow control credit for rows or chunks. */
 export const credit = 20;
-/** Client: it follows the log as an observer, see `observe.ts`. */
+/** Client: starts following the log as an observer (see `observe.ts`). */
 export const observe = 21;
-/** Answer to `write`. */
+/** Response to `write`. */
 export const outcome = 32;
-/** Answer to `query`. */
+/** Response to `query`. */
 export const result = 33;
-/** First answer to a streaming `query`; `rows` follow. */
+/** First response to a streaming `query`. `rows` frames follow. */
 export const columns = 34;
 /** Rows of a stream. */
 export const rows = 35;
-/** Answer to `call`. */
+/** Response to `call`. */
 export const reply = 36;
-/** Bytes of an export; an empty one is the end. */
+/** Bytes of an export. An empty chunk marks the end. */
 export const chunk = 37;
-/** The request failed; with request id 0, the connection did and is closed. */
+/** The request failed. With request id 0, the connection failed and is closed. */
 export const error = 38;
-/** A part of the answer to `observe`. */
+/** Part of the response to `observe`. */
 export const feed = 39;

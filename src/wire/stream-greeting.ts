@@ -1,4 +1,4 @@
-/** Login of remote clients, as the server reads and writes it: the other end of `stream-handshake.ts`. */
+/** The server's side of the client handshake in `stream-handshake.ts`. */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import { FIRST_LEVELS } from './feature-level.ts';
 import { restOfFrame } from './stream.ts';
@@ -11,7 +11,7 @@ import {
   type StreamWelcome,
 } from './stream-handshake.ts';
 
-/** The opposite of `writeHello`; what newer versions append is ignored. */
+/** Ignores trailing fields from newer versions. */
 export function readHello(input: ByteReader, end: number): StreamHello {
   if (input.u32() !== MAGIC) throw malformed('the peer is not a Quorlite client');
   const hello = {
@@ -26,7 +26,6 @@ export function readHello(input: ByteReader, end: number): StreamHello {
   return hello;
 }
 
-/** Appends a challenge. */
 export function writeChallenge(out: ByteWriter, challenge: StreamChallenge): void {
   out.uint(challenge.version);
   out.raw(challenge.nonce);
@@ -34,7 +33,6 @@ export function writeChallenge(out: ByteWriter, challenge: StreamChallenge): voi
   out.blob(challenge.salt);
 }
 
-/** Appends a welcome. */
 export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.blob(welcome.signature);
   out.text(welcome.history);
@@ -44,7 +42,6 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   if (welcome.traces) out.uint(1);
 }
 
-/** Appends a hint. */
 export function writeLeader(out: ByteWriter, hint: LeaderHint): void {
   out.text(hint.history);
   out.uint(hint.node);

@@ -1,28 +1,30 @@
-/** What a remote client and a node say to each other on connecting: versions, token, limits, who leads. */
+/**
+ * The client protocol's handshake, which covers versions, authentication, limits and the leader.
+ * This file has the types and the client's side.
+ */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import { finishFrame, restOfFrame } from './stream.ts';
 
-/** Starts every hello, so that anything else is recognised at once: `QRLT`. */
+/** `QRLT`, the first bytes of every hello. */
 export const MAGIC = 0x544c5251;
 
-/** Bytes of each side's nonce. */
 export const NONCE_BYTES = 32;
 
-/** What a client says first. */
 export interface StreamHello {
-  /** Oldest and newest version that it speaks. */
+  /** The range of supported protocol versions. */
   readonly oldest: number;
   readonly newest: number;
-  /** Id of the token whose knowledge it will prove, or a JWT; '' is the API secret. */
+  /** The id of the token to prove, a JWT, or '' for the API secret. */
   readonly identity: string;
   /** For the server's log, such as `quorlite/0.1.0`. */
   readonly agent: string;
   readonly nonce: Uint8Array;
-  /** The newest feature level that it can apply, for observers; one that says nothing has the first. */
+  /**
+   * For observers: the highest supported feature level. Older clients omit it, which means level 1.
+   */
   readonly level: number;
 }
 
-/** Appends a hello. */
 export function writeHello(out: ByteWriter, hello: StreamHello): void {
   out.u32(MAGIC);
   out.uint(hello.oldest);
@@ -33,17 +35,15 @@ export function writeHello(out: ByteWriter, hello: StreamHello): void {
   out.uint(hello.level);
 }
 
-/** What the server asks. */
 export interface StreamChallenge {
-  /** The version that both will speak. */
+  /** The negotiated protocol version. */
   readonly version: number;
   readonly nonce: Uint8Array;
-  /** Rounds of the key derivation; 0 when the node asks for no token. */
+  /** Iterations of the key derivation; 0 if the node requires no token. */
   readonly iterations: number;
   readonly salt: Uint8Array;
 }
 
-/** The opposite of `writeChallenge`. */
 export function readChallenge(input: ByteReader, end: number): StreamChallenge {
   const challenge = {
     version: input.uint(),
@@ -55,23 +55,21 @@ export function readChallenge(input: ByteReader, end: number): StreamChallenge {
   return challenge;
 }
 
-/** What the server grants. */
 export interface StreamWelcome {
-  /** Proves that the server knows the token's verifier; empty when no token was asked for. */
+  /** Proves that the server knows the token's verifier. Empty if no token is required. */
   readonly signature: Uint8Array;
-  /** Cluster id as 14 hexadecimal digits, '' before founding. */
+  /** Cluster id as 14 hexadecimal digits; '' before the bootstrap. */
   readonly history: string;
-  /** Requests that may run at a time. */
+  /** Maximum concurrent requests. */
   readonly maxRequests: number;
-  /** Bytes of the largest message. */
   readonly maxMessageBytes: number;
-  /** Sequences of a session that may lie between the acknowledgement floor and the newest one. */
+  /** Maximum distance between a session's acknowledged sequence and its newest one. */
   readonly sessionWindow: number;
-  /** Reads and writes may bring a `traceparent`. */
+  /** Reads and writes may carry a `traceparent`. */
   readonly traces?: boolean | undefined;
 }
 
-/** The opposite of `writeWelcome`; what newer servers append is ignored. */
+/** Ignores trailing fields from newer servers. */
 export function readWelcome(input: ByteReader, end: number): StreamWelcome {
   const welcome = {
     signature: input.blob(),
@@ -85,18 +83,18 @@ export function readWelcome(input: ByteReader, end: number): StreamWelcome {
   return welcome;
 }
 
-/** Who leads, as the connected node knows. */
+/** The connected node's view of the cluster. */
 export interface LeaderHint {
   readonly history: string;
-  /** Number of the node that says so. */
+  /** Id of the connected node. */
   readonly node: number;
-  /** Number of the leader, 0 when unknown. */
+  /** Node id of the leader; 0 if unknown. */
   readonly leader: number;
   /** Members that can be dialled. */
   readonly members: readonly { readonly id: number; readonly url: string }[];
 }
 
-/** The opposite of `writeLeader`; what newer servers append is ignored. */
+/** Ignores trailing fields from newer servers. */
 export function readLeader(input: ByteReader, end: number): LeaderHint {
   const history = input.text();
   const node = input.uint();

@@ -1,10 +1,13 @@
-/** Reads, writes and calls of remote clients as bytes, and how fresh a read may ask to be. */
+/**
+ * The client protocol's requests: writes, queries and calls. This file has the types and the
+ * client's side.
+ */
 import { type ByteReader, type ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
 import { type Column, readColumns, readRows } from './result.ts';
 import { finishFrame } from './stream.ts';
 import { type Params, type SqlInput, type SqlValue, writeParams } from './value.ts';
 
-/** Appends what stands before the operation's bytes in a `write`. Session 0 is the node's own session. */
+/** Writes the part of a `write` before the operation. Session 0 means the node's own session. */
 export function writeWriteHeader(
   out: ByteWriter,
   session: number,
@@ -22,49 +25,49 @@ export function writeWriteHeader(
   out.text(trace);
 }
 
-/** In a `write`, where the operation would begin: a `traceparent` comes first. In a `query` it stands last. */
+/**
+ * In place of a `write`'s operation code, announces a `traceparent`. A `query` carries it at the
+ * end instead.
+ */
 export const TRACE_MARK = 0;
 
-/** How fresh a read must be; the same words as in the API. */
+/** The consistency level of a read, as in the client API. */
 export type StreamConsistency =
   | 'linearizable'
   | 'session'
   | 'stale'
   | { readonly maxLagMs: number };
 
-/** Consistencies by their number in a query. */
+/** Consistency levels, indexed by wire code. */
 export const LEVELS = ['linearizable', 'session', 'stale'] as const;
-/** Stands for a bound of the lag, which follows. */
+/** Wire code of `maxLagMs`. The bound follows. */
 export const LEVEL_MAX_LAG = 3;
 
-/** What stands before the statement in a `query`. */
+/** The header of a `query`. */
 export interface StreamQuery {
-  /** Rows come as `columns`, `rows`, `rows` … instead of one `result`. */
+  /** Respond with `columns` and `rows` frames instead of one `result`. */
   readonly stream: boolean;
-  /** The result names the tables that the statement reads. */
+  /** Include the names of the tables that the statement reads. */
   readonly tables: boolean;
-  /** The statement is the name of a module's operation, with its arguments. */
+  /** The statement is a module operation. */
   readonly call?: boolean | undefined;
   readonly consistency: StreamConsistency;
   readonly minIndex: number;
   /** Cluster id that `minIndex` belongs to, '' when unknown. */
   readonly history: string;
   readonly timeoutMs: number;
-  /** 0: as the node has it. */
+  /** 0 means the node's limit. */
   readonly maxRows: number;
   readonly maxBytes: number;
-  /** Bytes of rows that may come before more are granted (streams). */
+  /** Initial flow control credit of a stream, in bytes. */
   readonly credit: number;
 }
 
-/** In the first byte of a query: rows come in frames of their own. */
+/** Flags in the first byte of a query, for `stream`, `tables` and `call`. */
 export const FLAG_STREAM = 1;
-/** In the first byte of a query: the tables are named. */
 export const FLAG_TABLES = 2;
-/** In the first byte of a query: it is an operation of a module. */
 export const FLAG_CALL = 4;
 
-/** Appends the part of a query before its statement. */
 export function writeQueryHeader(out: ByteWriter, query: StreamQuery): void {
   const { consistency } = query;
   const call = query.call ? FLAG_CALL : 0;
@@ -93,7 +96,6 @@ export function writeQueryStatement(
   writeParams(out, params);
 }
 
-/** A result as it travels. */
 export interface StreamResult {
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly SqlValue[])[];
@@ -103,7 +105,6 @@ export interface StreamResult {
   readonly tables?: readonly string[] | undefined;
 }
 
-/** The opposite of `writeResult`. */
 export function readResult(
   input: ByteReader,
   end: number,
@@ -125,7 +126,10 @@ export function readResult(
   return { columns, rows, index, lagMs: lagMs < 0 ? null : lagMs, tables };
 }
 
-/** Methods of `call`; arguments and answers are JSON objects, described in the protocol document. */
+/**
+ * Methods of `call`. Their JSON arguments and responses are described in
+ * `docs/wire/client-protocol.md`.
+ */
 export const STREAM_METHODS = [
   'ready',
   'status',
@@ -137,10 +141,9 @@ export const STREAM_METHODS = [
   'backup',
   'whoami',
 ] as const;
-/** Name of a method. */
 export type StreamMethod = (typeof STREAM_METHODS)[number];
 
-/** Appends the body of a `call`. `credit`: bytes of chunks that may come (export). */
+/** `credit` is the initial flow control credit for the chunks of an export. */
 export function writeCall(
   out: ByteWriter,
   method: StreamMethod,

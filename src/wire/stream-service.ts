@@ -1,4 +1,4 @@
-/** Requests of remote clients as the server reads and answers them: the other end of `stream-requests.ts`. */
+/** The server's side of the requests in `stream-requests.ts`. */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
 import { writeColumns, writeRows } from './result.ts';
 import { finishFrame } from './stream.ts';
@@ -14,14 +14,13 @@ import {
 } from './stream-requests.ts';
 import { type Params, readParams, type SqlInput } from './value.ts';
 
-/** A query as the server reads it. */
 export interface DecodedQuery extends StreamQuery {
   readonly sql: string;
   readonly trace?: string | undefined;
   readonly params: Params<SqlInput> | undefined;
 }
 
-/** The opposite of `writeQueryHeader` and `writeQueryStatement`. A reference among the parameters is `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST` if the query is malformed or a parameter is a reference. */
 export function readQuery(input: ByteReader, end: number): DecodedQuery {
   const flags = input.u8();
   const level = input.u8();
@@ -62,13 +61,12 @@ function refuseRefs(params: Params<SqlInput>): void {
   }
 }
 
-/** Appends a result. */
 export function writeResult(out: ByteWriter, result: StreamResult): void {
   writeResultHead(out, result);
   writeRows(out, result.rows);
 }
 
-/** Appends what stands before the rows of a result. */
+/** Writes the part of a result before its rows. */
 export function writeResultHead(out: ByteWriter, result: StreamResult): void {
   out.uint(result.index);
   out.f64(result.lagMs ?? -1);
@@ -77,7 +75,6 @@ export function writeResultHead(out: ByteWriter, result: StreamResult): void {
   writeColumns(out, result.columns);
 }
 
-/** A call as the server reads it. */
 export interface DecodedCall {
   readonly method: string;
   readonly timeoutMs: number;
@@ -86,7 +83,6 @@ export interface DecodedCall {
   readonly argument: string;
 }
 
-/** The opposite of `writeCall`. */
 export function readCall(input: ByteReader, end: number): DecodedCall {
   const call = {
     method: input.text(),

@@ -12,20 +12,19 @@
 import { ByteReader, ByteWriter, malformed } from './bytes.ts';
 import type * as StreamFrame from './stream-frames.ts';
 
-/** Oldest and newest version of the protocol that this release speaks. */
+/** The range of protocol versions that this release supports. */
 export const STREAM_PROTOCOL = { oldest: 1, newest: 1 } as const;
 
 /** Path of the WebSocket below a node's URL. */
 export const STREAM_PATH = '/v1/stream';
 
-/** Media type of messages in HTTP requests and their answers. */
+/** Media type of protocol messages that are sent over HTTP. */
 export const STREAM_MEDIA_TYPE = 'application/octet-stream';
 
-/** Type of a frame. */
 export type FrameType = (typeof StreamFrame)[keyof typeof StreamFrame];
 
-/** A buffer that grew beyond this many bytes is let go after its message was sent. */
-const KEPT_CAPACITY = 1024 * 1024;
+/** A buffer that grew beyond this size is not reused. */
+const MAX_REUSED_CAPACITY = 1024 * 1024;
 
 /**
  * Gathers frames into one message.
@@ -37,17 +36,19 @@ const KEPT_CAPACITY = 1024 * 1024;
  * link.send(frames.take());
  */
 export class FrameWriter {
-  /** Where the body of the frame begun last is written. */
+  /** The caller writes the current frame's body here. */
   out: ByteWriter = new ByteWriter(4096);
   #frameAt = 0;
   #bodyAt = 0;
 
-  /** Bytes gathered. */
   get length(): number {
     return this.out.length;
   }
 
-  /** Starts a frame; the caller writes the body into `out`, then calls `end`, or `cancel` when that threw. */
+  /**
+   * Starts a frame. The caller writes the body to `out`, then calls `end`, or `cancel` if that
+   * threw.
+   */
   begin(type: FrameType, request: number): void {
     const { out } = this;
     this.#frameAt = out.length;
@@ -57,32 +58,32 @@ export class FrameWriter {
     this.#bodyAt = out.length;
   }
 
-  /** Ends the frame and returns the bytes of its body. */
+  /** Finishes the frame and returns the length of its body. */
   end(): number {
     const bytes = this.out.length - this.#bodyAt;
     this.out.u32At(this.#bodyAt - 4, bytes);
     return bytes;
   }
 
-  /** Takes back the frame that `begin` started. */
+  /** Discards the frame that `begin` started. */
   cancel(): void {
     this.out.length = this.#frameAt;
   }
 
-  /** The message; the writer starts again from nothing. */
+  /** Returns the message and resets the writer. */
   take(): Uint8Array {
-    if (this.out.bytes.length <= KEPT_CAPACITY) return this.out.take();
+    if (this.out.bytes.length <= MAX_REUSED_CAPACITY) return this.out.take();
     const message = this.out.view();
     this.out = new ByteWriter(4096);
     return message;
   }
 }
 
-/** Is told of each frame of a message. */
 export interface FrameVisitor {
   /**
-   * `input` stands at the body, which ends at `end`. Call `finishFrame` after reading and before acting: what was read
-   * beyond `end` belongs to another frame. Where `input` is left does not matter.
+   * `input` is positioned at the body, which extends to `end`. Call `finishFrame` after reading and
+   * before acting, because bytes beyond `end` belong to another frame. The final position of
+   * `input` is ignored.
    */
   frame(type: number, request: number, input: ByteReader, end: number): void;
 }

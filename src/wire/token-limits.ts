@@ -1,8 +1,8 @@
-/** How many rounds of hashing a client's token takes, and which numbers of them a client refuses. */
+/** Iteration counts for deriving keys from a token. */
 
-/** Rounds of the derivation that a node asks for by default; the minimum of RFC 7677. */
+/** The node's default, which is the minimum of RFC 7677. */
 export const PROOF_ITERATIONS = 4096;
-/** A client refuses to derive with fewer: a false server would have an easy guess. */
+/** Clients reject fewer iterations, which would help a rogue server to guess the token. */
 export const PROOF_ITERATIONS_MIN = 4096;
-/** A client refuses to derive with more: a false server could keep it busy. */
+/** Clients reject more iterations, with which a rogue server could exhaust their CPU. */
 export const PROOF_ITERATIONS_MAX = 200_000;

@@ -1,6 +1,6 @@
 /**
- * How a client proves that it knows a token, without sending it: SCRAM (RFC 5802) with SHA-256 over binary frames. A
- * node keeps a verifier from which the token cannot be used; both sides prove themselves over the same transcript.
+ * Token authentication without sending the token: SCRAM (RFC 5802) with SHA-256 over binary frames.
+ * A node stores only a verifier. Both sides authenticate by signing the same transcript.
  */
 import { hmac } from '@noble/hashes/hmac.js';
 import { pbkdf2 } from '@noble/hashes/pbkdf2.js';
@@ -8,7 +8,6 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { equalBytes } from './equal-bytes.ts';
 import { PROOF_ITERATIONS } from './token-limits.ts';
 
-/** Bytes of a verifier's salt. */
 export const SALT_BYTES = 16;
 /** Bytes of proofs and signatures. */
 export const PROOF_BYTES = 32;
@@ -17,7 +16,7 @@ const encoder = new TextEncoder();
 const CLIENT_KEY = encoder.encode('Quorlite client key');
 const SERVER_KEY = encoder.encode('Quorlite server key');
 
-/** What a node keeps of a token: enough to check proofs, useless for logging in. */
+/** The stored form of a token. It suffices to check proofs, but not to log in. */
 export interface TokenVerifier {
   readonly salt: Uint8Array;
   readonly iterations: number;
@@ -26,7 +25,7 @@ export interface TokenVerifier {
   readonly serverKey: Uint8Array;
 }
 
-/** What the holder of a token derives for one salt. */
+/** The keys that a client derives from its token and the salt. */
 export interface TokenKeys extends TokenVerifier {
   readonly clientKey: Uint8Array;
 }
@@ -34,8 +33,8 @@ export interface TokenKeys extends TokenVerifier {
 /** PBKDF2 with HMAC-SHA-256 and a key of 32 bytes. */
 export type Stretch = (token: string, salt: Uint8Array, iterations: number) => Uint8Array;
 
-/** Everywhere the same; runtimes that have it built in take a twentieth of the time. */
-const stretchHere: Stretch = (token, salt, iterations) =>
+/** The portable implementation. Native ones are twenty times as fast. */
+const portableStretch: Stretch = (token, salt, iterations) =>
   pbkdf2(sha256, encoder.encode(token), salt, { c: iterations, dkLen: 32 });
 
 /** Derives the keys of a token; takes tens of milliseconds by design. */
@@ -43,7 +42,7 @@ export function deriveTokenKeys(
   token: string,
   salt: Uint8Array,
   iterations: number,
-  stretch: Stretch = stretchHere,
+  stretch: Stretch = portableStretch,
 ): TokenKeys {
   const salted = stretch(token, salt, iterations);
   const clientKey = hmac(sha256, salted, CLIENT_KEY);
@@ -51,23 +50,18 @@ export function deriveTokenKeys(
   return { salt, iterations, storedKey: sha256(clientKey), serverKey, clientKey };
 }
 
-/** How tokens of the cluster and JWTs are derived: nobody chose them, so there is nothing to guess. */
+/**
+ * Derivation parameters for cluster tokens and JWTs. They are random, so they need no stretching.
+ */
 export const UNSTRETCHED: Pick<TokenVerifier, 'salt' | 'iterations'> = {
   salt: /* @__PURE__ */ new Uint8Array(SALT_BYTES),
   iterations: 1,
 };
 
-/** The keys of such a one. */
 export function keysOfRandomToken(token: string): TokenKeys {
   return deriveTokenKeys(token, UNSTRETCHED.salt, UNSTRETCHED.iterations);
 }
 
-/**
- * The verifier of a token, for a node to keep.
- *
- * @example
- * const verifier = createTokenVerifier(secretApi, salt);
- */
 export function createTokenVerifier(
   token: string,
   salt: Uint8Array,
@@ -77,7 +71,7 @@ export function createTokenVerifier(
   return verifier;
 }
 
-/** What both sides sign: the hello's and the challenge's bodies, hashed with their lengths. */
+/** The hash that both sides sign, over the lengths and bodies of the hello and the challenge. */
 export function proofTranscript(hello: Uint8Array, challenge: Uint8Array): Uint8Array {
   const lengths = new Uint8Array(8);
   const view = new DataView(lengths.buffer);
@@ -86,7 +80,7 @@ export function proofTranscript(hello: Uint8Array, challenge: Uint8Array): Uint8
   return sha256.create().update(lengths).update(hello).update(challenge).digest();
 }
 
-/** The client's proof: its key, hidden by a signature that only a holder of the verifier can compute. */
+/** The client's proof: its key, masked by a signature that requires the verifier. */
 export function tokenProof(keys: TokenKeys, transcript: Uint8Array): Uint8Array {
   return xor(keys.clientKey, hmac(sha256, keys.storedKey, transcript));
 }

@@ -1,6 +1,7 @@
 /**
- * The steps of an interactive transaction as bytes: begin, statement, commit, rollback. They travel as writes do, through any node,
- * observer or proxy, but the leader answers them itself. Only a commit goes on into the log, as the transaction's transcript.
+ * Encoding of the steps of an interactive transaction: begin, statement, commit and rollback. They
+ * are routed like writes through any node, observer or proxy, but the leader handles them directly.
+ * Only a commit is logged, as the transaction's transcript.
  */
 import { ByteReader, ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
 import { QuorliteError } from './error.ts';
@@ -8,12 +9,11 @@ import { COMMIT_CODE, STEP_CODE } from './operation.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from './result.ts';
 import { type Params, writeParams } from './value.ts';
 
-/** When a transaction takes the write lock: at its first write, at once, never. */
+/** A transaction takes the write lock at its first write, immediately, or never. */
 export const MODES = ['deferred', 'immediate', 'readonly'] as const;
-/** One of `MODES`. */
 export type TransactionMode = (typeof MODES)[number];
 
-/** A mode stands for the step that begins in it. Append only. */
+/** A begin is encoded as its mode. Append only. */
 const ACTIONS = [
   'deferred',
   'immediate',
@@ -24,24 +24,29 @@ const ACTIONS = [
   'rollback',
 ] as const;
 
-/** Characters of an id, with those of its owners. */
+/** Maximum length of an id, including owner prefixes. */
 const ID_MAX = 2048;
 
 const SCRATCH_BYTES = 4096;
-/** Where short statements are encoded. */
+/** A reusable writer for short statements. */
 let scratch: ByteWriter | null = null;
 
-/** Of a begin: all its statements together keep to `hardSteps`, also where threads could do more. */
+/**
+ * Flag of a begin: all statements together are limited to `hardSteps`, even where threads would
+ * allow more.
+ */
 export const FLAG_BRIEF = 2;
 
-/** One step. */
 export interface Step {
   readonly action: (typeof ACTIONS)[number];
-  /** Chosen by the client, so that a begin that is sent twice begins once. */
+  /** Chosen by the client, so that a repeated begin is idempotent. */
   readonly id: string;
-  /** Chosen by the leader, so that no step reaches what a late copy of the begin has opened elsewhere; 0 in the begin. */
+  /**
+   * Chosen by the leader, so that a step cannot reach a transaction that a delayed duplicate of the
+   * begin opened. 0 in the begin.
+   */
   readonly ticket: number;
-  /** Tells a statement from all others of its transaction: a copy is not run again. */
+  /** Identifies a statement within its transaction, so that a duplicate is not run again. */
   readonly number: number;
   /** `FLAG_SLOW` and `FLAG_BRIEF` of a begin, `FLAG_DISTINCT` of a statement. */
   readonly flags: number;
@@ -49,10 +54,10 @@ export interface Step {
   readonly statement?: Uint8Array | undefined;
 }
 
-/** What a transaction is after a step. */
+/** The state of a transaction after a step. */
 export const State = { ended: 0, reading: 1, writing: 2 } as const;
 
-/** SQL with its parameters, as it stands in a `txn`. Throws `BAD_REQUEST`. */
+/** Encodes a statement as in a `txn`. Throws `BAD_REQUEST`. */
 export function encodeStatement(sql: string, params: Params | undefined): Uint8Array {
   const out = scratch ?? new ByteWriter(SCRATCH_BYTES);
   scratch = null;
@@ -76,7 +81,7 @@ export function writeStep(out: ByteWriter, code: number, step: Step): void {
   if (step.statement) out.raw(step.statement);
 }
 
-/** The opposite of `writeStep`; the statement is a view, and not looked at. Throws `BAD_REQUEST`. */
+/** The returned statement is an unvalidated view. Throws `BAD_REQUEST`. */
 export function decodeStep(bytes: Uint8Array): Step {
   const input = new ByteReader(bytes, 1);
   const action = ACTIONS[input.u8()];
@@ -94,8 +99,8 @@ export function decodeStep(bytes: Uint8Array): Step {
 }
 
 /**
- * The step as that of `owner`: nobody else's steps name the same transaction. Whoever may not write gets one that cannot. Throws
- * `BAD_REQUEST`.
+ * Prefixes the transaction id with `owner`, so that other callers cannot reach the transaction.
+ * Without `mayWrite`, a begin becomes read-only. Throws `BAD_REQUEST`.
  */
 export function ownedStep(
   bytes: Uint8Array,
@@ -115,23 +120,26 @@ export function ownedStep(
   return out.view();
 }
 
-/** What the leader says to a step other than a commit. */
+/** The leader's response to a step other than a commit. */
 export interface StepAnswer {
   /** One of `State`. */
   readonly state: number;
   readonly ticket: number;
-  /** What its statements did, or why the step failed. */
+  /** The results of its statements, or its error. */
   readonly results: readonly StatementResult[] | QuorliteError;
 }
 
-/** An answer as the outcome of a write, which succeeds: nothing on its way sends the step again or doubts what it says. */
+/**
+ * Wraps a response in a successful write outcome, so that no intermediary retries the step or
+ * treats its outcome as unknown.
+ */
 export function stepOutcome({ state, ticket, results }: StepAnswer): CommandOutcome {
   const head = { rowsAffected: state, lastInsertRowid: ticket };
   const rest = 'code' in results ? [{ error: results }] : results;
   return { ok: true, index: 0, result: { type: 'statements', results: [head, ...rest] } };
 }
 
-/** The opposite of `stepOutcome`, from the results in it. */
+/** The inverse of `stepOutcome`. */
 export function stepAnswer(parts: readonly (StatementResult | StatementFailure)[]): StepAnswer {
   const [head, ...results] = parts as StatementResult[];
   const error = (parts[1] as StatementFailure | undefined)?.error;

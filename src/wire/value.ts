@@ -1,5 +1,6 @@
 /**
- * Which JavaScript values a parameter may have, what SQL makes of each, and its bytes: one tag byte, then the value.
+ * SQL values and parameters: conversion from JavaScript, and their encoding as a tag byte followed
+ * by the value.
  */
 import { type ByteReader, type ByteWriter, malformed, refuseHalfPairs, repeated } from './bytes.ts';
 import { badRequest, type QuorliteError } from './error.ts';
@@ -20,7 +21,7 @@ export interface Real {
  */
 export type SqlInput = SqlValue | boolean | Date | Real | ArrayBuffer | ArrayBufferView;
 
-/** What is bound to a parameter of a read. */
+/** A parameter after conversion, ready to bind. */
 export type BoundValue = SqlValue | Real;
 
 /** A reference to a value returned by an earlier statement of the same transaction. Create one with `ref()`. */
@@ -41,7 +42,6 @@ export type Params<V = SqlInput> = readonly V[] | { readonly [name: string]: V }
 
 // Tags of encoded values. Append only.
 
-/** Nothing behind it. */
 export const TAG_NULL = 0;
 /** An integer from 0 to 2^53 − 1, as varint. */
 export const TAG_POSITIVE = 1;
@@ -49,7 +49,7 @@ export const TAG_POSITIVE = 1;
 export const TAG_NEGATIVE = 2;
 /** An integer of 64 bits, in eight bytes. */
 export const TAG_INT64 = 3;
-/** In eight bytes. */
+/** A double in eight bytes. */
 export const TAG_REAL = 4;
 /** Length and UTF-8. */
 export const TAG_TEXT = 5;
@@ -150,7 +150,7 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Reads one value; blobs are copies, safe integers become numbers. A `ref` tag is refused. */
+/** Reads one value. Blobs are copied, and safe integers become numbers. A reference is rejected. */
 export function readValue(input: ByteReader): SqlValue {
   const tag = input.u8();
   switch (tag) {
@@ -173,7 +173,10 @@ export function readValue(input: ByteReader): SqlValue {
   }
 }
 
-/** Reads one value that may be a reference; a REAL without a fraction is told from an INTEGER. */
+/**
+ * Reads a value or a reference. A REAL without a fraction becomes a `Real`, to distinguish it from
+ * an INTEGER.
+ */
 export function readInput(input: ByteReader): BoundValue | Ref {
   if (input.bytes[input.at] !== TAG_REF || input.remaining === 0) return readBound(input);
   input.u8();
@@ -196,16 +199,15 @@ function narrow(value: bigint): number | bigint {
   return Number.isSafeInteger(number) ? number : value;
 }
 
-// How the parameters of one statement are encoded.
+// Tags of a statement's parameters.
 
-/** There are none. */
 export const PARAMS_NONE = 0;
-/** Their number, then values. */
+/** A count, then values. */
 export const PARAMS_POSITIONAL = 1;
-/** Their number, then names with values. */
+/** A count, then names with values. */
 export const PARAMS_NAMED = 2;
 
-/** Appends parameters; `undefined` is none. What is refused is told with its position or name. */
+/** Errors are annotated with the parameter's position or name. */
 export function writeParams(out: ByteWriter, params: Params<SqlInput | Ref> | undefined): void {
   if (params === undefined) {
     out.u8(PARAMS_NONE);
@@ -242,7 +244,6 @@ function namedParams<V>(params: Params<V>): { readonly [name: string]: V } {
   throw badRequest('params must be an array or an object; pass a single parameter as [value]');
 }
 
-/** Reads parameters into JavaScript values; refs included. */
 export function readParams(input: ByteReader): Params<BoundValue | Ref> | undefined {
   const tag = input.u8();
   if (tag === PARAMS_NONE) return undefined;
@@ -255,7 +256,7 @@ export function readParams(input: ByteReader): Params<BoundValue | Ref> | undefi
   return named;
 }
 
-/** What SQL sees of a value that a caller passed. Throws `BAD_REQUEST` like `writeValue`. */
+/** Converts a caller's value for binding. Throws `BAD_REQUEST` like `writeValue`. */
 export function toSqlValue(value: SqlInput): BoundValue {
   if (typeof value === 'string' || value === null) return value;
   if (typeof value === 'number') {
@@ -280,7 +281,7 @@ export function toSqlValue(value: SqlInput): BoundValue {
   return bytes;
 }
 
-/** `toSqlValue` over parameters, for whoever binds them; returns the same array when nothing had to change. */
+/** Converts parameters for binding. Returns the same array if no value needs conversion. */
 export function toSqlParams(params: Params | undefined): Params<BoundValue> | undefined {
   if (params === undefined) return undefined;
   return Array.isArray(params) && isAllPlain(params) ? params : mapParams(params, toBoundValue);
@@ -291,7 +292,7 @@ function toBoundValue(value: SqlInput): BoundValue {
   return toSqlValue(value);
 }
 
-/** Calls `map` for each parameter; what it refuses is told with its position or name. */
+/** Calls `map` for each parameter, and annotates errors with its position or name. */
 export function mapParams<V, R>(
   params: Params<V>,
   map: (value: V) => R,
@@ -304,6 +305,17 @@ export function mapParams<V, R>(
     named[name] = mapOne(value, name, map);
   }
   return named;
+}
+
+/** Whether the parameters contain a Date. They have not been validated yet. */
+export function holdsDate(params: unknown): boolean {
+  if (typeof params !== 'object' || params === null) return false;
+  const values: readonly unknown[] = Array.isArray(params) ? params : Object.values(params);
+  for (let i = 0; i < values.length; i++) {
+    const value = values[i];
+    if (typeof value === 'object' && value instanceof Date) return true;
+  }
+  return false;
 }
 
 function mapOne<V, R>(value: V, parameter: number | string, map: (value: V) => R): R {

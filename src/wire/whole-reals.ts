@@ -1,20 +1,21 @@
 /**
- * How a row tells the REAL 1.0 from the INTEGER 1, which are one number in JavaScript. Protocols with typed values ask. The
- * note is a private field of the row's array, so nobody who copies, compares or prints rows sees it.
+ * Distinguishes the REAL 1.0 from the INTEGER 1 in a row, for protocols with typed values. The
+ * marker is a private field on the row's array, so it is invisible to code that copies, compares or
+ * prints rows.
  */
 import type { ByteReader, ByteWriter } from './bytes.ts';
 import { readValue, type SqlValue, TAG_REAL, writeValue } from './value.ts';
 
 type Row = readonly SqlValue[];
 
-class Itself {
+class Passthrough {
   constructor(row: Row) {
     // biome-ignore lint/correctness/noConstructorReturn: the fields of a subclass are then put on the row
     return row;
   }
 }
 
-class Noted extends Itself {
+class MarkedRow extends Passthrough {
   readonly #columns: number[];
 
   constructor(row: Row, columns: readonly number[]) {
@@ -27,30 +28,29 @@ class Noted extends Itself {
   }
 }
 
-/** Notes the columns of a new row that hold a REAL without a fraction; returns the row. */
+/** Marks the columns of a new row that hold a REAL without a fraction, and returns the row. */
 export function withWholeReals<T extends Row>(row: T, columns: readonly number[] | undefined): T {
-  if (columns !== undefined) new Noted(row, columns);
+  if (columns !== undefined) new MarkedRow(row, columns);
   return row;
 }
 
-/** Whether a value of a row is a REAL, though it has no fraction. */
 export function isWholeReal(row: Row, column: number): boolean {
-  return Noted.of(row)?.includes(column) === true;
+  return MarkedRow.of(row)?.includes(column) === true;
 }
 
-/** Appends a value of a row with the type that it had in SQL. */
+/** Writes a value of a row with its original SQL type. */
 export function writeCell(out: ByteWriter, row: Row, column: number): void {
   const value = row[column]!;
-  const isNoted = typeof value === 'number' && isWholeReal(row, column);
-  writeValue(out, isNoted ? { $real: value } : value);
+  const isMarked = typeof value === 'number' && isWholeReal(row, column);
+  writeValue(out, isMarked ? { $real: value } : value);
 }
 
-/** The opposite of `writeCell`: fills a column of `row`. */
+/** Reads a value into `row[column]`, and marks it if it is a whole REAL. */
 export function readCell(input: ByteReader, row: SqlValue[], column: number): void {
   const isReal = input.bytes[input.at] === TAG_REAL;
   row[column] = readValue(input);
   if (!isReal || !Number.isSafeInteger(row[column])) return;
-  const noted = Noted.of(row);
-  if (noted === undefined) new Noted(row, [column]);
-  else noted.push(column);
+  const marked = MarkedRow.of(row);
+  if (marked === undefined) new MarkedRow(row, [column]);
+  else marked.push(column);
 }

@@ -1,6 +1,6 @@
-/** Takes user and password out of URLs that people see. */
+/** Removes credentials from URLs for messages and logs. */
 
-/** A URL, or what was meant to be one, without its user and password: they stand in no message and no log. */
+/** Also works on strings that are not valid URLs. */
 export function withoutUser(url: string): string {
   return url.replace(/^([^/?#]*\/\/)[^/?#]*@/, '$1');
 }
