@@ -1,16 +1,17 @@
-/** Where a node listens when nothing is set (host and port), and which texts are an address or the URL of a node. */
+/** Parsing and formatting of listen addresses and node URLs. */
 import { withoutUser } from '../wire/without-user.ts';
 
-/** Where to bind; `host` without brackets. Port 0 takes a free one. */
+/** A listen address. `host` has no brackets, and port 0 picks a free port. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
 }
 
-/** Where a node listens when nothing else says so. */
 export const DEFAULT_LISTEN: HostPort = { host: '127.0.0.1', port: 4001 };
 
-/** Parses `host:port`, `[::1]:port` or a port alone (loopback). Null when it is none of these. */
+/**
+ * Parses `host:port`, `[::1]:port` or a bare port (on loopback). Returns null for anything else.
+ */
 export function parseHostPort(text: string): HostPort | null {
   const match = /^(?:(?:\[([0-9a-fA-F:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/.exec(text);
   if (match === null) return null;
@@ -19,19 +20,17 @@ export function parseHostPort(text: string): HostPort | null {
   return { host: match[1] ?? match[2] ?? DEFAULT_LISTEN.host, port };
 }
 
-/** The text that `parseHostPort` reads. */
 export function formatHostPort(address: HostPort): string {
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
 }
 
-/** True for addresses that only this machine can reach. */
 export function isLoopback(host: string): boolean {
   const bare = host.replace(/^\[|\]$/g, '').toLowerCase();
   return bare === 'localhost' || bare === '::1' || /^127(\.\d{1,3}){3}$/.test(bare);
 }
 
-/** The origin of a node's URL without a trailing slash, or the reason why it is none. */
+/** Validates a node's URL and normalises it to origin and path, without a trailing slash. */
 export function parseNodeUrl(
   text: string,
 ): { readonly url: string } | { readonly problem: string } {
@@ -51,12 +50,12 @@ export function parseNodeUrl(
   return { url: `${url.origin}${url.pathname}`.replace(/\/+$/, '') };
 }
 
-/** The path below which a node's URL says that it is reached, such as `/db`; '' for the root and for no URL at all. */
+/** The path prefix of a node's URL, such as `/db`; '' for the root or an empty URL. */
 export function basePathOf(url: string): string {
   return url === '' ? '' : new URL(url).pathname.replace(/\/+$/, '');
 }
 
-/** Host and port of a node's URL, the scheme's port when it names none. */
+/** Host and port of a node's URL. The port defaults to that of the scheme. */
 export function addressOfUrl(text: string): HostPort {
   const url = new URL(text);
   const port = url.port === '' ? (url.protocol === 'https:' ? 443 : 80) : Number(url.port);

@@ -1,4 +1,4 @@
-/** What `backup` in a node's configuration consists of, as given and as resolved. */
+/** Types of the `backup` option. */
 
 /** Milliseconds or bytes, or a string with a unit such as `30d` or `64MiB`. */
 type Amount = number | string;
@@ -31,7 +31,10 @@ export interface BackupConfig {
   readonly secretAccessKey?: string | undefined;
 }
 
-/** Everything decided: durations are milliseconds, secrets are themselves. */
+/**
+ * The validated options, with defaults. Durations are in milliseconds, and secret references are
+ * resolved.
+ */
 export interface ResolvedBackup extends BackupConfig {
   readonly continuous: boolean;
   readonly interval: number;

@@ -1,4 +1,4 @@
-/** Defaults and ranges of `backup`: how often the log is shipped, when copies are taken, how long they are kept, the size of the spool. */
+/** Validation and defaults of the `backup` option. */
 import { didYouMean } from '../wire/nearest.ts';
 import type { BackupConfig, ResolvedBackup } from './backup-config.ts';
 import { configError } from './problem.ts';
@@ -6,12 +6,12 @@ import type { ResolveContext } from './resolved-config.ts';
 import { parseAmount } from './units.ts';
 import { checkBoolean, isRecord, show } from './values.ts';
 
-/** Its members that are never shown. */
+/** Options that are redacted in output. */
 export const BACKUP_SECRETS: readonly string[] = ['privateKey', 'accessKeyId', 'secretAccessKey'];
 
 const MAX_PUBLIC_KEYS = 16;
 
-/** Reads a member, which may be absent; `refuse` takes the end of a sentence. */
+/** Parses one option, which may be absent. `refuse` takes the predicate of an error message. */
 type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
 
 const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
@@ -20,12 +20,12 @@ const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
   continuous: boolean(true),
   interval: amount('ms', '1s', '10ms', '1h'),
   cron: (value, refuse) => text(value, refuse) ?? '0 3 * * *',
-  // Who writes 30 means days, and must not lose them.
+  // The minimum catches `30` meant as days, which would delete the backups.
   keep: amount('ms', '30d', '1h', '36500d'),
   spoolBytes: amount('bytes', '64MiB', '1MiB', '16GiB'),
   publicKey: publicKeys,
   privateKey: text,
-  // Who writes 24 means hours, and would download the backup without a pause.
+  // The minimum catches `24` meant as hours, which would download the backup continuously.
   verifyEvery: (value = 0, refuse) =>
     String(value) === '0' ? 0 : amount('ms', '0', '1s', '24d')(value, refuse),
   restoreIfEmpty: boolean(false),
@@ -33,7 +33,10 @@ const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
   secretAccessKey: text,
 };
 
-/** Checks what was given, of which a text is `to`, and fills in defaults. Throws `CONFIG_INVALID`. */
+/**
+ * Validates the option and fills in defaults. A string is short for `{ to }`. Throws
+ * `CONFIG_INVALID`.
+ */
 export function resolveBackup(given: unknown, context: ResolveContext): ResolvedBackup {
   const table = isRecord(given) ? given : { to: given };
   const names = Object.keys(MEMBERS);
@@ -56,7 +59,7 @@ export function resolveBackup(given: unknown, context: ResolveContext): Resolved
   return resolved;
 }
 
-/** An option that would do nothing is an error: people rely on it. */
+/** An option that would have no effect is an error, because the operator relies on it. */
 function contradiction(
   given: { readonly [name: string]: unknown },
   backup: ResolvedBackup,
@@ -78,7 +81,7 @@ function contradiction(
     : null;
 }
 
-/** The value is not repeated: it may be a secret. */
+/** The error omits the value, which may be a secret. */
 function text(value: unknown, refuse: (problem: string) => never): string | undefined {
   if (value === undefined || (typeof value === 'string' && value !== '')) return value;
   return refuse('must be a non-empty string');

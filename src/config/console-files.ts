@@ -1,4 +1,4 @@
-/** What the console consists of, wherever its files are kept: a folder, or a module of a bundle. */
+/** The interface to the web console's assets, which come from a directory or a bundled module. */
 
 /** An asset of the web console. */
 export interface ConsoleFile {

@@ -1,4 +1,4 @@
-/** What `jwt` takes: an identity provider whose JWTs a node accepts. */
+/** Types of the `jwt` option. */
 import type { Right } from '../wire/grant.ts';
 
 /** An identity provider whose JSON Web Tokens (JWTs) a node accepts. */
@@ -15,13 +15,12 @@ export interface JwtConfig {
   readonly rights?: readonly Right[] | undefined;
 }
 
-/** What a JWT says. */
 export type JwtClaims = { readonly [name: string]: unknown };
 
 /** Checks signature, issuer, audience and times. Rejects with `UNAUTHENTICATED`, or `NOT_READY` without the provider's keys. */
 export type VerifyJwt = (jwt: string) => Promise<JwtClaims>;
 
-/** With defaults, and with its code. */
+/** The validated options, with defaults and a verifier. */
 export interface ResolvedJwt extends JwtConfig {
   readonly claim: string;
   readonly rights: readonly Right[];

@@ -1,4 +1,4 @@
-/** Which values `jwt` accepts, and its defaults. */
+/** Validation and defaults of the `jwt` option. */
 import { RIGHTS, type Right } from '../wire/grant.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { isLoopback } from './address.ts';
@@ -9,7 +9,10 @@ import type { ResolveContext } from './resolved-config.ts';
 const TEXTS = ['jwksUrl', 'issuer', 'audience', 'claim'] as const;
 const NAMES: readonly string[] = [...TEXTS, 'rights'];
 
-/** Checks what was given; `load` brings the code, for the first JWT. Throws `CONFIG_INVALID`. */
+/**
+ * Validates the option. `load` imports the verifier when the first JWT arrives. Throws
+ * `CONFIG_INVALID`.
+ */
 export function resolveJwt(
   given: JwtConfig,
   context: ResolveContext,
@@ -22,7 +25,7 @@ export function resolveJwt(
   if (problem !== null) throw configError('jwt', problem, context);
   let loaded: Promise<VerifyJwt> | undefined;
   const verify: VerifyJwt = async (jwt) => (await (loaded ??= load(config)))(jwt);
-  // Not enumerable: configurations are shown and compared by their values.
+  // Not enumerable, because configurations are printed and compared by value.
   return Object.defineProperty({ ...config, verify }, 'verify', { enumerable: false });
 }
 

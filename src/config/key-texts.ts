@@ -1,27 +1,28 @@
 /**
- * How each configuration key is written as flag, environment variable and TOML, with its help text. Programs give
- * values, so this is no part of their bundles.
+ * The text syntax and help text of each configuration key, for flags, environment variables and
+ * TOML. Embedded nodes pass values directly and do not bundle this file.
  */
 import type { ConfigKey } from './keys.ts';
 import { type LimitName, NODE_LIMITS } from './limits.ts';
 import { type AmountKind, parseAmount } from './units.ts';
 
-/** How a value is written. */
-interface Written {
-  /** For help texts. */
+interface Syntax {
+  /** The placeholder in help texts. */
   readonly shape: string;
-  /** Text of a flag, a variable or a TOML string → value; text that makes no sense is given back for the check to refuse. */
+  /**
+   * Parses a flag, variable or TOML string. Invalid input is returned unchanged, for the validation
+   * to reject.
+   */
   read(text: string): unknown;
 }
 
-/** One key. */
-export interface KeyText extends Written {
+export interface KeyText extends Syntax {
   readonly help: string;
-  /** A second name of the flag, without dashes, which help and documentation prefer. */
+  /** An alternative flag name, without dashes. Help and documentation prefer it. */
   readonly flagAlias?: string;
 }
 
-const BOOLEAN: Written = {
+const BOOLEAN: Syntax = {
   shape: 'true|false',
   read: (text) => {
     if (/^(true|1|yes|on)$/i.test(text)) return true;
@@ -30,10 +31,9 @@ const BOOLEAN: Written = {
 };
 const COUNT = amount('N', 'plain');
 const MS = amount('MS', 'ms');
-const SECRET = asItIs('TEXT|file:PATH|env:NAME');
+const SECRET = verbatim('TEXT|file:PATH|env:NAME');
 const URLS = list('URL,…', (text) => text);
 
-/** All keys. */
 export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
   id: {
     shape: 'N|hostname',
@@ -50,21 +50,24 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     read: (text) => (text === 'false' ? false : text),
     help: 'Address to listen on; false opens no port',
   },
-  listenRaft: { ...asItIs('HOST:PORT'), help: 'Separate address for connections from other nodes' },
-  advertise: { ...asItIs('URL'), help: 'URL at which other nodes and clients reach this node' },
+  listenRaft: {
+    ...verbatim('HOST:PORT'),
+    help: 'Separate address for connections from other nodes',
+  },
+  advertise: { ...verbatim('URL'), help: 'URL at which other nodes and clients reach this node' },
   dataDir: {
-    ...asItIs('DIR'),
+    ...verbatim('DIR'),
     help: 'Data directory, which holds the Raft log and the checkpoints',
   },
   storage: {
-    ...asItIs('file|memory'),
+    ...verbatim('file|memory'),
     help: 'Where data is stored; memory loses all data on exit and is for tests and demos',
   },
   sync: {
-    ...asItIs('durable|interval:200ms|os'),
+    ...verbatim('durable|interval:200ms|os'),
     help: 'When the log is synced to disk: before a write is acknowledged, periodically, or by the OS',
   },
-  engine: { ...asItIs('sqlite|sqljs'), help: 'SQL engine; must be the same on all nodes' },
+  engine: { ...verbatim('sqlite|sqljs'), help: 'SQL engine; must be the same on all nodes' },
   secretRaft: { ...SECRET, help: 'Shared secret with which nodes authenticate each other' },
   secretApi: { ...SECRET, help: 'API secret, which grants full admin access' },
   tls: {
@@ -77,10 +80,10 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     read: readBackup,
     help: 'Accept JWTs from this identity provider',
   },
-  audit: { ...asItIs('off|admin|writes|all'), help: 'Which requests to record in the audit log' },
+  audit: { ...verbatim('off|admin|writes|all'), help: 'Which requests to record in the audit log' },
   auditValues: { ...BOOLEAN, help: 'Include SQL parameters and literals in the audit log' },
   role: {
-    ...asItIs('voter|learner'),
+    ...verbatim('voter|learner'),
     help: 'Role of this member; a learner replicates the log but does not vote',
   },
   observe: {
@@ -127,15 +130,15 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     help: 'Node limits for queues, request sizes, connections, timeouts and memory',
   },
   log: {
-    ...asItIs('LEVEL,FORMAT'),
+    ...verbatim('LEVEL,FORMAT'),
     help: 'Log level (debug, info, warn, error, silent) and format (json, pretty)',
   },
   tracing: {
-    ...asItIs('FILE'),
+    ...verbatim('FILE'),
     help: 'Module that sets up OpenTelemetry and has an export named tracing',
   },
   logFormat: {
-    ...asItIs('json|pretty'),
+    ...verbatim('json|pretty'),
     help: 'Log format; by default pretty on a terminal and json elsewhere',
   },
   logStatements: { ...BOOLEAN, help: 'Log every SQL statement' },
@@ -153,7 +156,7 @@ export function environmentName(key: ConfigKey): string {
   return `QUORLITE_${flagName(key).toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** `1=http://…,2=http://…`: number → URL. */
+/** Parses `1=http://…,2=http://…` into URLs by node id. */
 export function readNodes(text: string): unknown {
   const nodes: { [id: string]: string } = {};
   for (const part of text.split(',')) {
@@ -166,7 +169,7 @@ export function readNodes(text: string): unknown {
   return nodes;
 }
 
-/** `./backups,keep=7d,cron=0 3,15 * * *`: a comma parts members only before a name. */
+/** Parses `./backups,keep=7d,cron=0 3,15 * * *`. A comma is a separator only before `name=`. */
 function readBackup(text: string): unknown {
   const members = text.split(/,\s*(?=[a-z][\w-]*\s*=)/i).map((part) => {
     const [, name = 'to', value = part] = /^([a-z][\w-]*)\s*=\s*(.*)$/is.exec(part) ?? [];
@@ -175,7 +178,10 @@ function readBackup(text: string): unknown {
   return Object.fromEntries(members);
 }
 
-/** `auto,allowPlain=true`, `sha256:…`, `cert=a.pem,key=a.key,peers=a,b`: a comma parts members only before a name. */
+/**
+ * Parses `auto,allowPlain=true`, `sha256:…` or `cert=a.pem,key=a.key,peers=a,b`. A comma is a
+ * separator only before `name=`.
+ */
 function readTls(text: string): unknown {
   const members: { [name: string]: unknown } = {};
   for (const part of text.split(/,\s*(?=[a-z]\w*\s*=)/i)) {
@@ -189,11 +195,11 @@ function readTls(text: string): unknown {
   return members;
 }
 
-function asItIs(shape: string): Written {
+function verbatim(shape: string): Syntax {
   return { shape, read: (text) => text };
 }
 
-function amount(shape: string, kind: AmountKind): Written {
+function amount(shape: string, kind: AmountKind): Syntax {
   return { shape, read: (text) => readAmount(text, kind) };
 }
 
@@ -203,7 +209,7 @@ function readAmount(text: string, kind: AmountKind): unknown {
 }
 
 /** `1,2,3`. */
-function list(shape: string, read: (text: string) => unknown): Written {
+function list(shape: string, read: (text: string) => unknown): Syntax {
   return {
     shape,
     read: (text) =>
@@ -215,8 +221,8 @@ function list(shape: string, read: (text: string) => unknown): Written {
   };
 }
 
-/** `name=N,name=N`; `kindOf` is null for a name that there is not. */
-function record(shape: string, kindOf: (name: string) => AmountKind | null): Written {
+/** `name=N,name=N`. `kindOf` returns null for an unknown name. */
+function record(shape: string, kindOf: (name: string) => AmountKind | null): Syntax {
   return {
     shape,
     read: (text) => {

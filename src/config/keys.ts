@@ -1,7 +1,4 @@
-/**
- * Which values each configuration key accepts: ranges, the shortest secret, the largest node number. `KEY_TEXTS` says
- * how a key is written and what it means.
- */
+/** Validation of each configuration key's value. `KEY_SYNTAX` has their syntax and help texts. */
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { NODE_LIMITS } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
@@ -18,15 +15,13 @@ import {
   show,
 } from './values.ts';
 
-/** Fewest characters of a secret. */
 export const MIN_SECRET_LENGTH = 16;
 
-/** Largest number of a node. */
 export const MAX_NODE_ID = 999_999_999;
 
 const DAY_MS = 86_400_000;
 
-/** What is wrong with the value of each key, in the order in which they are documented. */
+/** The validator of each key, in documentation order. */
 export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   id: checkId,
   nodes: checkNodes,
@@ -39,9 +34,9 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   engine: orObject(oneOf(['sqlite', 'sqljs'])),
   secretRaft: checkSecret,
   secretApi: checkSecret,
-  // `tls.ts` has the rest, which pages do not load.
+  // `tls.ts` validates the rest. Browsers do not load it.
   tls: orObject(checkText),
-  // `jwt.ts` has the rest.
+  // `jwt.ts` validates the rest.
   jwt: orObject(checkText),
   audit: oneOf(['off', 'admin', 'writes', 'all']),
   auditValues: checkBoolean,
@@ -62,7 +57,7 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
     bytes: integerWithin(65_536, 1024 ** 4, 'bytes'),
     ms: integerWithin(100, DAY_MS, 'ms'),
   }),
-  // `backup.ts` has the rest, which pages do not load.
+  // `backup.ts` validates the rest. Browsers do not load it.
   backup: orObject(checkText),
   limits: recordOf(
     Object.fromEntries(
@@ -79,18 +74,16 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   slowQueryMs: integerWithin(0, DAY_MS, 'ms'),
 };
 
-/** Name of a key. */
 export type ConfigKey = keyof NodeConfig;
 
-/** All names, in documented order. */
+/** In documentation order. */
 export const CONFIG_KEY_NAMES: readonly ConfigKey[] = Object.keys(KEY_CHECKS) as ConfigKey[];
 
-/** Whether `name` is a key. */
 export function isConfigKey(name: string): name is ConfigKey {
   return Object.hasOwn(KEY_CHECKS, name);
 }
 
-/** What is given as an object is taken as it is. */
+/** Also accepts any object, without validation. */
 function orObject(check: Check): Check {
   return (value) => (typeof value === 'object' && value !== null ? null : check(value));
 }

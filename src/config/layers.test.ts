@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from './layers.ts';
 
 describe('TOML', () => {
-  test('tables, amounts with units, a line for every key', () => {
+  test('parses tables and amounts with units, and records the line of every key', () => {
     const text = [
       '# a node',
       'id = 2',
@@ -29,13 +29,13 @@ describe('TOML', () => {
     expect(layer.origins).toMatchObject({ id: 'q.toml:2', nodes: 'q.toml:6', limits: 'q.toml:9' });
   });
 
-  test('an unknown key names line and nearest', () => {
+  test('an unknown key reports its line and the closest known key', () => {
     expect(() => tomlLayer('id = 1\ndata-dir = "x"', 'q.toml')).toThrow(
       'unknown key "data-dir" in q.toml:2; did you mean dataDir?',
     );
   });
 
-  test('bad syntax names the line', () => {
+  test('a syntax error reports its line', () => {
     expect(() => tomlLayer('id = 1\nsync =', 'q.toml')).toThrow(/^q\.toml:2: /);
   });
 });
@@ -61,7 +61,7 @@ describe('environment', () => {
     expect(layer.origins['id']).toBe('environment QUORLITE_NODE_ID');
   });
 
-  test('an unknown variable is an error, what Kubernetes adds is not', () => {
+  test('an unknown variable is an error, unless Kubernetes injected it', () => {
     expect(() => environmentLayer({ QUORLITE_DATADIR: 'x' })).toThrow(
       /unknown environment variable QUORLITE_DATADIR; did you mean QUORLITE_DATA_DIR/,
     );
@@ -84,13 +84,13 @@ describe('environment', () => {
   });
 });
 
-test('one log flag says level and format', () => {
+test('the log flag sets both level and format', () => {
   expect(flagLayer({ log: 'json,debug' }).values).toEqual({ logFormat: 'json', log: 'debug' });
   expect(flagLayer({ log: 'pretty' }).values).toEqual({ logFormat: 'pretty' });
   expect(() => flagLayer({ log: 'loud' })).toThrow(/log must be one of debug.*flag --log/);
 });
 
-test('flags go over environment over TOML; named numbers merge one by one', () => {
+test('flags override the environment, which overrides TOML; tables merge by member', () => {
   const { config, origins } = mergeLayers([
     flagLayer({ id: '1', limits: 'maxNesting=9' }),
     environmentLayer({ QUORLITE_NODE_ID: '2', QUORLITE_SYNC: 'os' }),

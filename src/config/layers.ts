@@ -1,25 +1,29 @@
 /**
- * Which source of configuration wins: flags > environment > TOML > defaults. Unknown keys and variables are refused
- * here.
+ * Reads and merges the sources of configuration. Precedence: flags, environment, TOML file,
+ * defaults. Unknown keys and variables are rejected.
  */
+import { parse, TomlError } from 'smol-toml';
 import { QuorliteError } from '../wire/error.ts';
+import { lookalikeIn } from '../wire/lookalikes.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { environmentName, flagName, KEY_TEXTS } from './key-texts.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey, isConfigKey, KEY_CHECKS } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
 import { configError, type Origins } from './problem.ts';
-import { keyLines, parseToml } from './toml.ts';
 import { isRecord } from './values.ts';
 
 /** The values of one source. */
 export interface ConfigLayer {
   readonly values: { readonly [key: string]: unknown };
   readonly origins: Origins;
-  /** Where single members of tables came from, such as `limits.maxNesting`, when more exact than the table. */
+  /**
+   * Origins of individual table members, such as `limits.maxNesting`, where they are more precise
+   * than the table's.
+   */
   readonly members?: Origins;
 }
 
-/** Variables beside the node's own keys that commands read. */
+/** Environment variables that the CLI reads besides the node's keys. */
 export const OTHER_VARIABLES: readonly string[] = [
   'QUORLITE_CONFIG',
   'QUORLITE_URL',
@@ -27,11 +31,11 @@ export const OTHER_VARIABLES: readonly string[] = [
   'QUORLITE_HISTORY',
 ];
 
-/** What Kubernetes puts into the environment of its own when a service is called quorlite. */
+/** Matches the variables that Kubernetes injects for a service named quorlite. */
 const SERVICE_LINK =
   /_(SERVICE_(HOST|PORT(_.+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
 
-/** Reads a TOML text. Throws `CONFIG_INVALID` for bad syntax and for unknown keys, naming the nearest known one. */
+/** Throws `CONFIG_INVALID` for a syntax error or an unknown key. */
 export function tomlLayer(text: string, file: string): ConfigLayer {
   const values = parseToml(text, file);
   const lines = keyLines(text);
@@ -77,7 +81,7 @@ export function environmentLayer(env: {
   return { values: normalize(values, origins), origins };
 }
 
-/** The flags of a command line, by key; undefined ones were not given. */
+/** Undefined flags are ignored. */
 export function flagLayer(
   flags: {
     readonly [key in ConfigKey]?: string | boolean | undefined;
@@ -88,11 +92,11 @@ export function flagLayer(
   return { values: normalize(Object.fromEntries(given), origins), origins };
 }
 
-/** The first layer goes over the second and so on; tables are merged name by name. */
+/** Earlier layers take precedence. Tables are merged member by member. */
 export function mergeLayers(layers: readonly ConfigLayer[]): {
   readonly config: NodeConfig;
   readonly origins: Origins;
-  /** Origins of the named numbers, such as `limits.maxNesting`. */
+  /** Origins of table members, such as `limits.maxNesting`. */
   readonly members: Origins;
 } {
   const values: { [key: string]: unknown } = {};
@@ -118,12 +122,12 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
   return { config: values as NodeConfig, origins, members };
 }
 
-/** Whether a key holds named values, each of which is set on its own. */
+/** Whether a key is a table whose members can be set individually. */
 export function isTable(key: string): key is 'limits' | 'checkpoint' | 'backup' | 'tls' | 'jwt' {
   return ['limits', 'checkpoint', 'backup', 'tls', 'jwt'].includes(key);
 }
 
-/** Texts become values of their kind; every value is checked where it is still known where it came from. */
+/** Parses strings and validates the values, while their origins are still known. */
 function normalize(
   values: { readonly [key: string]: unknown },
   origins: { [key: string]: string },
@@ -133,7 +137,7 @@ function normalize(
   for (const [name, given] of Object.entries(values)) {
     const key = name as ConfigKey;
     if (key === 'log' && typeof given === 'string') {
-      // One flag says both: level and format.
+      // `--log` sets both level and format.
       for (const word of given.split(',')) {
         const target = KEY_CHECKS.logFormat(word) === null ? 'logFormat' : 'log';
         normal[target] = word;
@@ -150,7 +154,7 @@ function normalize(
   return normal;
 }
 
-/** Amounts such as "8MiB" may stand in a TOML table too. */
+/** Also parses strings such as "8MiB" inside TOML tables. */
 function readDeep(read: (text: string) => unknown, given: unknown): unknown {
   if (typeof given === 'string') return read(given);
   if (!isRecord(given)) return given;
@@ -160,4 +164,46 @@ function readDeep(read: (text: string) => unknown, given: unknown): unknown {
     return [name, isRecord(parsed) ? parsed[name] : value] as const;
   });
   return Object.fromEntries(entries);
+}
+
+/** Throws `CONFIG_INVALID` with the line number. */
+function parseToml(text: string, file: string): { readonly [key: string]: unknown } {
+  try {
+    return parse(text);
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    const reason = error.message.split('\n')[0]!.replace(/^Invalid TOML document: /, '');
+    // Strings and comments may legitimately contain lookalike characters.
+    const code = text.split('\n')[error.line - 1]?.replace(/"[^"]*"|'[^']*'|#.*/g, '') ?? '';
+    throw new QuorliteError('CONFIG_INVALID', `${file}:${error.line}: ${reason}`, {
+      hint: lookalikeIn(code),
+      cause: error,
+    });
+  }
+}
+
+/**
+ * The first line that mentions each key and table member (`limits.maxNesting`). It is approximate,
+ * and only used in messages.
+ */
+function keyLines(text: string): ReadonlyMap<string, number> {
+  const lines = new Map<string, number>();
+  let table = '';
+  function mention(name: string, line: number): void {
+    if (!lines.has(name)) lines.set(name, line);
+  }
+  for (const [i, line] of text.split('\n').entries()) {
+    const opened = /^\s*\[+\s*"?([\w-]+)/.exec(line)?.[1];
+    if (opened !== undefined) {
+      table = opened;
+      mention(opened, i + 1);
+      continue;
+    }
+    const [, first, second] = /^\s*"?([\w-]+)"?\s*(?:\.\s*"?([\w-]+)"?\s*)?[.=]/.exec(line) ?? [];
+    if (first === undefined) continue;
+    if (table !== '') mention(`${table}.${first}`, i + 1);
+    else mention(first, i + 1);
+    if (table === '' && second !== undefined) mention(`${first}.${second}`, i + 1);
+  }
+  return lines;
 }

@@ -1,10 +1,9 @@
 /**
- * What each limit of a node bounds, in words, for templates and documents. They stand apart from the limits because
- * those are part of every bundle.
+ * Help texts of the node limits, for the configuration template and the docs. They are separate
+ * from `limits.ts`, which is in every bundle.
  */
 import type { LimitName } from './limits.ts';
 
-/** By name. */
 export const LIMIT_HELP: { readonly [N in LimitName]: string } = {
   maxBodyBytes: 'Size of one HTTP request body or one client message',
   maxNesting: 'Nesting depth of JSON in a request',

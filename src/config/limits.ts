@@ -1,13 +1,9 @@
 /**
- * Default and range of each limit of one node: bodies and headers of requests, their timeouts, connections, clients,
- * observers, streams. How long a read may take, and how many rows, bytes and memory; how many reads and writes may run
- * or wait; threads for reads; how long a reader may hold its snapshot. How much goes into one log entry, to a follower,
- * into a chunk of a snapshot, and waits for a peer; memory for database pages; how long a shutdown may take. They may
- * differ from node to node, so none of them may influence a result: what can is a cluster setting (`SETTINGS`).
+ * Defaults and ranges of the node limits. Limits may differ between nodes, so none may affect the
+ * result of a write. Values that can are cluster settings (`SETTINGS`).
  */
 import { QuorliteError } from '../wire/error.ts';
 
-/** One node limit: its default and the range that is accepted; `LIMIT_HELP` says what it bounds. */
 export interface LimitSpec {
   readonly default: number;
   readonly min: number;
@@ -18,7 +14,7 @@ export interface LimitSpec {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The values of all node limits; `LIMIT_HELP` says what each bounds. */
+/** `LIMIT_HELP` describes each limit. */
 export interface NodeLimits {
   readonly maxBodyBytes: number;
   readonly maxNesting: number;
@@ -67,10 +63,8 @@ export interface NodeLimits {
   readonly pageCacheBytes: number;
 }
 
-/** Name of a node limit. */
 export type LimitName = keyof NodeLimits;
 
-/** All node limits by name. */
 export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   maxBodyBytes: bytes(32 * MIB),
   maxNesting: limit('levels', 32, 4, 1000),
@@ -107,7 +101,7 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   shutdownMs: ms(10_000),
   headersMs: ms(10_000, 100, 600_000),
   snapshotChunkBytes: bytes(256 * KIB, 4 * KIB, 16 * MIB),
-  // A message carries one entry of any size that the cluster setting entryBytes allows, or several small ones.
+  // A frame must fit the largest entry that the cluster setting entryBytes allows.
   maxFrameBytes: bytes(72 * MIB, 65 * MIB, 1024 * MIB),
   maxPeerQueueBytes: bytes(32 * MIB, MIB),
   maxSnapshotQueueBytes: bytes(8 * MIB, MIB),
@@ -120,15 +114,15 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   pageCacheBytes: bytes(0, 0, 65_536 * MIB),
 };
 
-/** The limits of a node that configures none. */
 export const DEFAULT_LIMITS: NodeLimits = defaults();
 
-/** Whether `name` is a node limit. */
 export function isLimitName(name: string): name is LimitName {
   return Object.hasOwn(NODE_LIMITS, name);
 }
 
-/** The defaults with `patch` over them. Throws `CONFIG_INVALID` for a name or a value that is not accepted. */
+/**
+ * Applies `patch` to the defaults. Throws `CONFIG_INVALID` for an unknown name or an invalid value.
+ */
 export function resolveLimits(patch: { readonly [name: string]: number } = {}): NodeLimits {
   const limits: Record<LimitName, number> = { ...DEFAULT_LIMITS };
   for (const [name, value] of Object.entries(patch)) {
@@ -142,7 +136,7 @@ export function resolveLimits(patch: { readonly [name: string]: number } = {}): 
   return limits;
 }
 
-/** Why `value` cannot be the limit `name`, as the end of a sentence, or null when it can. */
+/** Returns the predicate of an error message, or null if `value` is valid. */
 export function limitProblem(name: LimitName, value: number): string | null {
   const { min, max, unit } = NODE_LIMITS[name];
   if (Number.isInteger(value) && value >= min && value <= max) return null;

@@ -1,10 +1,12 @@
-/** Configuration errors: one code, what is wrong, where the value came from, what to do. */
+/** Builds configuration errors that name the key, the problem and the value's origin. */
 import { QuorliteError } from '../wire/error.ts';
 
-/** Where values came from, by key: `flag --sync`, `environment QUORLITE_SYNC`, `quorlite.toml:12`. */
+/**
+ * The origin of each key's value, such as `flag --sync`, `environment QUORLITE_SYNC` or
+ * `quorlite.toml:12`.
+ */
 export type Origins = { readonly [key: string]: string };
 
-/** A `CONFIG_INVALID` about `key`; the origin, when known, is part of the message. */
 export function configError(
   key: string,
   problem: string,
@@ -13,7 +15,7 @@ export function configError(
   const member = /^\.\w+/.exec(problem)?.[0] ?? '';
   const origin = options.origins?.[key + member] ?? options.origins?.[key];
   const from = origin === undefined ? '' : ` (from ${origin})`;
-  // A problem of one member of a table begins with its name: `limits.maxNesting must …`.
+  // A problem that starts with a dot names a table member: `limits.maxNesting must …`.
   const subject = problem.startsWith('.') ? key : `${key} `;
   return new QuorliteError('CONFIG_INVALID', `${subject}${problem}${from}`, { hint: options.hint });
 }

@@ -1,8 +1,8 @@
-/** Which configuration keys a running node takes anew, and what differs between two configurations. */
+/** Configuration reload: applies the keys that can change on a running node. */
 import { CONFIG_KEY_NAMES } from './keys.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
 
-/** Whoever uses one of these reads it each time, and keeps no copy. */
+/** Code that uses these keys must read them each time instead of caching them. */
 export const RELOADABLE: readonly string[] = [
   'log',
   'logFormat',
@@ -35,7 +35,7 @@ export interface Reloaded {
 
 type Values = { [name: string]: unknown };
 
-/** Changes `running` in place, as far as a node allows it. */
+/** Updates the reloadable keys of `running` in place, and reports the other changes. */
 export function takeOver(running: ResolvedConfig, next: ResolvedConfig): Reloaded {
   const applied: string[] = [];
   const needRestart: string[] = [];
@@ -54,7 +54,7 @@ export function takeOver(running: ResolvedConfig, next: ResolvedConfig): Reloade
   return { applied, needRestart };
 }
 
-/** Data is compared by its content, a logger or an engine by its identity. */
+/** Compares plain data by value, and objects such as a logger or engine by identity. */
 function isSame(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   return (

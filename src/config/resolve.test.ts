@@ -26,7 +26,7 @@ function refusal(config: NodeConfig, context = {}): QuorliteError {
 }
 
 describe('defaults', () => {
-  test('code without anything: node 1, no socket', () => {
+  test('an empty configuration is node 1 without a port', () => {
     const config = resolveConfig({});
     expect(config).toMatchObject({
       id: 1,
@@ -47,7 +47,7 @@ describe('defaults', () => {
     expect(config.limits).toEqual(DEFAULT_LIMITS);
   });
 
-  test('a server without nodes listens on loopback and is reached there', () => {
+  test('a server without nodes listens on loopback and advertises that address', () => {
     const config = resolveConfig({}, { defaultListen: DEFAULT_LISTEN });
     expect(config.listen).toEqual({ host: '127.0.0.1', port: 4001 });
     expect(config.nodes).toEqual([{ id: 1, url: 'http://127.0.0.1:4001' }]);
@@ -60,14 +60,14 @@ describe('defaults', () => {
     expect(config.nodes.map((node) => node.id)).toEqual([1, 2, 3]);
   });
 
-  test('with another URL it listens on 127.0.0.1:4001 and says so', () => {
+  test('a node with a remote URL listens on 127.0.0.1:4001 and warns', () => {
     const config = resolveConfig({ nodes: { 1: 'http://10.0.0.1:4009/' } });
     expect(config.listen).toEqual(DEFAULT_LISTEN);
     expect(config.advertise).toBe('http://10.0.0.1:4009');
     expect(config.warnings.join()).toMatch(/set listen/);
   });
 
-  test('listen: false is no socket, also with nodes', () => {
+  test('listen: false opens no port, even with nodes', () => {
     expect(resolveConfig({ id: 1, nodes: THREE, listen: false }).listen).toBeNull();
   });
 });
@@ -79,13 +79,13 @@ describe('identity', () => {
     expect(error.hint).toMatch(/QUORLITE_NODE_ID/);
   });
 
-  test('an id outside nodes needs a URL of its own', () => {
+  test('an id that is not in nodes requires advertise', () => {
     expect(refusal({ id: 4, nodes: THREE }).hint).toMatch(/advertise/);
     const joining = { id: 4, nodes: THREE, advertise: 'http://127.0.0.1:4004' };
     expect(resolveConfig(joining)).toMatchObject({ id: 4, advertise: 'http://127.0.0.1:4004' });
   });
 
-  test('hostname: the ordinal plus 1', () => {
+  test("id 'hostname' is the host name's ordinal plus 1", () => {
     const config: NodeConfig = { id: 'hostname', nodes: THREE };
     expect(resolveConfig(config, { hostname: () => 'db-2.db.default.svc' }).id).toBe(3);
     expect(refusal(config, { hostname: () => 'laptop' }).message).toMatch(
@@ -106,17 +106,20 @@ describe('exposure', () => {
     },
   );
 
-  test.each(['127.0.0.1:0', 'localhost:4001', '[::1]:4001', '4005'])('%s needs none', (listen) => {
-    expect(resolveConfig({ listen }).listen).not.toBeNull();
-  });
+  test.each(['127.0.0.1:0', 'localhost:4001', '[::1]:4001', '4005'])(
+    '%s needs no secrets',
+    (listen) => {
+      expect(resolveConfig({ listen }).listen).not.toBeNull();
+    },
+  );
 
-  test('a Raft listener is exposed too', () => {
+  test('a non-loopback Raft listener needs the secrets too', () => {
     expect(refusal({ listenRaft: '0.0.0.0:5001' }).message).toMatch(/^listenRaft is 0\.0\.0\.0/);
   });
 });
 
 describe('secrets', () => {
-  test('are long, and never shown', () => {
+  test('a short secret is rejected without being shown', () => {
     const error = refusal({ secretApi: 'hunter2' });
     expect(error.message).toMatch(/at least 16 characters/);
     expect(error.message).not.toMatch(/hunter2/);
@@ -132,7 +135,7 @@ describe('secrets', () => {
   });
 });
 
-describe('refusals name key, value and fix', () => {
+describe('errors name the key, the value and the fix', () => {
   const cases: readonly (readonly [object, RegExp])[] = [
     [{ dataDri: 'x' }, /unknown key "dataDri"; did you mean dataDir\?/],
     [{ sync: 'interval' }, /sync must be durable, interval:200ms/],
@@ -175,7 +178,7 @@ test('even clusters and tight timings are warned about', () => {
   expect(resolveConfig({ electionMs: 600 }).warnings.join()).toMatch(/two lost heartbeats/);
 });
 
-test('every limit is read by somebody: one that is not would be a lie', () => {
+test('every limit is read by some code', () => {
   const folders = ['api', 'node', 'runtime', 'state-machine', 'transport', 'storage', 'cli'];
   const text = folders
     .map((folder) => join(import.meta.dirname, '..', folder))

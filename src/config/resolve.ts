@@ -1,7 +1,4 @@
-/**
- * Defaults of a node's configuration (heartbeat, election timeout, checkpoints, slow queries, `wakeMs`), and which keys
- * contradict each other.
- */
+/** Validates a node's configuration, fills in defaults, and collects warnings. */
 import type { SyncMode } from '../storage/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
@@ -15,7 +12,7 @@ import {
   parseHostPort,
   parseNodeUrl,
 } from './address.ts';
-import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS } from './keys.ts';
+import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS, MIN_SECRET_LENGTH } from './keys.ts';
 import { resolveLimits } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
 import { configError, type Origins } from './problem.ts';
@@ -25,22 +22,21 @@ import type {
   ResolveContext,
   ResolvedConfig,
 } from './resolved-config.ts';
-import { checkExposure, resolveSecret } from './secrets.ts';
-import { findWarnings, warnOfSpace } from './warnings.ts';
 
 const DEFAULT_SLOW_QUERY_MS = 1000;
 const DEFAULT_WAKE_MS = 60_000;
 
 /**
- * Checks `config` and fills in defaults. Throws `CONFIG_INVALID`, its message naming key, problem, origin and fix.
+ * Validates `config` and fills in defaults. Throws `CONFIG_INVALID`.
  *
  * @example
- * const { id, listen } = resolveConfig({ id: 2, nodes: { 1: 'http://127.0.0.1:4001', 2: 'http://127.0.0.1:4002' } });
+ * const { id, listen } = resolveConfig({ id: 2, nodes: { 1: 'http://127.0.0.1:4001', 2:
+ * 'http://127.0.0.1:4002' } });
  */
 export function resolveConfig(config: NodeConfig, context: ResolveContext = {}): ResolvedConfig {
   const { origins } = context;
   checkValues(config, origins);
-  // Those take it out, and resolve it themselves.
+  // Server runtimes remove this key and resolve it with `withTls`.
   if (config.tls) throw configError('tls', 'is supported only on Node.js, Deno and Bun');
   const observe = resolveObserve(config, context);
   const nodes = sortedNodes(config);
@@ -51,7 +47,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const advertise = resolveAdvertise(config, own, listen);
   const secretRaft = resolveSecret('secretRaft', config.secretRaft, context);
   const secretApi = resolveSecret('secretApi', config.secretApi, context);
-  // An observer has no secret of the cluster, and nobody could use it.
+  // An observer has no secretRaft, and accepts no peer connections.
   checkExposure(listen, 'listen', observe === null ? secretRaft : '', secretApi, origins);
   checkExposure(listenRaft, 'listenRaft', secretRaft, secretApi, origins);
   checkFoundWith(config, nodes, origins);
@@ -101,8 +97,8 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   };
 }
 
-/** Keys that make no sense for who is no member; `secretRaft` above all, which an observer must not have. */
-const OF_MEMBERS = [
+/** Keys that only members may set. In particular, an observer must not have `secretRaft`. */
+const MEMBER_ONLY_KEYS = [
   'id',
   'nodes',
   'listenRaft',
@@ -123,7 +119,7 @@ function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveCon
   if (observe.length === 0) {
     throw configError('observe', 'must name at least one node of the cluster', { origins });
   }
-  const wrong = OF_MEMBERS.find((key) => config[key] !== undefined);
+  const wrong = MEMBER_ONLY_KEYS.find((key) => config[key] !== undefined);
   if (wrong !== undefined) {
     throw configError(wrong, 'applies only to cluster members, but this node is an observer', {
       origins,
@@ -272,4 +268,107 @@ function resolveTiming(
     origins,
     hint: 'electionMs must be at least 3 times heartbeatMs, preferably 6 times',
   });
+}
+
+/** Resolves a secret or a reference to one. Returns null if it is not set. */
+function resolveSecret(
+  key: 'secretRaft' | 'secretApi' | 'token',
+  given: string | undefined,
+  context: ResolveContext,
+): string | null {
+  if (given === undefined) return null;
+  if (!/^(file|env):/.test(given)) return given;
+  if (context.readSecret === undefined) {
+    throw configError(key, 'must be the secret itself in this runtime, not file: or env:', context);
+  }
+  const secret = context.readSecret(given, key);
+  if (key === 'token' || secret.length >= MIN_SECRET_LENGTH) return secret;
+  throw configError(key, `(${given}) must have at least ${MIN_SECRET_LENGTH} characters`, {
+    origins: context.origins,
+    hint: 'quorlite config init generates random secrets',
+  });
+}
+
+/**
+ * Rejects a non-loopback address unless both secrets are set, because any host that can connect
+ * would have full access.
+ */
+function checkExposure(
+  address: HostPort | null,
+  key: string,
+  secretRaft: string | null,
+  secretApi: string | null,
+  origins: Origins | undefined,
+): void {
+  if (address === null || isLoopback(address.host)) return;
+  if (secretRaft !== null && secretApi !== null) return;
+  const missing = [
+    secretRaft === null ? 'secretRaft' : '',
+    secretApi === null ? 'secretApi' : '',
+  ].filter((name) => name !== '');
+  throw configError(
+    key,
+    `is ${formatHostPort(address)}, which other machines can reach, but ${missing.join(' and ')} ${missing.length > 1 ? 'are' : 'is'} not set`,
+    {
+      origins,
+      hint: 'set both secrets (quorlite config init generates them), or listen on 127.0.0.1',
+    },
+  );
+}
+
+/**
+ * An environment file with Windows line ends invisibly adds a CR to a secret, so that it differs
+ * from the other nodes'.
+ */
+function warnOfSpace(
+  secrets: { readonly [key: string]: string | null },
+  origins: Origins | undefined,
+): readonly string[] {
+  return Object.entries(secrets)
+    .filter(([, secret]) => secret !== null && secret !== secret.trim())
+    .map(([key]) => {
+      const from = origins?.[key] === undefined ? '' : ` (from ${origins[key]})`;
+      return `${key}${from} begins or ends with whitespace or a line break, which is part of the secret: other nodes and clients must include it`;
+    });
+}
+
+/** Warns about settings that are valid but probably unintended. */
+function findWarnings(
+  config: NodeConfig,
+  found: {
+    readonly own: string | undefined;
+    readonly listen: HostPort | null;
+    readonly advertise: string;
+    readonly nodes: readonly ConfiguredNode[];
+    readonly heartbeatMs: number;
+    readonly electionMs: number;
+  },
+): readonly string[] {
+  const warnings: string[] = [];
+  const { own, listen, nodes } = found;
+  if (own !== undefined && listen !== null && config.listen === undefined) {
+    if (!isLoopback(addressOfUrl(own).host)) {
+      warnings.push(
+        `this node's URL is ${own}, but it listens on ${formatHostPort(listen)}: set listen, unless a proxy forwards to it`,
+      );
+    }
+  }
+  // A learner cannot know how many of the configured nodes vote.
+  const voters = config.role === 'learner' ? 0 : nodes.length;
+  if (voters === 2) {
+    warnings.push('two nodes tolerate no failure, because a majority needs both: use one or three');
+  } else if (voters > 2 && voters % 2 === 0) {
+    warnings.push(`${voters} nodes tolerate no more failures than ${voters - 1}`);
+  }
+  if (config.foundWith !== undefined) {
+    warnings.push(
+      'foundWith is set: if the other nodes also bootstrap, there will be two clusters (split brain)',
+    );
+  }
+  if (found.electionMs < 5 * found.heartbeatMs) {
+    warnings.push('electionMs is under 5 times heartbeatMs: two lost heartbeats start an election');
+  }
+  if (config.storage === 'memory')
+    warnings.push('storage is memory: this node loses all its data when it stops');
+  return warnings;
 }

@@ -1,4 +1,4 @@
-/** A complete, checked configuration, and what it is made from. */
+/** Types of a validated configuration. */
 
 import type { Engine } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
@@ -12,89 +12,85 @@ import type { NodeLimits } from './limits.ts';
 import type { Origins } from './problem.ts';
 import type { ResolvedTls } from './tls-config.ts';
 
-/** One member of `nodes`. */
 export interface ConfiguredNode {
   readonly id: number;
   /** Without a trailing slash. */
   readonly url: string;
 }
 
-/** What an observer follows, and how. */
 export interface ObserveConfig {
   /** At least one, without trailing slashes. */
   readonly urls: readonly string[];
-  /** Entries are gathered for so long before they wake it; 0: it never sleeps. */
+  /** Minimum interval between wake-ups for new entries; 0 disables hibernation. */
   readonly wakeMs: number;
 }
 
-/** Everything decided. */
+/** A complete configuration, with defaults. */
 export interface ResolvedConfig {
-  /** 0 for an observer, which has no number. */
+  /** 0 for an observer. */
   readonly id: number;
-  /** Ascending by id; at least this node itself, unless it joins by `advertise`. */
+  /** Ascending by id. Includes this node, unless it joins by `advertise`. */
   readonly nodes: readonly ConfiguredNode[];
-  /** Null: no socket. */
+  /** Null if the node opens no port. */
   readonly listen: HostPort | null;
-  /** Null: the same port as `listen`. */
+  /** Null if peers use the `listen` port. */
   readonly listenRaft: HostPort | null;
-  /** URL that others use, without a trailing slash; '' when nobody can dial this node. */
+  /** Without a trailing slash; '' if this node cannot be dialled. */
   readonly advertise: string;
   readonly dataDir: string;
   readonly storage: 'file' | 'memory';
   readonly sync: SyncMode;
   readonly engine: 'sqlite' | 'sqljs' | Engine;
-  /** The secrets themselves, or null. */
+  /** The secrets, with `file:` and `env:` references resolved. */
   readonly secretRaft: string | null;
   readonly secretApi: string | null;
-  /** Absent: plain ports, and the runtime's own authorities for `https:`. */
+  /** If absent, listeners are unencrypted, and `https:` URLs use the runtime's default CAs. */
   readonly tls?: ResolvedTls | undefined;
   readonly jwt: ResolvedJwt | null;
   readonly audit: 'off' | 'admin' | 'writes' | 'all';
   readonly auditValues: boolean;
   readonly role: 'voter' | 'learner';
-  /** What an observer follows; null for a member. */
+  /** Null for a member. */
   readonly observe: ObserveConfig | null;
-  /** What an observer shows to the cluster, or null. */
+  /** The token with which an observer authenticates. */
   readonly token: string | null;
-  /** 0: a learner in a Durable Object never sleeps. */
+  /** 0 disables hibernation of a learner in a Durable Object. */
   readonly wakeMs: number;
   readonly origins: readonly string[];
-  /** True: where the runtime has its files. */
+  /** `true` uses the runtime's own copy of the files. */
   readonly console: boolean | ConsoleFiles;
   readonly expectExisting: boolean;
-  /** Whether a member whose data is damaged sets it aside and joins anew. */
   readonly autoHeal: boolean;
-  /** Numbers that suffice for founding; null: all. */
+  /** The node ids that suffice for the bootstrap; null if all are needed. */
   readonly foundWith: readonly number[] | null;
   readonly featureLevel: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly checkpoint: { readonly bytes: number; readonly ms: number };
-  /** Null: no backups. */
   readonly backup: ResolvedBackup | null;
   readonly limits: NodeLimits;
   readonly log: LogLevel | Logger;
-  /** Null: the runtime decides. */
+  /** Null lets the runtime choose. */
   readonly logFormat: 'json' | 'pretty' | null;
   readonly tracing: Tracing | string | null;
   readonly logStatements: boolean;
   readonly slowQueryMs: number;
-  /** Sentences about settings that work and are probably not meant. */
+  /** Messages about settings that are valid but probably unintended. */
   readonly warnings: readonly string[];
 }
 
-/** What the runtime tells of its surroundings. */
+/** Runtime-specific inputs for resolving a configuration. */
 export interface ResolveContext {
   /** Where each value came from, for messages. */
   readonly origins?: Origins | undefined;
   /** For `id: 'hostname'`. */
   hostname?(): string;
-  /** Turns `file:PATH` and `env:NAME` into the secret; without it these two forms are refused. */
+  /** Resolves `file:PATH` and `env:NAME`. If absent, these forms are rejected. */
   readSecret?(reference: string, key: string): string;
-  /** Checks `backup`; without it that key is refused. */
+  /** If absent, the `backup` key is rejected. */
   resolveBackup?(given: unknown, context: ResolveContext): ResolvedBackup;
-  /** The same for `jwt`. */
+  /** If absent, the `jwt` key is rejected. */
   resolveJwt?(given: JwtConfig, context: ResolveContext): ResolvedJwt;
-  /** Where a node without `nodes` and `listen` listens; default: nowhere. */
+  /** The address of a node that has neither `nodes` nor `listen`. Default: no port. */
   readonly defaultListen?: HostPort | undefined;
 }

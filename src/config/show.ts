@@ -1,4 +1,4 @@
-/** What `quorlite config show` tells of each key, without secrets. */
+/** The output of `quorlite config show`, with secrets redacted. */
 import { formatHostPort } from './address.ts';
 import { BACKUP_SECRETS } from './backup.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
@@ -9,8 +9,8 @@ import type { ResolvedConfig } from './resolved-config.ts';
 import { shownTls } from './tls.ts';
 
 /**
- * One key, or one named number of a table (`limits.maxNesting`), its value as JSON would hold it, and where it came from
- * (`default` when nowhere).
+ * A key or table member (`limits.maxNesting`) with its JSON value and its origin, which is
+ * `default` if it was not set.
  */
 export interface ShownValue {
   readonly key: string;
@@ -18,7 +18,7 @@ export interface ShownValue {
   readonly origin: string;
 }
 
-/** Every key of a configuration, secrets redacted; behind a table of numbers each of them. */
+/** Lists every key. A table is followed by its members. */
 export function showConfig(
   resolved: ResolvedConfig,
   origins: Origins,

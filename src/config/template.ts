@@ -4,7 +4,6 @@ import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { type LimitName, NODE_LIMITS } from './limits.ts';
 import { LIMIT_HELP } from './limits-help.ts';
 
-/** What goes into the file. */
 export interface TemplateValues {
   readonly id: number;
   readonly nodes: { readonly [id: number]: string };
@@ -15,7 +14,7 @@ export interface TemplateValues {
   readonly listen?: string | undefined;
 }
 
-/** Values shown, commented out, for keys that the file leaves at their defaults. */
+/** Example values for the keys that are commented out. */
 const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   listen: '"127.0.0.1:4001"',
   listenRaft: '"127.0.0.1:5001"',
@@ -47,7 +46,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   wakeMs: '60000',
 };
 
-/** The file's text: what must be decided is set, everything else is there as a comment with its default. */
+/** Sets the required keys, and lists all others as comments. */
 export function configTemplate(values: TemplateValues): string {
   const lines = [
     '# Configuration of one Quorlite node.',

@@ -1,4 +1,4 @@
-/** The key `tls` as it is given, and as it is resolved. */
+/** Types of the `tls` option. */
 
 /** TLS options. `cert`, `key` and `ca` are paths of PEM files, or PEM strings. */
 export interface TlsConfig {
@@ -27,17 +27,17 @@ export interface TlsConfig {
   readonly allowPlain?: boolean | undefined;
 }
 
-/** Everything decided. */
+/** The validated options, with defaults. */
 export interface ResolvedTls {
   readonly auto: boolean;
-  /** The secret itself; null unless `auto`. */
+  /** The resolved secret; null unless `auto` is set. */
   readonly secret: string | null;
   readonly hosts: readonly string[];
   readonly cert: string | null;
   readonly key: string | null;
   readonly ca: string | null;
   readonly fingerprint: readonly string[];
-  /** Empty: no name is asked for. */
+  /** Empty if `ca` is not used to authenticate peers. */
   readonly peers: readonly string[];
   readonly clients: readonly string[];
   readonly allowPlain: boolean;

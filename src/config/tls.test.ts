@@ -30,16 +30,16 @@ test.each<[NodeConfig, string]>([
   expect(() => resolveNodeConfig(config)).toThrow(words);
 });
 
-test('pages and Workers refuse it', () => {
+test('browsers and Workers reject tls', () => {
   expect(() => resolveConfig({ tls: PIN })).toThrow('only on Node.js, Deno and Bun');
 });
 
-test('a node that only says where it listens advertises https', () => {
+test('a node that sets only listen advertises https', () => {
   const { advertise } = resolveNodeConfig({ tls: 'auto', secretRaft, listen: '4001' });
   expect(advertise).toBe('https://127.0.0.1:4001');
 });
 
-test('flag, environment and file each give members, and no secret is shown', () => {
+test('tls options merge from flag, environment and file, and secrets are redacted', () => {
   const { config, origins, members } = mergeLayers([
     flagLayer({ tls: 'allowPlain=yes,hosts=a.test,::1' }),
     environmentLayer({ QUORLITE_TLS: `secret=${secretRaft}` }),
@@ -57,7 +57,7 @@ test('flag, environment and file each give members, and no secret is shown', () 
   }
 });
 
-test('any flag is understood, or refused without repeating its secret', () => {
+test('any tls flag is parsed, or rejected without revealing its secret', () => {
   const word = fc.constantFrom('auto', ',', '=', ' ', 'secret=', 'ca=', 'peers', PIN, secretRaft);
   const property = fc.property(fc.array(word), (words) => {
     try {

@@ -1,4 +1,4 @@
-/** Which members `tls` has, which of them contradict each other or the URLs of the nodes, and how long its secret must be. */
+/** Validation of the `tls` option, including its consistency with the node URLs. */
 import { didYouMean } from '../wire/nearest.ts';
 import type { NodeConfig } from './node-config.ts';
 import { configError } from './problem.ts';
@@ -6,10 +6,13 @@ import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';
 import type { ResolvedTls, TlsConfig } from './tls-config.ts';
 import { isRecord } from './values.ts';
 
-/** Whoever sees a certificate can try secrets against it, without asking a node. */
+/** A certificate allows offline guessing of the secret, so it must be longer than other secrets. */
 export const MIN_TLS_SECRET_LENGTH = 32;
 
-/** Reads a member, which may be absent; `refuse` takes the end of a sentence. Values are not repeated: they may be secret. */
+/**
+ * Parses one option, which may be absent. `refuse` takes the predicate of an error message. Errors
+ * omit values, which may be secret.
+ */
 type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
 
 const MEMBERS: { readonly [K in keyof TlsConfig]-?: Read } = {
@@ -26,8 +29,8 @@ const MEMBERS: { readonly [K in keyof TlsConfig]-?: Read } = {
 };
 
 /**
- * Checks what was given, of which a text is `auto` or a fingerprint. `secretRaft` stands in for a missing `secret`. Throws
- * `CONFIG_INVALID`.
+ * Validates the option. A string is `auto` or a fingerprint. `secret` defaults to `secretRaft`.
+ * Throws `CONFIG_INVALID`.
  */
 export function resolveTls(
   given: unknown,
@@ -47,17 +50,17 @@ export function resolveTls(
   return tls.auto ? { ...tls, secret: secretOf(tls.secret, secretRaft, context) } : tls;
 }
 
-/** Whether there is a certificate to show; without one, `tls` only says whom to trust. */
+/** Whether the node has a certificate. Otherwise `tls` only configures trust. */
 export function servesTls(tls: ResolvedTls | undefined): boolean {
   return tls !== undefined && (tls.auto || tls.cert !== null);
 }
 
-/** Whether `cert`, `key` or `ca` is the PEM itself and no path. */
+/** Whether `cert`, `key` or `ca` is PEM data rather than a path. */
 export function isPem(given: string): boolean {
   return given.includes('-----BEGIN');
 }
 
-/** Adds `config.tls` to what was resolved without it. Throws `CONFIG_INVALID`. */
+/** Adds `config.tls` to a configuration that was resolved without it. Throws `CONFIG_INVALID`. */
 export function withTls(
   resolved: ResolvedConfig,
   config: NodeConfig,
@@ -85,13 +88,13 @@ export function withTls(
     });
   }
   if (!servesTls(tls)) return { ...resolved, tls };
-  // What is still plain here was made of `listen`.
+  // Any remaining http URL was derived from `listen`.
   const secure = (url: string): string => url.replace(/^http:/, 'https:');
   const nodes = resolved.nodes.map(({ id, url }) => ({ id, url: secure(url) }));
   return { ...resolved, tls, nodes, advertise: secure(resolved.advertise) };
 }
 
-/** Without its secrets. */
+/** Redacts the secret and PEM data. */
 export function shownTls(tls: ResolvedTls): ResolvedTls {
   const shown = (given: string | null) => (given !== null && isPem(given) ? '(set)' : given);
   const secret = tls.secret && '(set)';
@@ -111,16 +114,16 @@ function tableOf(given: unknown, context: ResolveContext): { readonly [name: str
   throw configError('tls', `has no option "${unknown}"${didYouMean(unknown, known)}`, context);
 }
 
-/** A member that would do nothing is an error: people rely on it. */
+/** An option that would have no effect is an error, because the operator relies on it. */
 function contradiction(tls: ResolvedTls): string | null {
   if (!tls.cert !== !tls.key) return 'needs cert and key together';
   if (tls.auto && tls.cert) return '.cert conflicts with auto, which generates the certificates';
   if (tls.secret && !tls.auto) return '.secret has no effect without auto';
   if (tls.hosts.length > 0 && !tls.auto) return '.hosts has no effect without auto';
-  for (const door of ['peers', 'clients'] as const) {
-    if (tls[door].length === 0) continue;
-    if (!tls.ca) return `.${door} needs ca, the CA that issues their certificates`;
-    if (!servesTls(tls)) return `.${door} needs cert and key, or auto`;
+  for (const option of ['peers', 'clients'] as const) {
+    if (tls[option].length === 0) continue;
+    if (!tls.ca) return `.${option} needs ca, the CA that issues their certificates`;
+    if (!servesTls(tls)) return `.${option} needs cert and key, or auto`;
   }
   if (tls.allowPlain && tls.clients.length > 0) {
     return '.clients cannot be enforced while allowPlain is set';

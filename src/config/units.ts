@@ -1,6 +1,5 @@
-/** Which units a size or a duration may have: `8MiB`, `200ms`, `5m`. */
+/** Parsing and formatting of sizes and durations, such as `8MiB`, `200ms` and `5m`. */
 
-/** What a number counts. */
 export type AmountKind = 'bytes' | 'ms' | 'plain';
 
 const UNITS: {
@@ -18,8 +17,8 @@ const UNITS: {
 };
 
 /**
- * A plain number, bytes (`8MiB`, `64 KiB`) or a duration (`200ms`, `10s`, `5m`, `1h`, `30d`) as bytes or milliseconds. NaN when
- * it is none, or when its unit is not of `kind`.
+ * Parses a number, a size (`8MiB`, `64 KiB`) or a duration (`200ms`, `10s`, `5m`, `1h`, `30d`) into
+ * bytes or milliseconds. Returns NaN if it is invalid or its unit is not of `kind`.
  */
 export function parseAmount(text: string, kind: AmountKind): number {
   const match = /^(\d+(?:_\d+)*(?:\.\d+)?(?:e\d+)?)\s*([a-z]*)$/i.exec(text.trim());
@@ -31,7 +30,7 @@ export function parseAmount(text: string, kind: AmountKind): number {
   return unit === undefined || unit.kind !== kind ? Number.NaN : value * unit.factor;
 }
 
-/** Bytes for people: `8 MiB`, `1.5 GiB`, `300 B`. */
+/** Formats a size, such as `8 MiB`, `1.5 GiB` or `300 B`. */
 export function formatBytes(bytes: number): string {
   const names = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let power = 0;

@@ -1,18 +1,16 @@
-/** What is wrong with a configuration value, by its kind. */
+/** Validators for configuration values. */
 import { didYouMean } from '../wire/nearest.ts';
 import { parseHostPort, parseNodeUrl } from './address.ts';
 
-/** What is wrong with a value, as the end of a sentence (`must be …`), or null. */
+/** Returns the predicate of an error message (`must be …`), or null if the value is valid. */
 export type Check = (value: unknown) => string | null;
 
-/** Any text that is not empty. */
 export function checkText(value: unknown): string | null {
   return typeof value === 'string' && value !== ''
     ? null
     : `must be a non-empty string, not ${show(value)}`;
 }
 
-/** One of a few words. */
 export function oneOf(words: readonly string[]): Check {
   return (value) => {
     if (typeof value === 'string' && words.includes(value)) return null;
@@ -21,12 +19,10 @@ export function oneOf(words: readonly string[]): Check {
   };
 }
 
-/** Yes or no. */
 export function checkBoolean(value: unknown): string | null {
   return typeof value === 'boolean' ? null : `must be true or false, not ${show(value)}`;
 }
 
-/** A whole number; `unit` is said where it has one. */
 export function integerWithin(min: number, max: number, unit: string = ''): Check {
   const range = `${min} to ${max}${unit && ` (${unit})`}`;
   return (value) =>
@@ -35,7 +31,7 @@ export function integerWithin(min: number, max: number, unit: string = ''): Chec
       : `must be a whole number from ${range}, not ${show(value)}`;
 }
 
-/** A list in which nothing stands twice. */
+/** Accepts a list without duplicates. */
 export function listOf(item: Check): Check {
   return (value) => {
     if (!Array.isArray(value)) return `must be a list, not ${show(value)}`;
@@ -48,7 +44,6 @@ export function listOf(item: Check): Check {
   };
 }
 
-/** Named numbers. */
 export function recordOf(items: { readonly [name: string]: Check }): Check {
   return (value) => {
     if (!isRecord(value)) return `must be NAME=NUMBER,… or a table, not ${show(value)}`;
@@ -63,7 +58,7 @@ export function recordOf(items: { readonly [name: string]: Check }): Check {
   };
 }
 
-/** URLs by number. */
+/** Accepts unique URLs by node id. */
 export function checkNodes(value: unknown): string | null {
   if (!isRecord(value)) return `must be 1=URL,2=URL,… with unique node IDs, not ${show(value)}`;
   const seen = new Map<string, string>();
@@ -79,16 +74,15 @@ export function checkNodes(value: unknown): string | null {
   return seen.size === 0 ? 'must name at least one node' : null;
 }
 
-/** `host:port`. */
 export function checkAddress(value: unknown): string | null {
   return typeof value === 'string' && parseHostPort(value) !== null
     ? null
     : `must be HOST:PORT such as 127.0.0.1:4001 or 0.0.0.0:4001, not ${show(value)}`;
 }
 
-/** A value as it appears in messages. */
+/** Formats a value for an error message. */
 export function show(value: unknown): string {
-  // A line end of another system is seen, as in "os\r".
+  // Escape control characters, so that the CR in "os\r" is visible.
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must be seen
   if (typeof value === 'string' && /[\u0000-\u001f]/.test(value)) return JSON.stringify(value);
   if (typeof value === 'string') return `"${value}"`;
@@ -96,7 +90,6 @@ export function show(value: unknown): string {
   return String(value);
 }
 
-/** True for plain objects. */
 export function isRecord(value: unknown): value is { readonly [name: string]: unknown } {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -1,15 +1,18 @@
-/** Entries of a feed that take many turns: each is applied once, in order, whoever sends them. */
+/**
+ * Entries that take several event-loop iterations are applied once and in order, even if they are
+ * resent.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { entryOf, execute, openTestMachine, rowsOf } from '../../test/kit/entries.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import type { Entry } from '../wire/entry.ts';
-import { Applier, type ApplierHost } from './applier.ts';
+import { Applier, type ApplierDeps } from './applier.ts';
 
 const waiting: (() => void)[] = [];
 const soon = (run: () => void): void => void waiting.push(run);
 let now = 0;
-/** Every look at the clock is a second later: work stops wherever it may. */
+/** Each reading of the clock advances it by a second, so work yields at every opportunity. */
 const monotonicMs = (): number => (now += 1000);
 
 let machine: StateMachine;
@@ -19,11 +22,11 @@ beforeEach(() => {
   waiting.length = 0;
   events = [];
   machine = openTestMachine({ turns: { now: monotonicMs, soon } });
-  const host: ApplierHost = {
+  const host: ApplierDeps = {
     platform: { clock: { monotonicMs }, timers: { soon } } as unknown as Platform,
     machine,
     isHeld: false,
-    get comingIndex() {
+    get baseIndex() {
       return machine.applied.index;
     },
     entryApplied: ({ index }) => events.push(index) > 0,
@@ -43,11 +46,11 @@ function turn(): boolean {
 const long = (index: number): Entry =>
   entryOf({ index }, [{ op: 'batch', sql: 'INSERT INTO t VALUES (1);'.repeat(5), atomic: true }]);
 
-it('a feeder that sends again what is being applied', () => {
+it('an entry that is resent while being applied is applied once', () => {
   applier.push([entryOf({ index: 1 }, [execute('CREATE TABLE t (a)')]), long(2), long(3)]);
   while (machine.applied.index < 1) turn();
   for (let i = 0; i < 4; i++) turn();
-  expect([applier.isWhole, machine.applied.index]).toEqual([false, 1]);
+  expect([applier.isBetweenEntries, machine.applied.index]).toEqual([false, 1]);
   applier.clear();
   applier.push([long(2), long(3)]);
   expect(() => applier.push([long(5)])).toThrow(/entry 5 of a feed/);
@@ -58,7 +61,7 @@ it('a feeder that sends again what is being applied', () => {
   expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[10]]);
 });
 
-it('a checkpoint waits until the entry is whole, or hears that the state was closed', () => {
+it('a checkpoint waits for the current entry, or learns that the state machine closed', () => {
   applier.push([entryOf({ index: 1 }, [execute('CREATE TABLE t (a)')]), long(2), long(3)]);
   while (machine.applied.index < 1) turn();
   for (let i = 0; i < 4; i++) turn();
@@ -67,7 +70,7 @@ it('a checkpoint waits until the entry is whole, or hears that the state was clo
   expect(still).toEqual([]);
   while (still.length === 0) turn();
   expect(still).toEqual([true, 2]);
-  while (applier.isWhole) turn();
+  while (applier.isBetweenEntries) turn();
   machine.whenStill((open) => still.push(open));
   machine.close();
   expect(still).toEqual([true, 2, false]);

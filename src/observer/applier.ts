@@ -1,6 +1,6 @@
 /**
- * Entries of a feed on their way into the state, one after the other, in slices that leave sockets and timers their turn. A long
- * entry takes several of them.
+ * Applies an observer's entries in order, in time slices that let sockets and timers run. A long
+ * entry spans several slices.
  */
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
@@ -9,85 +9,80 @@ import type { Entry, LogIndex } from '../wire/entry.ts';
 import { Fifo } from '../wire/fifo.ts';
 import { APPLY_SLICE_MS } from './limits.ts';
 
-/** What the applier needs of the observer. */
-export interface ApplierHost {
+export interface ApplierDeps {
   readonly platform: Platform;
   readonly machine: StateMachine;
-  /** Whether nothing may be applied now: the observer has stopped, or a snapshot comes in. */
+  /** True while the observer is stopped or receiving a snapshot. */
   readonly isHeld: boolean;
-  /** The index that the first entry to come follows. */
-  readonly comingIndex: LogIndex;
-  /** An entry is applied; false when those behind it must not be. */
+  /** The index that the next feed's first entry must follow. */
+  readonly baseIndex: LogIndex;
+  /** Called after each entry. Returning false stops the slice. */
   entryApplied(entry: Entry): boolean;
-  /** As much is applied as had its turn. */
   sliceEnded(): void;
   failed(error: Error): void;
 }
 
-/** See the file's comment. */
 export class Applier {
-  readonly #host: ApplierHost;
+  readonly #deps: ApplierDeps;
   #entries = new Fifo<Entry>();
-  /** The newest that came since the feed was asked for, 0 for none. */
+  /** The last index received since the feed was requested; 0 if none. */
   #newest: LogIndex = 0;
-  /** Being applied, in several turns or until a file of the engine is here. */
+  /** The entry being applied, which may take several event-loop iterations. */
   #current: Entry | null = null;
   #scheduled = false;
 
-  constructor(host: ApplierHost) {
-    this.#host = host;
+  constructor(deps: ApplierDeps) {
+    this.#deps = deps;
   }
 
-  /** Whether nothing is being applied or waits for it. */
   get isIdle(): boolean {
     return this.#entries.length === 0 && this.#current === null;
   }
 
-  /** Whether the state is between two entries. */
-  get isWhole(): boolean {
+  get isBetweenEntries(): boolean {
     return this.#current === null;
   }
 
-  /** Takes entries in. Throws when one is left out. */
+  /** Queues entries. Throws if there is a gap. */
   push(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      const after = this.#newest || this.#host.comingIndex;
+      const after = this.#newest || this.#deps.baseIndex;
       if (entry.index !== after + 1) throw malformed(`entry ${entry.index} of a feed`);
       this.#entries.push(entry);
       this.#newest = entry.index;
     }
-    this.goOn();
+    this.schedule();
   }
 
-  /** Forgets what has not begun: it is asked for again. */
+  /** Drops the queued entries. The next feed request fetches them again. */
   clear(): void {
     this.#entries = new Fifo();
     this.#newest = 0;
   }
 
-  /** Another state took the place of the one that was applied to. */
+  /** Called after the state machine was replaced. */
   restart(): void {
     this.#current = null;
-    this.goOn();
+    this.schedule();
   }
 
-  /** Applies what waits, in a later turn. */
-  goOn(): void {
+  /** Schedules a slice if there are entries to apply. */
+  schedule(): void {
     if (this.#scheduled || !this.#mayApply) return;
     this.#scheduled = true;
-    this.#host.platform.timers.soon(() => {
+    this.#deps.platform.timers.soon(() => {
       this.#scheduled = false;
       this.#slice();
     });
   }
 
   get #mayApply(): boolean {
-    return this.#entries.length > 0 && this.#current === null && !this.#host.isHeld;
+    return this.#entries.length > 0 && this.#current === null && !this.#deps.isHeld;
   }
 
   #slice(): void {
     if (!this.#mayApply) return;
-    const { clock } = this.#host.platform;
+    const { clock } = this.#deps.platform;
     const until = clock.monotonicMs() + APPLY_SLICE_MS;
     do if (!this.#next()) return;
     while (this.#mayApply && clock.monotonicMs() < until);
@@ -95,31 +90,31 @@ export class Applier {
   }
 
   #endSlice(): void {
-    this.#host.sliceEnded();
-    this.goOn();
+    this.#deps.sliceEnded();
+    this.schedule();
   }
 
-  /** Applies one entry; false when it goes on in later turns, or is the last one for now. */
+  /** Applies one entry. Returns false if it completes asynchronously, or if the slice must stop. */
   #next(): boolean {
-    const { machine } = this.#host;
+    const { machine } = this.#deps;
     const entry = this.#entries.shift()!;
-    // Another feeder may have sent once more what was being applied.
+    // A new feeder may resend the entry that was being applied.
     if (entry.index <= machine.applied.index) return true;
     this.#current = entry;
-    let isFirstTurn = true;
-    let mayGoOn = false;
+    let isSynchronous = true;
+    let mayContinue = false;
     machine.apply(entry, null, (error) => {
       this.#current = null;
-      mayGoOn = this.#ended(entry, error);
-      if (!isFirstTurn && mayGoOn) this.#endSlice();
+      mayContinue = this.#ended(entry, error);
+      if (!isSynchronous && mayContinue) this.#endSlice();
     });
-    isFirstTurn = false;
-    return mayGoOn;
+    isSynchronous = false;
+    return mayContinue;
   }
 
   #ended(entry: Entry, error: Error | null): boolean {
-    if (error === null) return this.#host.entryApplied(entry);
-    this.#host.failed(error);
+    if (error === null) return this.#deps.entryApplied(entry);
+    this.#deps.failed(error);
     return false;
   }
 }

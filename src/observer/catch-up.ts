@@ -22,7 +22,10 @@ export class CatchUp {
     this.#startedAt = platform.clock.monotonicMs();
   }
 
-  /** Whether the data may be read and stored: it is, or once was, as new as the cluster's. */
+  /**
+   * Whether the data may be read and stored, because it has caught up in this run or an earlier
+   * one.
+   */
   get isUsable(): boolean {
     return this.isDone || this.#hasStoredData;
   }

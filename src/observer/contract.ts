@@ -1,6 +1,7 @@
 /**
- * The contract of an observer: a node outside the membership that follows a cluster over the client protocol, holds the
- * database and nothing of other people's, reads locally and sends everything else to the cluster.
+ * Interface of an observer: a read replica outside the membership. It follows a cluster over the
+ * client protocol, stores the database without sessions or secrets, serves reads locally and
+ * forwards everything else.
  */
 
 import type { Engine } from '../../wasm/engine.ts';
@@ -14,19 +15,21 @@ import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { LogIndex } from '../wire/entry.ts';
 
-/** What an observer keeps: who it is, and checkpoints. It has no log: what is behind its checkpoint it asks for again. */
+/**
+ * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its
+ * checkpoint again.
+ */
 export type ObserverStorage = Pick<NodeStorage, 'identity' | 'snapshots' | 'openPages'>;
 
-/** What an observer is opened with. */
 export interface ObserverOptions {
-  /** Nodes of the cluster; others are learned from them. */
+  /** Initial nodes of the cluster. Others are discovered through them. */
   readonly urls: readonly string[];
-  /** Null where the nodes ask for none. */
+  /** Null if the cluster requires no token. */
   readonly token: string | null;
   readonly platform: Platform;
-  /** Connections to the nodes. */
+  /** Opens connections to the nodes. */
   readonly runtime: ClientRuntime;
-  /** The engine of the cluster: another one is refused. */
+  /** Must match the cluster's engine. */
   readonly engine: Engine;
   readonly storage: ObserverStorage;
   readonly limits: NodeLimits;
@@ -36,13 +39,14 @@ export interface ObserverOptions {
   /** Whether each write through this observer is stored in a checkpoint before it is acknowledged. */
   readonly storesWrites: boolean;
   /**
-   * An observer that sleeps: entries are gathered for so long before they wake it, it says nothing by itself, and
-   * a local read that must not be old catches up first. 0: entries come at once.
+   * If positive, the observer hibernates: the feeder buffers entries for this long, the observer
+   * does not poll, and a local read that needs fresh data catches up first. With 0, entries arrive
+   * immediately.
    */
   readonly wakeMs: number;
   /** Threads for long reads; absent where the runtime has none. */
   readonly openThreads?: OpenThreads | undefined;
-  /** Threads for what takes long to apply; absent where the runtime has none. */
+  /** Threads for slow entries; absent where the runtime has none. */
   readonly openApplyThread?: OpenApplyThread | undefined;
 }
 
@@ -76,9 +80,9 @@ export interface ObserverCounters {
   repairs: number;
 }
 
-/** A running observer: a node as clients and the API see it, and more. */
+/** A running observer. To clients and the API it is a node. */
 export interface ObserverService extends NodeService {
   observing(): ObserverState;
-  /** The platform woke up, or is online again: what was waited for is tried at once. */
+  /** Retries pending connections immediately, after the device resumes or comes back online. */
   wake(): void;
 }

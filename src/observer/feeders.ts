@@ -1,6 +1,6 @@
 /**
- * Which node feeds an observer, and when the next one is tried: after one is lost, is cut off (`limits.ts`) or has
- * another cluster's data.
+ * Chooses the feeder: the node from which an observer replicates. It fails over when the connection
+ * is lost, or the node has no leader or belongs to another cluster.
  */
 import { ClientConnection, type ConnectionEvents } from '../client/remote/connection.ts';
 import type { Credentials } from '../client/remote/credentials.ts';
@@ -20,27 +20,25 @@ import { readError } from '../wire/result.ts';
 import * as StreamFrame from '../wire/stream-frames.ts';
 import type { LeaderHint, StreamWelcome } from '../wire/stream-handshake.ts';
 
-/** What the observer does with a feed. */
+/** The observer's callbacks. */
 export interface FeedersEvents {
-  /** The cluster whose data is here, '' for none. */
+  /** The cluster id of the local data; '' if there is none. */
   history(): string;
-  /** A node is there: what to ask of it. */
+  /** Builds the request for a new feed. */
   request(): ObserveRequest;
-  /** A part other than a position; what it throws costs the feeder its place. */
+  /** Handles a feed frame other than a position. If it throws, the feeder is dropped. */
   feed(part: FeedPart, input: ByteReader, end: number): void;
-  /** The feeder told its position; it was asked `askedAt` or later. */
+  /** The feeder reported its position, in response to a request sent at `askedAt` or later. */
   position(position: FeedPosition, askedAt: number): void;
-  /** Who leads, as the feeder knows. */
   hint(hint: LeaderHint): void;
-  /** A node feeds now. */
+  /** A feeder is connected. */
   began(url: string, history: string): void;
-  /** Nobody feeds now; another node is tried. */
+  /** The feeder was lost, and another node will be tried. */
   lost(url: string, error: QuorliteError): void;
-  /** All nodes that could be asked belong to another cluster. */
+  /** All reachable nodes belong to another cluster. */
   otherCluster(history: string): void;
 }
 
-/** How they are made. */
 export interface FeedersOptions {
   readonly urls: readonly string[];
   readonly credentials: Credentials | null;
@@ -54,22 +52,21 @@ interface Feeder {
   failures: number;
   /** Not dialled before this time. */
   blockedUntil: number;
-  /** The other cluster that it was found in, '' for none. */
+  /** The id of the foreign cluster that it belongs to; '' if none. */
   history: string;
 }
 
-/** See the file's comment. */
 export class Feeders implements ConnectionEvents {
-  /** Why nobody feeds, null while somebody does. */
+  /** The reason why there is no feeder; null while there is one. */
   lastError: QuorliteError | null = null;
   readonly #options: FeedersOptions;
   readonly #feeders = new Map<string, Feeder>();
   #connection: ClientConnection | null = null;
   #timer: TimerHandle | null = null;
   #request = 0;
-  /** When each question of the running request was asked; the first one has number 1. */
-  #asks: number[] = [];
-  #asksGone = 0;
+  /** Send times of the unanswered position requests. Requests are numbered from 1 for each feed. */
+  #askTimes: number[] = [];
+  #asksCompleted = 0;
   #closed = false;
 
   constructor(options: FeedersOptions) {
@@ -90,7 +87,7 @@ export class Feeders implements ConnectionEvents {
     return randomFraction(this.#options.runtime.entropy);
   }
 
-  /** Who feeds, null while nobody does. */
+  /** The feeder's URL; null if there is none. */
   get current(): string | null {
     return this.#connection?.isOpen === true ? this.#connection.url : null;
   }
@@ -102,12 +99,15 @@ export class Feeders implements ConnectionEvents {
     );
   }
 
-  /** Nodes that may be tried beside the current one. */
+  /** Number of known nodes besides the current one. */
   get others(): number {
     return this.#feeders.size - 1;
   }
 
-  /** Dials a node unless one is there or on its way: the one that failed least, after its pause, else by chance. */
+  /**
+   * Dials a node, unless one is connected or being dialled. Prefers the shortest backoff, then the
+   * fewest failures, then a random node.
+   */
   connect(): void {
     if (this.#closed || this.#connection !== null || this.#timer !== null) return;
     const now = this.#now;
@@ -138,7 +138,7 @@ export class Feeders implements ConnectionEvents {
     this.#connection.start();
   }
 
-  /** Tries at once what waits for its pause. */
+  /** Cancels all backoffs and retries immediately. */
   wake(): void {
     for (const feeder of this.#feeders.values()) feeder.blockedUntil = 0;
     if (this.#timer !== null) this.#options.runtime.timers.cancel(this.#timer);
@@ -156,15 +156,15 @@ export class Feeders implements ConnectionEvents {
     this.observe();
   }
 
-  /** Asks the current feeder anew, by what `request` says now; the running request ends. */
+  /** Cancels the running feed and requests a new one from the current feeder. */
   observe(): void {
     const connection = this.#connection;
     if (connection?.isOpen !== true) return;
     const { frames } = connection;
     if (this.#request > 0) connection.sendEmpty(StreamFrame.cancel, this.#request);
     this.#request++;
-    this.#asks = [];
-    this.#asksGone = 0;
+    this.#askTimes = [];
+    this.#asksCompleted = 0;
     const request = this.#options.events.request();
     frames.begin(StreamFrame.observe, this.#request);
     writeObserve(frames.out, request);
@@ -172,14 +172,17 @@ export class Feeders implements ConnectionEvents {
     this.ask();
   }
 
-  /** Asks how far the feeder is. An observer that sleeps is sent what waits for it. */
+  /**
+   * Requests the feeder's position. This also flushes the entries buffered for a hibernating
+   * observer.
+   */
   ask(): void {
     if (this.#connection?.isOpen !== true || this.#request === 0) return;
-    this.#asks.push(this.#now);
+    this.#askTimes.push(this.#now);
     this.#connection.sendCredit(this.#request, 0);
   }
 
-  /** Grants bytes of feed. */
+  /** Grants flow control credit. */
   grant(bytes: number): void {
     if (bytes > 0) this.#connection?.sendCredit(this.#request, bytes);
   }
@@ -208,10 +211,10 @@ export class Feeders implements ConnectionEvents {
       return;
     }
     const position = readPosition(input, end);
-    const askedAt = this.#asks[position.asked - this.#asksGone - 1];
+    const askedAt = this.#askTimes[position.asked - this.#asksCompleted - 1];
     if (askedAt === undefined) throw malformed('unrequested position in an observer feed');
-    this.#asks.splice(0, position.asked - this.#asksGone);
-    this.#asksGone = position.asked;
+    this.#askTimes.splice(0, position.asked - this.#asksCompleted);
+    this.#asksCompleted = position.asked;
     events.position(position, askedAt);
   }
 
@@ -228,7 +231,7 @@ export class Feeders implements ConnectionEvents {
     this.leave(error);
   }
 
-  /** Leaves the current feeder for another one. */
+  /** Drops the current feeder and connects to another one. */
   leave(error: QuorliteError): void {
     const connection = this.#connection;
     if (connection === null) return;
@@ -247,12 +250,15 @@ export class Feeders implements ConnectionEvents {
     feeder.blockedUntil = this.#now + pause;
     if (this.#closed) return;
     this.#options.events.lost(connection.url, error);
-    this.#startOver();
+    this.#checkForeignCluster();
     this.connect();
   }
 
-  /** When each node is unreachable or in another cluster, and at least one is, there is no way back to ours. */
-  #startOver(): void {
+  /**
+   * Reports a foreign cluster if at least one node belongs to it, and every other node is foreign
+   * or unreachable.
+   */
+  #checkForeignCluster(): void {
     const feeders = [...this.#feeders.values()];
     const found = feeders.find(({ history }) => history !== '' && history !== '?');
     if (!found || feeders.some(({ history, failures }) => history === '' && failures === 0)) return;

@@ -1,6 +1,6 @@
 /**
- * What a read at an observer waits for, as long as `limits.ts` says: a bound of lag, or that an observer
- * that has just started or has slept has caught up.
+ * Delays an observer's local reads until their lag bound is met, or until the observer has caught
+ * up after a start or hibernation. All waits are bounded (`limits.ts`).
  */
 import type { FreshRequest } from '../node/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
@@ -10,23 +10,21 @@ import type { FeedPosition } from '../wire/observe.ts';
 import { ASK_AGAIN_MS, POSITION_MS } from './limits.ts';
 import type { Observer } from './observer.ts';
 
-/** What it needs of the observer around it. */
 export interface FreshnessOptions {
   readonly observer: Observer;
   readonly timers: Timers;
-  /** Nothing comes in by itself. */
+  /** The observer hibernates, so entries arrive only on request. */
   readonly sleeps: boolean;
   now(): number;
 }
 
 type Passed<R> = (error: QuorliteError | null, request: R | null) => void;
 
-/** See the file's comment. */
 export class Freshness {
   readonly #options: FreshnessOptions;
   /** Reads that wait for the observer to catch up after its start, by the function that releases them. */
   readonly #held = new Map<() => void, FreshRequest>();
-  /** Wait for the cluster's position. */
+  /** Callbacks that wait for the cluster's position. */
   readonly #asked = new Set<(position: FeedPosition | null) => void>();
 
   constructor(options: FreshnessOptions) {
@@ -34,31 +32,31 @@ export class Freshness {
   }
 
   /**
-   * Calls `pass` with the request as the read gate takes it, as soon as it may go there; its index and its lag are the gate's
-   * to check. `seen`: what a `session` read must not be older than. Returns how to give up.
+   * Calls `pass` with the request for the read gate, once it may proceed. The gate checks its index
+   * and lag. `seen` is the minimum index for a `session` read. Returns a cancel function.
    */
   reach<R extends FreshRequest>(request: R, seen: LogIndex, pass: Passed<R>): () => void {
     const { observer, timers } = this.#options;
     const heldMs = this.#heldMs(request);
     if (heldMs <= 0) return this.#catchUp(request, seen, pass);
     let stop: () => void = () => {};
-    // A read of stored data keeps half of its time for running.
+    // A read of stored data waits for at most half of its timeout.
     const waitMs =
       heldMs === Infinity ? request.timeoutMs : Math.min(heldMs, request.timeoutMs / 2);
     const timer = this.#after(waitMs, () => {
-      if (observer.catchUp.isUsable) return go();
-      this.#held.delete(go);
+      if (observer.catchUp.isUsable) return release();
+      this.#held.delete(release);
       const what = `this observer has no data yet: ${observer.waiting()}`;
       pass(new QuorliteError('NOT_READY', what), null);
     });
-    const go = (): void => {
-      this.#held.delete(go);
+    const release = (): void => {
+      this.#held.delete(release);
       timers.cancel(timer);
       stop = this.#catchUp(request, seen, pass);
     };
-    this.#held.set(go, request);
+    this.#held.set(release, request);
     return () => {
-      this.#held.delete(go);
+      this.#held.delete(release);
       timers.cancel(timer);
       stop();
     };
@@ -95,7 +93,7 @@ export class Freshness {
       minIndex: Math.max(atLeast, index),
     });
     if (sleeps) {
-      // What one saw oneself suffices while the cluster cannot be asked.
+      // If the cluster is unreachable, the highest index already seen suffices.
       return this.#ask(request, pass, (position) => bounded(position?.index ?? 0));
     }
     pass(null, bounded(0));
@@ -103,8 +101,8 @@ export class Freshness {
   }
 
   /**
-   * Waits for a position of the cluster that `ready` makes a request of, though not for long, and until it is applied here.
-   * In the end `ready` gets null.
+   * Requests positions and waits until each is applied, until `ready` returns a request. After a
+   * timeout, `ready` is called with null.
    */
   #ask<R extends FreshRequest>(
     request: R,
@@ -113,8 +111,8 @@ export class Freshness {
   ): () => void {
     const { observer, timers } = this.#options;
     let withdraw: () => void = () => {};
-    const leave = (): void => {
-      this.#asked.delete(answered);
+    const cancel = (): void => {
+      this.#asked.delete(onPosition);
       withdraw();
       timers.cancel(timer);
     };
@@ -124,49 +122,48 @@ export class Freshness {
         askAgain();
         return;
       }
-      leave();
+      cancel();
       pass(null, next);
     };
-    const answered = (position: FeedPosition | null): void => {
-      this.#asked.delete(answered);
+    const onPosition = (position: FeedPosition | null): void => {
+      this.#asked.delete(onPosition);
       if (position !== null) {
         withdraw = observer.waiters.wait(position.index, () => applied(position));
         return;
       }
-      leave();
+      cancel();
       pass(null, ready(null));
     };
     const askAgain = (): void => {
       const again = this.#after(
         ASK_AGAIN_MS,
-        () => this.#asked.add(answered) && observer.feeders.ask(),
+        () => this.#asked.add(onPosition) && observer.feeders.ask(),
       );
       withdraw = () => timers.cancel(again);
     };
-    const timer = this.#after(Math.min(request.timeoutMs, POSITION_MS), () => answered(null));
-    this.#asked.add(answered);
+    const timer = this.#after(Math.min(request.timeoutMs, POSITION_MS), () => onPosition(null));
+    this.#asked.add(onPosition);
     observer.feeders.ask();
-    return leave;
+    return cancel;
   }
 
   #after(ms: number, run: () => void): TimerHandle {
     return this.#options.timers.after(ms, run);
   }
 
-  /** The cluster's position came. */
   position(position: FeedPosition): void {
-    for (const answered of [...this.#asked]) answered(position);
+    for (const onPosition of [...this.#asked]) onPosition(position);
   }
 
   /** Releases the reads that need not wait any longer. */
   changed(): void {
     if (!this.#options.observer.catchUp.isUsable) return;
-    for (const [go, request] of this.#held) if (this.#heldMs(request) <= 0) go();
+    for (const [release, request] of this.#held) if (this.#heldMs(request) <= 0) release();
   }
 
-  /** Nothing comes any more: who waits goes on to the gate, which says why. */
+  /** Releases all waiting reads to the gate, which rejects them with the reason. */
   close(): void {
-    for (const go of [...this.#held.keys()]) go();
-    for (const answered of [...this.#asked]) answered(null);
+    for (const release of [...this.#held.keys()]) release();
+    for (const onPosition of [...this.#asked]) onPosition(null);
   }
 }

@@ -1,4 +1,7 @@
-/** What an observer keeps: who it is, and the newest checkpoint. All of it can be had again from the cluster. */
+/**
+ * An observer's stored state: its identity and checkpoints. All of it can be fetched from the
+ * cluster again.
+ */
 import { engineOf } from '../node/members/engine-name.ts';
 import { openMachine } from '../node/replica/open-machine.ts';
 import { randomId } from '../platform/contract.ts';
@@ -12,10 +15,9 @@ import type { ObserverOptions } from './contract.ts';
 
 type Done = (error: QuorliteError | null) => void;
 
-/** Identity and checkpoints of one observer. */
-export class Keeper {
+export class ObserverStore {
   identity: Identity;
-  /** Why the last checkpoint failed, '' when it did not. */
+  /** The error message of the last checkpoint; '' if it succeeded. */
   problem = '';
   readonly #options: ObserverOptions;
   #running: Done[] | null = null;
@@ -32,8 +34,8 @@ export class Keeper {
       });
     }
     const own = engineOf(options.engine);
-    this.identity = { ...(known ?? this.#mint()), boot: (known?.boot ?? 0) + 1 };
-    // What another engine wrote cannot be gone on with.
+    this.identity = { ...(known ?? this.#newIdentity()), boot: (known?.boot ?? 0) + 1 };
+    // Data written by another engine is unusable.
     if (known !== null && known.engine !== own) {
       this.#options.logger.warn(
         'local data was written by another engine: discarding it and resynchronizing',
@@ -43,7 +45,7 @@ export class Keeper {
     store.save(this.identity);
   }
 
-  #mint(): Identity {
+  #newIdentity(): Identity {
     const { platform, engine } = this.#options;
     return {
       replica: randomId(platform.entropy),
@@ -58,7 +60,7 @@ export class Keeper {
     };
   }
 
-  /** The state of the newest checkpoint, or an empty one when there is none that is good and of a known cluster. */
+  /** Opens the newest checkpoint, or an empty state if there is no valid one of a known cluster. */
   open(): StateMachine {
     const content = this.identity.cluster === 0 ? null : this.#content();
     try {
@@ -71,39 +73,42 @@ export class Keeper {
   #content(): CheckpointContent | null {
     const { storage, logger } = this.#options;
     try {
-      const found = storage.snapshots.open();
-      if (found === null || !found.fellBack) return found?.content ?? null;
-      return found.content;
+      return storage.snapshots.open()?.content ?? null;
     } catch (error) {
       const { code, message } = asQuorliteError(error);
       if (code !== 'CORRUPT') throw error;
       logger.warn('no local checkpoint is readable: resynchronizing from the cluster', {
         error: message,
       });
-      this.belongsTo(0);
+      this.setCluster(0);
       return null;
     }
   }
 
-  /** What is here is data of `cluster`; 0: of none that is known, and it is not used after a restart. */
-  belongsTo(cluster: number): void {
+  /**
+   * Records the cluster that the stored data belongs to. With 0, the data is ignored after a
+   * restart.
+   */
+  setCluster(cluster: number): void {
     if (this.identity.cluster === cluster) return;
     this.identity = { ...this.identity, cluster };
     this.#options.storage.identity.save(this.identity);
   }
 
-  /** Index of the newest checkpoint of the data that is here. */
+  /** Index of the newest usable checkpoint. */
   get index(): LogIndex {
     if (this.identity.cluster === 0) return 0;
     return this.#options.storage.snapshots.newest?.index ?? 0;
   }
 
-  /** Whether one is being written. */
+  /** Whether a checkpoint is being written. */
   get running(): boolean {
     return this.#running !== null;
   }
 
-  /** Takes a checkpoint of `machine`, joined with one that is being written; calls back at once when there is nothing new. */
+  /**
+   * Takes a checkpoint, or joins the one in progress. Completes immediately if nothing has changed.
+   */
   take(machine: StateMachine, done: Done): void {
     machine.whenStill((open) => {
       if (open) this.#takeNow(machine, done);
@@ -130,7 +135,7 @@ export class Keeper {
     }
     const waiting = [done];
     this.#running = waiting;
-    // The store may hold another cluster's: what is written now does not go on top of it.
+    // `this.index` is 0 if the store holds another cluster's checkpoint, which forces a full cut.
     const cut = machine.cut(this.index, EMPTY_MEMBERSHIP);
     storage.snapshots.write(
       cut,
@@ -152,7 +157,7 @@ export class Keeper {
     else this.#running.push(run);
   }
 
-  /** No checkpoint is begun any more. */
+  /** Prevents further checkpoints. */
   stop(): void {
     this.#stopped = true;
   }

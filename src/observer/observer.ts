@@ -1,14 +1,14 @@
 /**
- * Follows a cluster: applies what comes in, knows how far behind it is (`lagMs`), and asks for pages when entries are
- * gone or the database differs. The feeder gets new credit for what was applied, so that nothing piles up here. Reads
- * and writes are the service's.
+ * The replication core of an observer. It applies the feed, tracks its lag, and requests a snapshot
+ * when entries are compacted or the database differs. It grants credit only for applied entries,
+ * which bounds its memory. `service.ts` handles reads and writes.
  */
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { engineOf } from '../node/members/engine-name.ts';
 import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { idText } from '../node/reports/id-text.ts';
-import type { Platform } from '../platform/contract.ts';
+import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
@@ -25,39 +25,36 @@ import {
   readFeedSnapshot,
 } from '../wire/observe.ts';
 import type { LeaderHint } from '../wire/stream-handshake.ts';
-import { Applier, type ApplierHost } from './applier.ts';
+import { Applier, type ApplierDeps } from './applier.ts';
 import { CatchUp } from './catch-up.ts';
-import { CheckpointPace } from './checkpoint-pace.ts';
 import type { ObserverCounters, ObserverOptions } from './contract.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
 import { CUT_OFF_MS, FEED_CREDIT_BYTES } from './limits.ts';
-import { Keeper } from './observer-storage.ts';
-import { Renewal } from './renewal.ts';
+import { ObserverStore } from './observer-storage.ts';
+import { Resync } from './resync.ts';
 
-/** What the service around it is told. It keeps the two apart: the service makes the observer. */
-export interface ObserverHost {
+/** Implemented by the service that creates the observer. The interface avoids an import cycle. */
+export interface ObserverDeps {
   readonly credentials: FeedersOptions['credentials'];
   readonly limits: FeedersOptions['limits'];
-  /** More is applied, or the connection to the source node was lost. */
+  /** Entries were applied, or the connection to the source node was lost. */
   changed(): void;
-  /** The state machine is about to be closed, since another one takes its place. */
+  /** The state machine is about to be closed and replaced. */
   replacing(): void;
-  /** The cluster that is followed is another one from now on. */
-  startedOver(): void;
-  /** Where the cluster is became known. */
+  /** The observer now follows a different cluster. */
+  clusterChanged(): void;
   position(position: FeedPosition): void;
   failed(error: Error): void;
 }
 
-/** See the file's comment. */
-export class Observer implements FeedersEvents, ApplierHost {
+export class Observer implements FeedersEvents, ApplierDeps {
   machine: StateMachine;
   catchUp: CatchUp;
   readonly waiters: ApplyWaiters;
-  /** Those who wait for an index to be in a checkpoint. */
+  /** Waiters for an index to be in a checkpoint. */
   readonly stored: ApplyWaiters;
   readonly lag: LagMeter = new LagMeter();
-  readonly keeper: Keeper;
+  readonly store: ObserverStore;
   readonly feeders: Feeders;
   readonly counters: ObserverCounters = {
     snapshots: 0,
@@ -67,43 +64,43 @@ export class Observer implements FeedersEvents, ApplierHost {
     feeders: 0,
     repairs: 0,
   };
-  /** The newest that is known of the members. */
+  /** The latest leader and members that the feeder reported. */
   members: LeaderHint | null = null;
   readonly #options: ObserverOptions;
-  readonly #host: ObserverHost;
-  /** Cluster id whose data is here, 0 for none. */
+  readonly #deps: ObserverDeps;
+  /** Cluster id of the local data; 0 if there is none. */
   #cluster: number;
   readonly #applier: Applier;
-  /** Bytes of feed that were taken and not granted again. */
-  #owed = 0;
-  readonly #renewal: Renewal;
-  /** What the database must hash to at an index. */
+  /** Bytes of feed received but not yet returned as credit. */
+  #pendingCredit = 0;
+  readonly #resync: Resync;
+  /** The feeder's database hash at an index, to compare when that index is applied. */
   #expected: { readonly index: LogIndex; readonly hash: string } | null = null;
-  readonly #pace: CheckpointPace;
+  readonly #schedule: CheckpointSchedule;
   #cutOffSince: number | null = null;
-  /** Why the last feeder was lost, told once; '' since one feeds. */
-  #lostFor = '';
+  /** The reason why the last feeder was lost, so that it is logged once; '' while connected. */
+  #lastLossReason = '';
   /** The index of the newest write through this observer. */
   #written: LogIndex = 0;
   #stopped = false;
 
-  constructor(options: ObserverOptions, host: ObserverHost) {
+  constructor(options: ObserverOptions, deps: ObserverDeps) {
     this.#options = options;
-    this.#host = host;
-    this.keeper = new Keeper(options);
-    this.#renewal = new Renewal(options, this.keeper, {
+    this.#deps = deps;
+    this.store = new ObserverStore(options);
+    this.#resync = new Resync(options, this.store, {
       taken: () => this.#grantForSnapshot(),
       ended: (snapshot, error) => this.#snapshotEnded(snapshot, error),
     });
-    this.machine = this.keeper.open();
-    this.#cluster = this.machine.applied.index > 0 ? this.keeper.identity.cluster : 0;
+    this.machine = this.store.open();
+    this.#cluster = this.machine.applied.index > 0 ? this.store.identity.cluster : 0;
     this.waiters = new ApplyWaiters(this.machine.applied.index);
-    this.stored = new ApplyWaiters(this.keeper.index);
+    this.stored = new ApplyWaiters(this.store.index);
     this.catchUp = new CatchUp(options.platform, this.machine.applied.index > 0);
-    this.#pace = new CheckpointPace(options);
+    this.#schedule = new CheckpointSchedule(options);
     this.#applier = new Applier(this);
     const { urls, runtime } = options;
-    const { credentials, limits } = host;
+    const { credentials, limits } = deps;
     this.feeders = new Feeders({ urls, credentials, runtime, limits, events: this });
   }
 
@@ -119,12 +116,12 @@ export class Observer implements FeedersEvents, ApplierHost {
     return this.platform.clock.monotonicMs();
   }
 
-  /** The cluster id as clients see it, '' while there is nothing here. */
+  /** The cluster id as clients see it; '' if there is no data. */
   history(): string {
     return idText(this.#cluster);
   }
 
-  /** What it waits for, '' when it follows. */
+  /** Describes what the observer is waiting for; '' during normal replication. */
   waiting(): string {
     if (this.feeders.current === null) {
       const reason = this.feeders.lastError?.message;
@@ -132,8 +129,8 @@ export class Observer implements FeedersEvents, ApplierHost {
         ? 'not connected to a source node yet'
         : `not connected to a source node: ${reason}`;
     }
-    const { coming } = this.#renewal;
-    if (coming !== null) return `receiving a snapshot at index ${coming.index}`;
+    const { incoming } = this.#resync;
+    if (incoming !== null) return `receiving a snapshot at index ${incoming.index}`;
     if (this.machine.applied.index === 0) return 'no data received yet';
     return this.catchUp.isDone ? '' : 'catching up with the cluster';
   }
@@ -141,7 +138,7 @@ export class Observer implements FeedersEvents, ApplierHost {
   request(): ObserveRequest {
     const { index, term } = this.machine.applied;
     this.#applier.clear();
-    this.#owed = 0;
+    this.#pendingCredit = 0;
     return {
       history: this.history(),
       index,
@@ -149,7 +146,7 @@ export class Observer implements FeedersEvents, ApplierHost {
       engine: engineOf(this.#options.engine),
       credit: FEED_CREDIT_BYTES,
       wakeMs: this.#options.wakeMs,
-      ...this.#renewal.request(this.machine, this.#applier.isWhole),
+      ...this.#resync.request(this.machine, this.#applier.isBetweenEntries),
     };
   }
 
@@ -157,19 +154,19 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.counters.feeders++;
     if (this.#cluster === 0 && history !== '') this.#cluster = Number.parseInt(history, 16);
     this.#cutOffSince = null;
-    this.#lostFor = '';
+    this.#lastLossReason = '';
     this.logger.info('replicating from source node', { url, index: this.machine.applied.index });
   }
 
   lost(url: string, error: QuorliteError): void {
     const { code, message: reason } = error;
-    if (reason !== this.#lostFor)
+    if (reason !== this.#lastLossReason)
       this.logger.warn('lost connection to source node', { url, code, reason });
-    this.#lostFor = reason;
+    this.#lastLossReason = reason;
     this.#applier.clear();
     this.#expected = null;
-    this.#renewal.lost(error);
-    this.#host.changed();
+    this.#resync.lost(error);
+    this.#deps.changed();
   }
 
   hint(hint: LeaderHint): void {
@@ -185,43 +182,43 @@ export class Observer implements FeedersEvents, ApplierHost {
       },
     );
     this.#cluster = 0;
-    this.keeper.belongsTo(0);
-    this.#renewal.askForAll();
+    this.store.setCluster(0);
+    this.#resync.requireFullSnapshot();
     this.#written = 0;
     this.stored.advance(0);
     this.lag.reset();
     this.catchUp.stop();
     this.catchUp = new CatchUp(this.platform, false);
-    this.#host.startedOver();
-    this.keeper.whenIdle(() => {
-      if (this.#renewal.isWhole && !this.#stopped) this.#replaceMachine();
+    this.#deps.clusterChanged();
+    this.store.whenIdle(() => {
+      if (this.#resync.needsFullSnapshot && !this.#stopped) this.#replaceMachine();
     });
   }
 
   feed(part: FeedPart, input: ByteReader, end: number): void {
-    if (this.#stopped || this.#renewal.isAsking) return;
+    if (this.#stopped || this.#resync.isAsking) return;
     const bytes = end - input.at + 1;
     this.counters.feedBytes += bytes;
-    this.#owed += bytes;
+    this.#pendingCredit += bytes;
     switch (part) {
       case FeedPart.entries:
         this.#applier.push(readEntries(input, end));
         return;
       case FeedPart.behind:
-        // The entries that come next are gone: pages instead, on top of a checkpoint of what is here.
+        // The next entries are compacted, so request the pages that differ from a local checkpoint.
         this.logger.info('too far behind the log: requesting a snapshot');
         this.#askForSnapshot();
         return;
       case FeedPart.snapshot:
-        this.#renewal.begin(readFeedSnapshot(input, end));
+        this.#resync.begin(readFeedSnapshot(input, end));
         break;
       case FeedPart.section:
-        this.#renewal.section(readFeedSection(input, end));
+        this.#resync.section(readFeedSection(input, end));
         break;
       case FeedPart.pages: {
         const pages = readFeedPages(input, end, PAGE_SIZE);
         this.counters.snapshotPages += pages.length;
-        this.#renewal.pages(pages);
+        this.#resync.pages(pages);
         break;
       }
       default:
@@ -230,18 +227,18 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.#grantForSnapshot();
   }
 
-  get comingIndex(): LogIndex {
-    return this.#renewal.coming?.index ?? this.machine.applied.index;
+  get baseIndex(): LogIndex {
+    return this.#resync.incoming?.index ?? this.machine.applied.index;
   }
 
   get isHeld(): boolean {
-    return this.#stopped || this.#renewal.coming !== null;
+    return this.#stopped || this.#resync.incoming !== null;
   }
 
   entryApplied(entry: Entry): boolean {
-    this.#pace.applied(entry.bytes.length);
+    this.#schedule.applied(entry.bytes.length);
     this.counters.entries++;
-    return this.#isAsExpected();
+    return this.#verifyHash();
   }
 
   sliceEnded(): void {
@@ -250,8 +247,11 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.#considerCheckpoint();
   }
 
-  /** False when the pages are not the cluster's: the feeder is asked for those that differ. */
-  #isAsExpected(): boolean {
+  /**
+   * Compares the database hash with the feeder's. On a mismatch, requests the differing pages and
+   * returns false.
+   */
+  #verifyHash(): boolean {
     const expected = this.#expected;
     const { index } = this.machine.applied;
     if (expected === null || expected.index > index) return true;
@@ -268,17 +268,17 @@ export class Observer implements FeedersEvents, ApplierHost {
     return false;
   }
 
-  /** Tells everybody how far it is. */
+  /** Notifies all waiters of the applied index. */
   #advanced(): void {
     const { index } = this.machine.applied;
     this.lag.applied(index);
     this.#updateCatchUp();
     this.waiters.advance(index);
-    this.#host.changed();
+    this.#deps.changed();
   }
 
   #updateCatchUp(): void {
-    if (this.catchUp.isDone || this.#renewal.isWhole) return;
+    if (this.catchUp.isDone || this.#resync.needsFullSnapshot) return;
     this.catchUp.update(this.lag.lagMs(this.#now));
     // A write made since the start follows everything that was acknowledged before it.
     this.catchUp.isDone ||= this.#written > 0 && this.machine.applied.index >= this.#written;
@@ -293,28 +293,28 @@ export class Observer implements FeedersEvents, ApplierHost {
 
   /** Whether a write through this observer, at `index` or later, still has to be stored. */
   mustStore(index: LogIndex): boolean {
-    const isPossible = this.#options.storesWrites && this.keeper.problem === '' && !this.#stopped;
+    const isPossible = this.#options.storesWrites && this.store.problem === '' && !this.#stopped;
     return isPossible && index <= this.#written && index > this.stored.applied;
   }
 
-  /** It may have caught up, or a checkpoint may be due, although no entry was applied. */
+  /** Re-evaluates catch-up and checkpoints after an event other than an applied entry. */
   #progressed(): void {
     if (this.#stopped) return;
     if (!this.catchUp.isDone) {
       this.#updateCatchUp();
-      this.#host.changed();
+      this.#deps.changed();
     }
     this.#considerCheckpoint();
   }
 
   #grant(): void {
-    const owed = this.#owed;
-    this.#owed = 0;
+    const owed = this.#pendingCredit;
+    this.#pendingCredit = 0;
     this.feeders.grant(owed);
   }
 
   #grantForSnapshot(): void {
-    if (this.#renewal.hasRoom && this.#owed > 0) this.#grant();
+    if (this.#resync.hasCapacity && this.#pendingCredit > 0) this.#grant();
   }
 
   position(position: FeedPosition, askedAt: number): void {
@@ -325,16 +325,16 @@ export class Observer implements FeedersEvents, ApplierHost {
       this.lag.known(askedAt - lagMs, index, applied.index);
       if (applied.index >= index) this.lag.applied(applied.index);
     }
-    if (index >= applied.index && !this.#renewal.isAsking) this.#expected = { index, hash };
+    if (index >= applied.index && !this.#resync.isAsking) this.#expected = { index, hash };
     if (!this.catchUp.isDone) this.#progressed();
     this.catchUp.askAgain(() => this.feeders.ask());
-    this.#host.position(position);
-    if (this.#renewal.coming === null && this.#applier.isIdle) this.#isAsExpected();
-    if (lagMs === null) this.#isCutOff();
+    this.#deps.position(position);
+    if (this.#resync.incoming === null && this.#applier.isIdle) this.#verifyHash();
+    if (lagMs === null) this.#leaveIfLeaderless();
   }
 
-  /** A feeder that has known of no leader for long is left, if there is another one. */
-  #isCutOff(): void {
+  /** Replaces a feeder that has known no leader for too long, if there is another node. */
+  #leaveIfLeaderless(): void {
     this.#cutOffSince ??= this.#now;
     if (this.#now - this.#cutOffSince < CUT_OFF_MS || this.feeders.others === 0) return;
     this.feeders.leave(new QuorliteError('NO_QUORUM', 'the source node knows of no leader'));
@@ -343,8 +343,8 @@ export class Observer implements FeedersEvents, ApplierHost {
   #askForSnapshot(): void {
     this.#applier.clear();
     const feeder = this.feeders.current;
-    this.#renewal.ask(this.machine, () => {
-      // Whoever came instead meanwhile was asked by what is wanted now.
+    this.#resync.ask(this.machine, () => {
+      // A feeder that connected meanwhile has already received the new request.
       if (feeder !== null && this.feeders.current === feeder && !this.#stopped) {
         this.feeders.observe();
       }
@@ -361,23 +361,23 @@ export class Observer implements FeedersEvents, ApplierHost {
     }
     this.counters.snapshots++;
     this.#cluster = Number.parseInt(snapshot.history, 16);
-    this.keeper.belongsTo(this.#cluster);
+    this.store.setCluster(this.#cluster);
     if (!this.#replaceMachine()) return;
-    this.#pace.restart();
-    this.stored.advance(this.keeper.index);
+    this.#schedule.restart();
+    this.stored.advance(this.store.index);
     // Installing the snapshot has reset the lag.
     this.feeders.ask();
     this.logger.info('snapshot installed', { index: snapshot.index });
-    this.#isAsExpected();
+    this.#verifyHash();
     this.#grant();
   }
 
-  /** Opens the state anew from what is kept; readers of the old one end. */
+  /** Reopens the state machine from the stored checkpoint. Reads on the old one fail. */
   #replaceMachine(): boolean {
     try {
-      this.#host.replacing();
+      this.#deps.replacing();
       this.machine.close();
-      this.machine = this.keeper.open();
+      this.machine = this.store.open();
     } catch (error) {
       this.failed(asQuorliteError(error));
       return false;
@@ -390,20 +390,21 @@ export class Observer implements FeedersEvents, ApplierHost {
 
   #considerCheckpoint(): void {
     if (!this.catchUp.isUsable) return;
-    const { index, running } = this.keeper;
+    const { index, running } = this.store;
     const take = (): void => this.checkpoint(() => {});
-    // Whoever is ended before its first one would begin again, or have nothing while the cluster is away.
-    const isFirst = index === 0 && this.keeper.problem === '';
+    // Take the first checkpoint early. Without one, a restart would begin from scratch and have no
+    // data offline.
+    const isFirst = index === 0 && this.store.problem === '';
     const hasWrite = this.mustStore(this.#written) && this.machine.applied.index > index;
-    if ((!running && (isFirst || hasWrite)) || this.#pace.isDue(take)) take();
+    if ((!running && (isFirst || hasWrite)) || this.#schedule.isDue(take)) take();
   }
 
   /**
-   * Stores what is applied by now. Not while a snapshot comes in, which does that itself, and not before a new observer has
-   * caught up: after a restart it would serve the beginning of the log.
+   * Stores the applied state. Refused while a snapshot is being received, and before a new observer
+   * has caught up, because a restart would then serve very old data.
    */
   checkpoint(done: (error: QuorliteError | null) => void): void {
-    if (this.#renewal.coming !== null) {
+    if (this.#resync.incoming !== null) {
       done(new QuorliteError('NOT_READY', 'this observer is receiving a snapshot'));
       return;
     }
@@ -411,35 +412,77 @@ export class Observer implements FeedersEvents, ApplierHost {
       done(new QuorliteError('NOT_READY', 'this observer has not caught up with the cluster yet'));
       return;
     }
-    this.#pace.restart();
+    this.#schedule.restart();
     const cluster = this.#cluster;
-    this.keeper.take(this.machine, (error) => {
+    this.store.take(this.machine, (error) => {
       if (error === null && cluster === this.#cluster && cluster !== 0) {
-        this.keeper.belongsTo(cluster);
-        this.stored.advance(this.keeper.index);
-        // In a later turn: the other callbacks of this checkpoint expect that none is running.
-        if (this.mustStore(this.#written) && this.machine.applied.index > this.keeper.index)
+        this.store.setCluster(cluster);
+        this.stored.advance(this.store.index);
+        // Deferred, because the other callbacks of this checkpoint expect that none is running.
+        if (this.mustStore(this.#written) && this.machine.applied.index > this.store.index)
           this.platform.timers.soon(() => this.#progressed());
       }
       done(error);
     });
   }
 
-  /** It cannot go on. */
+  /** Stops the observer after a fatal error. */
   failed(error: Error): void {
     if (this.#stopped) return;
     this.logger.error('observer has stopped', { error: error.message });
     this.stop();
-    this.#host.failed(error);
+    this.#deps.failed(error);
   }
 
-  /** Ends feed and checkpoints; the state machine stays open. */
+  /** Stops the feed and checkpoints. The state machine stays open. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#pace.stop();
+    this.#schedule.stop();
     this.catchUp.stop();
     this.feeders.close();
-    this.#renewal.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
+    this.#resync.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
+  }
+}
+
+/** Schedules an observer's checkpoints by log growth and elapsed time (the `checkpoint` option). */
+class CheckpointSchedule {
+  readonly #platform: Platform;
+  readonly #limits: ObserverOptions['checkpoint'];
+  /** Bytes applied since the last checkpoint, and the time of that checkpoint. */
+  #bytes = 0;
+  #since: number;
+  #timer: TimerHandle | null = null;
+
+  constructor({ platform, checkpoint }: Pick<ObserverOptions, 'platform' | 'checkpoint'>) {
+    this.#platform = platform;
+    this.#limits = checkpoint;
+    this.#since = platform.clock.monotonicMs();
+  }
+
+  applied(bytes: number): void {
+    this.#bytes += bytes;
+  }
+
+  /** Called when a checkpoint starts or a snapshot was installed. */
+  restart(): void {
+    this.#bytes = 0;
+    this.#since = this.#platform.clock.monotonicMs();
+  }
+
+  /** Whether a checkpoint is due now. If not, schedules `take` for when one is. */
+  isDue(take: () => void): boolean {
+    const { bytes, ms } = this.#limits;
+    const { clock, timers } = this.#platform;
+    if (this.#bytes >= bytes || clock.monotonicMs() - this.#since >= ms) return true;
+    this.#timer ??= timers.after(ms, () => {
+      this.#timer = null;
+      if (this.#bytes > 0) take();
+    });
+    return false;
+  }
+
+  stop(): void {
+    if (this.#timer !== null) this.#platform.timers.cancel(this.#timer);
   }
 }

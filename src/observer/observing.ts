@@ -1,4 +1,4 @@
-/** What the owner of an observer has of it beside a client: `onApplied`, its state, `wake`. */
+/** The public API for monitoring and controlling an observer. */
 import type { OnApplied } from '../node/contract.ts';
 import { onAppliedOf } from '../node/observers/asked-tables.ts';
 import type { ObserverService, ObserverState } from './contract.ts';
@@ -13,7 +13,6 @@ export interface Observing {
   wake(): void;
 }
 
-/** An observer's service as its owner has it. */
 export function observingOf(service: ObserverService): Observing {
   return {
     onApplied: onAppliedOf(service),

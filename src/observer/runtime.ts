@@ -1,9 +1,8 @@
-/** What an observer dials with: WebSockets of the web's kind, and the clocks of its platform. */
+/** Builds an observer's client runtime from its platform and a standard WebSocket class. */
 import type { ClientRuntime } from '../client/remote/runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from '../client/remote/websocket.ts';
 import type { Platform } from '../platform/contract.ts';
 
-/** The connections of an observer on `platform`. */
 export function observerRuntime(
   platform: Platform,
   webSocket: WebSocketConstructor,

@@ -1,6 +1,6 @@
 /**
- * Which reads an observer answers itself, and what it sends to the cluster. A `session` read sees what was written
- * through this observer before.
+ * The `NodeService` of an observer. It serves reads locally where their consistency level allows,
+ * and forwards the rest to the cluster. A `session` read sees earlier writes through this observer.
  */
 import { Credentials } from '../client/remote/credentials.ts';
 import { findHashing } from '../client/remote/hashing.ts';
@@ -14,6 +14,7 @@ import type {
   ClusterSummary,
   FreshRequest,
   Health,
+  MemberStatus,
   Metric,
   NodeService,
   QueryRequest,
@@ -25,28 +26,36 @@ import { AppliedListeners } from '../node/observers/applied-listeners.ts';
 import { ModuleReads } from '../node/reads/module-reads.ts';
 import { ReadGate } from '../node/reads/read-gate.ts';
 import { threadsOf } from '../node/reads/threads-of.ts';
+import type { ApplyWaiters } from '../node/replica/apply-waiters.ts';
+import { idText } from '../node/reports/id-text.ts';
+import { machineNumbers, toMetrics } from '../node/reports/machine-metrics.ts';
 import { Watchers } from '../node/watchers.ts';
-import type { TimerHandle } from '../platform/contract.ts';
+import type { TimerHandle, Timers } from '../platform/contract.ts';
+import type { StateMachine } from '../state-machine/contract.ts';
+import { knownDateForm } from '../wire/date-text.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
+import { FEATURE_LEVELS } from '../wire/feature-level.ts';
+import { knownNumberBinding } from '../wire/number-binding.ts';
 import type { CommandOutcome } from '../wire/result.ts';
-import { ClusterWay } from './cluster.ts';
-import type { ObserverOptions, ObserverService, ObserverState } from './contract.ts';
+import { ClusterClient } from './cluster-client.ts';
+import type {
+  ObserverCounters,
+  ObserverOptions,
+  ObserverService,
+  ObserverState,
+} from './contract.ts';
 import { Freshness } from './freshness.ts';
-import { ASK_MS, FEED_LIMITS, SHUTDOWN_MS } from './limits.ts';
-import { whenAsNew } from './linearizable.ts';
-import { observerMetrics } from './metrics.ts';
-import { Observer, type ObserverHost } from './observer.ts';
-import { observerStatus } from './status.ts';
-import { whenHere } from './when-here.ts';
+import { ARRIVAL_MS, ASK_MS, FEED_LIMITS, SHUTDOWN_MS, STORE_MS } from './limits.ts';
+import { Observer, type ObserverDeps } from './observer.ts';
 
-/** What the read gate takes the length of its steps from: an observer has no elections. */
+/** An observer has no elections, but the read gate derives its intervals from this value. */
 const ELECTION_MS = 1_000;
-/** How often deadlines are looked at while something waits. */
+/** Interval between deadline checks. */
 const TICK_MS = 100;
 
 /**
- * Opens what is kept and starts to follow the cluster. Throws `CONFIG_INVALID`, `STORAGE_FAILED`.
+ * Opens the stored state and follows the cluster. Throws `CONFIG_INVALID` or `STORAGE_FAILED`.
  *
  * @example
  * const observer = openObserver({ urls, token, platform, runtime, engine, storage, limits, logger, checkpoint, wakeMs: 0 });
@@ -55,11 +64,11 @@ export function openObserver(options: ObserverOptions): ObserverService {
   return new Service(options);
 }
 
-class Service implements ObserverService, ObserverHost {
+class Service implements ObserverService, ObserverDeps {
   readonly id = 0;
   readonly url = '';
-  readonly credentials: ObserverHost['credentials'];
-  readonly limits: ObserverHost['limits'];
+  readonly credentials: ObserverDeps['credentials'];
+  readonly limits: ObserverDeps['limits'];
   readonly #options: ObserverOptions;
   readonly #observer: Observer;
   readonly #gate: ReadGate;
@@ -67,8 +76,8 @@ class Service implements ObserverService, ObserverHost {
   readonly #freshness: Freshness;
   readonly #listeners: AppliedListeners;
   readonly #watchers = new Watchers();
-  #cluster: ClusterWay;
-  /** The newest index that whoever uses this observer has seen. */
+  #cluster: ClusterClient;
+  /** The highest index that any client of this observer has seen. */
   #seen: LogIndex = 0;
   #failure: QuorliteError | null = null;
   #ending: ((error: Error | null) => void)[] | null = null;
@@ -115,9 +124,9 @@ class Service implements ObserverService, ObserverHost {
     if (wakeMs === 0) this.#tickSoon();
   }
 
-  #openCluster(): ClusterWay {
+  #openCluster(): ClusterClient {
     const { urls, runtime } = this.#options;
-    return new ClusterWay({
+    return new ClusterClient({
       urls,
       follow: true,
       agent: 'quorlite observer',
@@ -128,10 +137,10 @@ class Service implements ObserverService, ObserverHost {
   }
 
   get replica(): number {
-    return this.#observer.keeper.identity.replica;
+    return this.#observer.store.identity.replica;
   }
 
-  /** Deadlines of reads, and while awake the question how far the cluster is. */
+  /** Expires reads and, unless hibernating, polls the cluster's position. */
   #tickSoon(): void {
     if (this.#ticker !== null || this.#ended) return;
     this.#ticker = this.#options.platform.timers.after(TICK_MS, () => {
@@ -147,7 +156,7 @@ class Service implements ObserverService, ObserverHost {
     });
   }
 
-  // What the core tells.
+  // Events from the replication core.
 
   changed(): void {
     this.#freshness.changed();
@@ -158,13 +167,13 @@ class Service implements ObserverService, ObserverHost {
     this.#gate.stateReplaced();
   }
 
-  startedOver(): void {
+  clusterChanged(): void {
     this.#seen = 0;
     void this.#cluster.close();
     this.#cluster = this.#openCluster();
   }
 
-  position(position: Parameters<ObserverHost['position']>[0]): void {
+  position(position: Parameters<ObserverDeps['position']>[0]): void {
     this.#freshness.position(position);
     this.#watchers.changed();
   }
@@ -187,7 +196,8 @@ class Service implements ObserverService, ObserverHost {
       this.#saw(outcome.index);
       if (outcome.ok) this.#observer.wrote(outcome.index);
       if (this.#options.wakeMs > 0) done(outcome);
-      else whenHere(this.#observer, outcome.index, request.timeoutMs, () => done(outcome));
+      else
+        whenAppliedLocally(this.#observer, outcome.index, request.timeoutMs, () => done(outcome));
     });
   }
 
@@ -198,7 +208,7 @@ class Service implements ObserverService, ObserverHost {
   // Reads.
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    // Volatile caches are in no log that an observer follows.
+    // Volatile caches are not in the log that an observer follows.
     const isElsewhere = request.call && isVolatile(request.sql);
     if (isElsewhere || request.consistency === 'linearizable') {
       return this.#cluster.query(request, (error, result) => {
@@ -212,7 +222,7 @@ class Service implements ObserverService, ObserverHost {
   }
 
   whenFresh(request: FreshRequest, done: (error: QuorliteError | null) => void): () => void {
-    if (request.consistency === 'linearizable') return whenAsNew(this, request, done);
+    if (request.consistency === 'linearizable') return whenLinearizable(this, request, done);
     const pass: Callback<never> = (error) => done(error);
     return this.#locally(request, pass, (ready) => this.#gate.whenFresh(ready, done));
   }
@@ -222,7 +232,7 @@ class Service implements ObserverService, ObserverHost {
     return this.#locally(request, done, (ready) => this.#gate.stream(ready, done));
   }
 
-  /** Runs a local read when what is here is fresh enough for it, or can be made so in time. */
+  /** Runs a read locally once the data is fresh enough. */
   #locally<T, R extends FreshRequest>(
     request: R,
     done: Callback<T>,
@@ -261,7 +271,7 @@ class Service implements ObserverService, ObserverHost {
     return this.#observer.machine.settings();
   }
 
-  // The cluster, and itself.
+  // Status, administration and lifecycle.
 
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
     return this.#watchers.untilLate<QuorliteError | null>(
@@ -310,7 +320,7 @@ class Service implements ObserverService, ObserverHost {
   readiness(): Health {
     if (this.#failure) return { ok: false, reasons: [this.#failure.message] };
     const waiting = this.#observer.waiting();
-    const { problem } = this.#observer.keeper;
+    const { problem } = this.#observer.store;
     const reasons = [waiting, problem].filter((reason) => reason !== '');
     return { ok: waiting === '', reasons };
   }
@@ -375,7 +385,7 @@ class Service implements ObserverService, ObserverHost {
     else this.#observer.checkpoint(part);
   }
 
-  /** A checkpoint that is still being written keeps the state open until it is. */
+  /** The state machine is closed only after a running checkpoint has finished. */
   #close(): void {
     this.#ended = true;
     if (this.#ticker !== null) this.#options.platform.timers.cancel(this.#ticker);
@@ -384,12 +394,135 @@ class Service implements ObserverService, ObserverHost {
     this.#observer.stop();
     this.#gate.close(error);
     this.#freshness.close();
-    this.#observer.keeper.stop();
-    this.#observer.keeper.whenIdle(() => {
+    this.#observer.store.stop();
+    this.#observer.store.whenIdle(() => {
       this.#observer.machine.close();
       const ending = this.#ending ?? [];
       this.#ending = null;
       for (const each of ending) each(null);
     });
   }
+}
+
+/**
+ * Calls `run` once the write at `index` is applied locally, so that a `stale` read sees it, and
+ * stored, so that it survives a crash or reload. Both waits are bounded, and skipped if there is no
+ * feeder.
+ */
+function whenAppliedLocally(
+  observer: Observer,
+  index: LogIndex,
+  timeoutMs: number,
+  run: () => void,
+): void {
+  const { waiters, stored, feeders, platform } = observer;
+  if (feeders.current === null) {
+    run();
+    return;
+  }
+  waitAtMost(platform.timers, ARRIVAL_MS, waiters, index, () => {
+    const isBeingStored = waiters.applied >= index && observer.mustStore(index);
+    if (isBeingStored)
+      waitAtMost(platform.timers, Math.min(STORE_MS, timeoutMs / 2), stored, index, run);
+    else run();
+  });
+}
+
+function waitAtMost(
+  timers: Timers,
+  ms: number,
+  waiters: ApplyWaiters,
+  index: LogIndex,
+  run: () => void,
+): void {
+  if (index <= waiters.applied) {
+    run();
+    return;
+  }
+  const timer = timers.after(ms, () => {
+    withdraw();
+    run();
+  });
+  const withdraw = waiters.wait(index, () => {
+    timers.cancel(timer);
+    run();
+  });
+}
+
+/**
+ * Gets the cluster's read index with a linearizable query, and calls `done` once that index is
+ * applied locally. Returns a cancel function.
+ */
+function whenLinearizable(
+  service: Pick<NodeService, 'query' | 'whenFresh'>,
+  request: FreshRequest,
+  done: (error: QuorliteError | null) => void,
+): () => void {
+  let stop: () => void = () => {};
+  const cancelQuery = service.query({ ...request, sql: 'SELECT 1' }, (error, result) => {
+    if (result === null) {
+      done(error);
+      return;
+    }
+    const local = { ...request, consistency: 'session', minIndex: result.index } as const;
+    stop = service.whenFresh(local, done);
+  });
+  return () => {
+    cancelQuery();
+    stop();
+  };
+}
+
+/** The cluster status from an observer's view, based on the feeder's list of members. */
+function observerStatus(observer: Observer): ClusterStatus {
+  const { members, machine, feeders, store } = observer;
+  const leader = members?.members.find(({ id }) => id === members.leader);
+  const feeder = feeders.current;
+  return {
+    clusterId: observer.history(),
+    leader: members?.leader || null,
+    leaderUrl: leader?.url ?? null,
+    term: machine.applied.term,
+    index: machine.applied.index,
+    node: 0,
+    replica: idText(store.identity.replica),
+    role: 'observer',
+    members: (members?.members ?? []).map(
+      ({ id, url }): MemberStatus => ({
+        id,
+        replica: '',
+        url,
+        role: id === members?.leader ? 'leader' : 'unknown',
+        voter: id === members?.leader,
+        matchIndex: null,
+        lagMs: null,
+        reachable: url === feeder,
+      }),
+    ),
+    waiting: observer.waiting(),
+    dates: knownDateForm(machine.applied.index, machine.settings()),
+    numbers: knownNumberBinding(machine.applied.index, machine.settings()),
+    features: { level: machine.level, newest: FEATURE_LEVELS[1], waiting: '' },
+  };
+}
+
+function observerMetrics(of: {
+  readonly machine: StateMachine;
+  readonly counters: ObserverCounters;
+  readonly lagMs: number | null;
+  readonly fed: boolean;
+}): Metric[] {
+  const { machine, counters, lagMs, fed } = of;
+  return toMetrics({
+    observer_fed: fed ? 1 : 0,
+    observer_feeders_total: counters.feeders,
+    observer_feed_bytes_total: counters.feedBytes,
+    observer_entries_total: counters.entries,
+    observer_snapshots_total: counters.snapshots,
+    observer_snapshot_pages_total: counters.snapshotPages,
+    observer_repairs_total: counters.repairs,
+    raft_applied_index: machine.applied.index,
+    replica_lag_ms: lagMs ?? -1,
+    ...machineNumbers(machine),
+  });
 }

@@ -1,6 +1,7 @@
 /**
- * A snapshot on its way in: pages are checked and go to the checkpoint that is written of them, slice by slice as they
- * come. What is in memory is bounded by what the feeder was granted. Until it is whole, the old state is in force.
+ * Receives an observer's snapshot: verifies pages as they arrive and streams them into a
+ * checkpoint. Flow control bounds the memory. The old state remains in use until the snapshot is
+ * complete.
  */
 import type { PageHasher } from '../../wasm/page-store.ts';
 import type { CheckpointCut, SectionDelta, SnapshotStore } from '../storage/contract.ts';
@@ -11,34 +12,35 @@ import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { FeedPage, FeedSection, FeedSnapshot } from '../wire/observe.ts';
 import { SNAPSHOT_PAGES_AHEAD } from './limits.ts';
 
-/** What the snapshot goes on top of: the newest checkpoint, whose pages' hashes the feeder was told. */
+/**
+ * The base of an incremental snapshot: the newest checkpoint, whose page hashes were sent to the
+ * feeder.
+ */
 export interface SnapshotBase {
   readonly index: number;
-  /** Keys by section: those that the snapshot does not have are deleted. */
+  /** Keys by section. Those that the snapshot lacks are deleted. */
   readonly keys: ReadonlyMap<string, readonly Uint8Array[]>;
 }
 
-/** What it is made of. */
 export interface SnapshotIntakeOptions {
   readonly snapshot: FeedSnapshot;
-  /** Null: the snapshot has all pages. */
+  /** Null for a full snapshot. */
   readonly base: SnapshotBase | null;
   readonly snapshots: SnapshotStore;
-  /** Absent: the engine's pages cannot be checked one by one, only as a whole. */
+  /** Absent if the engine cannot verify individual pages. */
   readonly hash: PageHasher | undefined;
   readonly soon: (run: () => void) => void;
-  /** Pages went into the checkpoint: there may be room again. */
+  /** Called after pages were written, when there is capacity for more. */
   readonly taken: () => void;
-  /** It is the newest checkpoint now, or why not. */
+  /** Called when the snapshot is the newest checkpoint, or has failed. */
   readonly done: (error: QuorliteError | null) => void;
 }
 
-/** One snapshot. */
 export class SnapshotIntake {
   readonly snapshot: FeedSnapshot;
   readonly #options: SnapshotIntakeOptions;
   readonly #sections: FeedSection[] = [];
-  /** Pages that came and are not written, ascending. */
+  /** Pages received but not yet written, ascending. */
   #pages: FeedPage[] = [];
   #arrived = 0;
   #writing = false;
@@ -52,20 +54,22 @@ export class SnapshotIntake {
     this.snapshot = options.snapshot;
   }
 
-  /** Whether more may come. Fewer pages than a slice can take would stop it for good. */
-  get hasRoom(): boolean {
+  /**
+   * The buffer must be allowed to reach one slice's worth of pages, or writing would stall forever.
+   */
+  get hasCapacity(): boolean {
     return this.#pages.length < SNAPSHOT_PAGES_AHEAD;
   }
 
-  /** Starts when nothing has to come any more. */
+  /** Starts writing immediately if the snapshot has no sections or pages to wait for. */
   begin(): void {
-    this.#goOn();
+    this.#resume();
   }
 
   section(section: FeedSection): void {
     this.#expect(this.#sections.length < this.snapshot.sections && this.#arrived === 0);
     this.#sections.push(section);
-    this.#goOn();
+    this.#resume();
   }
 
   pages(pages: readonly FeedPage[]): void {
@@ -76,7 +80,7 @@ export class SnapshotIntake {
       this.#arrived++;
       this.#pages.push(page);
     }
-    this.#goOn();
+    this.#resume();
   }
 
   #check({ page, bytes, hashLo, hashHi }: FeedPage): void {
@@ -91,11 +95,11 @@ export class SnapshotIntake {
     if (!holds) throw malformed('parts of a snapshot');
   }
 
-  /** The feeder is gone, or wrong: nothing of it stays. */
+  /** Aborts the transfer and discards what was written. */
   fail(error: QuorliteError): void {
     if (this.#ended || this.#error !== null) return;
     this.#error = error;
-    if (this.#writing) this.#goOn();
+    if (this.#writing) this.#resume();
     else this.#end(error);
   }
 
@@ -112,8 +116,8 @@ export class SnapshotIntake {
     return all || this.#pages.length >= SNAPSHOT_PAGES_AHEAD || this.#error !== null;
   }
 
-  /** Writes on while there are pages enough for a slice. */
-  #goOn(): void {
+  /** Continues writing if there are enough pages for a slice. */
+  #resume(): void {
     if (!this.#isEnough && this.#error === null) return;
     if (!this.#writing) {
       this.#writing = true;
@@ -121,7 +125,7 @@ export class SnapshotIntake {
         this.#cut(),
         (slice) => {
           this.#slice = slice;
-          this.#options.soon(() => this.#goOn());
+          this.#options.soon(() => this.#resume());
         },
         (error) => this.#end(asStorageError(error)),
       );
@@ -152,7 +156,7 @@ export class SnapshotIntake {
         if (this.#error !== null) throw this.#error;
         const next = this.#pages.shift();
         assert(next?.page === page, () => `page ${page} of a snapshot is written out of order`);
-        if (this.hasRoom) taken();
+        if (this.hasCapacity) taken();
         return next;
       },
       sections: this.#sections.map((section) => this.#delta(section)),

@@ -41,7 +41,7 @@ const terms = fc
   .array(fc.integer({ min: 1, max: 5 }), { maxLength: 20 })
   .map((list) => list.sort((a, b) => a - b));
 
-/** The log as an array of terms behind a base. */
+/** A model of the log: an array of terms after a base index. */
 interface Model {
   base: number;
   baseTerm: number;
@@ -151,7 +151,7 @@ test('R3: a committed entry is never truncated', () => {
   expect(() => log.merge([entry(2, 3)])).toThrow('2 is committed');
 });
 
-test('R9: entries follow each other, and so do their terms', () => {
+test('R9: indexes are contiguous, and terms never decrease', () => {
   const log = logOf([1, 3]);
   expect(() => log.append(entry(4, 3))).toThrow('entry 4 follows 2');
   expect(() => log.append(entry(3, 2))).toThrow('term 2 follows term 3');
@@ -173,7 +173,7 @@ test('slices are limited in bytes, but never empty', () => {
   expect(log.bytesOf(2, 4)).toBe(300);
 });
 
-test('R13: only what is committed and durable is given out, a window at a time', () => {
+test('R13: only committed and durable entries are dispatched, one window at a time', () => {
   const log = logOf([]);
   for (let index = 1; index <= 4; index++) log.append(entry(index, 1, 68));
   log.commitTo(4);
@@ -187,12 +187,12 @@ test('R13: only what is committed and durable is given out, a window at a time',
   expect(log.dispatch(1000).map((each) => each.index)).toEqual([3]);
 });
 
-test('D8: a commit hint beyond the log is cut, one below the checkpoint is raised', () => {
+test('D8: the commit hint is capped at the end of the log and raised to the checkpoint', () => {
   expect(logOf([1, 1], 0, 9).commit).toBe(2);
   expect(logOf([1, 1], 4, 1).commit).toBe(4);
 });
 
-test('S3: a snapshot at an entry of the log keeps what follows, another one replaces all', () => {
+test('S3: a snapshot at an entry of the log retains later entries; any other replaces the log', () => {
   const log = logOf([1, 1, 2, 2]);
   log.forward(3);
   expect([log.commit, log.applied, log.last]).toEqual([3, 3, 4]);

@@ -37,7 +37,7 @@ const changes = fc.uniqueArray(change, {
   selector: (each) => (each.type === 'remove' ? each.replica : each.member.replica),
 });
 
-test('any sequence of changes ends where a map from replica to role ends', () => {
+test('any sequence of changes agrees with a simple map from replica to role', () => {
   fc.assert(
     fc.property(fc.array(changes, { maxLength: 8 }), (sequence) => {
       let roles = new Map([1, 2, 3].map((id) => [id, 'voter']));
@@ -71,7 +71,10 @@ test('any sequence of changes ends where a map from replica to role ends', () =>
   );
 });
 
-/** M3, M5: joint exactly when a voter changes; nobody both votes and learns in the half in force. */
+/**
+ * M3, M5: the membership is joint exactly when a voter changes, and no replica is both voter and
+ * learner.
+ */
 function expectWellFormed(before: Membership, after: Membership): void {
   const changed = before.voters.join() !== after.voters.join();
   expect(after.outgoing).toEqual(changed ? before.voters : []);
@@ -99,12 +102,12 @@ test('M5: a demoted voter keeps its vote in the outgoing half until the joint st
   });
 });
 
-test('M3: learners alone change at once, voters never do', () => {
+test('M3: only a change of voters enters a joint configuration', () => {
   expect(isJoint(nextMembership(found(1), { type: 'change', changes: [learner(2)] }))).toBe(false);
   expect(isJoint(nextMembership(found(1), { type: 'change', changes: [voter(2)] }))).toBe(true);
 });
 
-test('M12: a new address is no change of who counts', () => {
+test('M12: an address change does not enter a joint configuration', () => {
   const moved = nextMembership(found(1, 2), {
     type: 'change',
     changes: [{ type: 'voter', member: member(2, 'http://elsewhere') }],
@@ -113,7 +116,7 @@ test('M12: a new address is no change of who counts', () => {
   expect(moved.members[1]?.url).toBe('http://elsewhere');
 });
 
-test('M6: changes that leave no voter, or make no sense, are refused', () => {
+test('M6: invalid changes, and changes that leave no voter, are refused', () => {
   const two = found(1, 2);
   const joint = nextMembership(two, { type: 'change', changes: [remove(2)] });
   expect(membershipFault(two, { type: 'change', changes: [remove(1), remove(2)] })).toContain(

@@ -44,7 +44,7 @@ test('R6: while probing, only the refusal of the probe itself counts', () => {
   expect([progress.next, progress.blocked]).toEqual([8, false]);
 });
 
-test('R7: a full window blocks, an empty append passes beside it', () => {
+test('R7: a full window blocks, and an empty append takes no slot', () => {
   const progress = replicating(0);
   progress.sent(1, 10);
   progress.sent(2, 10);
@@ -53,7 +53,7 @@ test('R7: a full window blocks, an empty append passes beside it', () => {
   expect(progress.inflights.count).toBe(2);
 });
 
-test('R8: a new session forgets what was acknowledged, and asks where it was', () => {
+test('R8: a new session clears the match index and probes at the previous position', () => {
   const progress = replicating(5);
   progress.restart(2, true);
   expect([progress.match, progress.next, progress.state]).toEqual([0, 6, 'probe']);

@@ -10,7 +10,7 @@ const answers = fc.array(fc.constantFrom(true, false, undefined), {
   maxLength: 13,
 });
 
-/** More than half of `voters` satisfy `test`; nobody of nobody does. */
+/** Whether more than half of `voters` satisfy `test`. False for no voters. */
 function most(voters: readonly number[], test: (voter: number) => boolean): boolean {
   return voters.filter(test).length * 2 > voters.length;
 }
@@ -34,7 +34,7 @@ test('R10, L4: the quorum value is the largest that a majority of every half has
   );
 });
 
-test('R10: big configurations are counted too', () => {
+test('R10: the quorum value is correct for large configurations', () => {
   const voters = Array.from({ length: 101 }, (_, at) => at);
   expect(quorumValue({ voters, outgoing: [] }, (voter) => voter)).toBe(50);
 });
@@ -50,7 +50,7 @@ test('a vote is won by a majority of every half, lost when one half can no longe
   );
 });
 
-test('M6: a configuration without voters wins nothing and counts nothing', () => {
+test('M6: a configuration without voters loses every vote and has no quorum value', () => {
   const nobody = { voters: [], outgoing: [] };
   expect(voteResult(nobody, () => true)).toBe('lost');
   expect(() => quorumValue(nobody, () => 1)).toThrow('has a voter');

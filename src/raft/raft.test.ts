@@ -35,7 +35,7 @@ function start(voters: readonly ReplicaId[], change: Partial<RaftStart> = {}): R
   };
 }
 
-/** Performs everything at once: all writes durable, all entries applied. */
+/** Performs all effects synchronously: completes every write and applies every entry. */
 function perform(raft: Raft): void {
   while (raft.hasEffects()) {
     const { writes, committed } = raft.takeEffects();
@@ -72,7 +72,7 @@ function followerOf2(last: number): Raft {
   return raft;
 }
 
-test('a single voter commits what it proposed when its own disk has it', () => {
+test('a single voter commits a proposal once its own write is durable', () => {
   const raft = leaderOfOne();
   expect(raft.role).toBe('leader');
   expect(raft.ready).toBe(true);
@@ -94,7 +94,7 @@ test('effects are empty after they were taken', () => {
   expect([messages, writes, committed, softState]).toEqual([[], [], [], null]);
 });
 
-test('D1, M4: a write of entries carries the commit index that was known when they came', () => {
+test('D1, M4: a write of entries includes the commit index that arrived with them', () => {
   const raft = createRaft(start([1, 2, 3]));
   perform(raft);
   const append = draft(MessageType.append, 2, 1, 2);
@@ -151,7 +151,7 @@ test('S7: an installed snapshot is acknowledged in the session of the leader', (
   expect([raft.firstIndex, raft.lastIndex, raft.commit]).toEqual([51, 50, 50]);
 });
 
-test('R8: what comes back with another session moves nothing', () => {
+test('R8: a reply from another session does not change the progress', () => {
   const raft = leaderOf([1, 2, 3]);
   const before = raft.progress()[1];
   for (const index of [1, 2]) {
@@ -163,7 +163,7 @@ test('R8: what comes back with another session moves nothing', () => {
   expect(raft.progress()[1]).toEqual(before);
 });
 
-/** A leader whose followers have answered nothing but its campaign. */
+/** A leader whose followers have responded only to its campaign. */
 function leaderOf(voters: readonly ReplicaId[]): Raft {
   const raft = createRaft(start(voters));
   perform(raft);
@@ -177,7 +177,7 @@ function leaderOf(voters: readonly ReplicaId[]): Raft {
   return raft;
 }
 
-test('L1, T3: reads beyond the bound are dropped at once, the others when leadership ends', () => {
+test('L1, T3: reads beyond the limit are dropped immediately, and the others when leadership is lost', () => {
   const raft = leaderOf([1, 2, 3]);
   for (const context of [1, 2, 3]) raft.readIndex(context);
   expect(raft.takeEffects().readsDropped).toEqual([3]);
@@ -185,7 +185,7 @@ test('L1, T3: reads beyond the bound are dropped at once, the others when leader
   expect(raft.takeEffects().readsDropped).toEqual([1, 2]);
 });
 
-test('M6: messages of strangers elect nobody', () => {
+test('M6: votes from non-members are ignored', () => {
   const raft = createRaft(start([1, 2, 3]));
   perform(raft);
   raft.campaign();
@@ -197,7 +197,7 @@ test('M6: messages of strangers elect nobody', () => {
   expect(own.term).toBe(1);
 });
 
-test('R3: two leaders of one term are a broken invariant', () => {
+test('R3: a second leader in one term fails an assertion', () => {
   const raft = followerOf2(2);
   const append = draft(MessageType.append, 3, 1, 2);
   expect(() => raft.step(append)).toThrow('lead term 2');
@@ -220,7 +220,7 @@ test('E5: timeouts differ by seed and lie between one and two times the setting'
   expect(ticks.size).toBe(10);
 });
 
-test('R9: a start that contradicts itself is refused', () => {
+test('R9: inconsistent initial state is refused', () => {
   const gap = [makeEntry(1, 5, EntryKind.empty)];
   expect(() => createRaft(start([1], { entries: gap }))).toThrow('follows');
   const ahead = { applied: { index: 9, term: 1 } };

@@ -23,7 +23,7 @@ test('L2: equal contexts are different reads', () => {
   expect(reads.confirm(1).map((read) => read.index)).toEqual([1]);
 });
 
-test('L1: early reads start when the leader is ready; all are told when it ends', () => {
+test('L1: delayed reads start when the leader is ready, and drain returns all reads', () => {
   const reads = new ReadQueue();
   reads.delay(own(1));
   expect(reads.startRound()).toBe(false);
@@ -33,7 +33,7 @@ test('L1: early reads start when the leader is ready; all are told when it ends'
   expect(reads.size).toBe(0);
 });
 
-test('L7: contexts asked together share a question; another boot answers nothing', () => {
+test('L7: forwarded reads share a request, and a response to another boot matches nothing', () => {
   const reads = new ForwardedReads(1000);
   reads.add(1);
   reads.add(2);
@@ -46,7 +46,7 @@ test('L7: contexts asked together share a question; another boot answers nothing
   expect(reads.drain()).toEqual([3]);
 });
 
-test('T3: a question without an answer expires', () => {
+test('T3: a forwarded request without a response expires', () => {
   const reads = new ForwardedReads(0);
   reads.add(1);
   reads.startRequest();

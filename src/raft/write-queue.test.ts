@@ -22,7 +22,7 @@ test('D10: completions out of order count only when all before them are complete
   expect(done?.messages.map((message) => message.index)).toEqual([5, 7]);
 });
 
-test('D11: a completion does not vouch for what a later write replaces', () => {
+test('D11: a completion does not cover entries that a later write replaces', () => {
   const writes = new WriteQueue();
   const old = writes.begin(9, 1);
   writes.clip(4, 1);
@@ -34,7 +34,7 @@ test('D11: a completion does not vouch for what a later write replaces', () => {
   expect(writes.complete(newest)?.upTo).toBe(9);
 });
 
-test('D2: without a write of its own a message waits for the newest one under way', () => {
+test('D2: a held message without a write of its own waits for the newest pending write', () => {
   const writes = new WriteQueue();
   const token = writes.begin(1, 1);
   writes.hold(ack(1));
@@ -60,7 +60,7 @@ test('acknowledgements of one session merge into the last; others and refusals d
   ]);
 });
 
-test('a completion of a write that never began is a broken invariant', () => {
+test('completing a write that never began fails an assertion', () => {
   const writes = new WriteQueue();
   expect(() => writes.complete(1)).toThrow('never begun');
   expect(writes.complete(writes.unsynced())).toBeNull();

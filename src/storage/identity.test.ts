@@ -44,7 +44,7 @@ describe('identity', () => {
     expect(finished).toBeLessThan(40);
   });
 
-  it('is CORRUPT after any flipped bit, cut or garbage (rule M6)', () => {
+  it('is CORRUPT after any flipped bit, truncation or garbage (rule M6)', () => {
     const folder = createMemoryFolder();
     createIdentityStore(folder).save(SECOND);
     const good = folder.contentOf('identity');
@@ -64,7 +64,7 @@ describe('identity', () => {
     }
   });
 
-  it('says STORAGE_FAILED when the disk does', () => {
+  it('throws STORAGE_FAILED on a disk error', () => {
     const folder = createMemoryFolder();
     const full = createFaultyFolder(folder, ({ kind }) => {
       return kind === 'write' ? { type: 'error', kind: 'no-space' } : null;

@@ -19,7 +19,7 @@ function memoryHome(): LogStoreHome {
 
 function memoryFolderHome(sync: SyncMode): LogStoreHome {
   const folder = createMemoryFolder();
-  // The timer of a store whose process died would go on here.
+  // The interval timer of a killed store would keep running in this test.
   const dies = sync.mode !== 'interval';
   return {
     store: (): LogStore =>

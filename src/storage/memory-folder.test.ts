@@ -17,7 +17,7 @@ function writeText(folder: MemoryFolder, name: string, text: string, position = 
 }
 
 describe('folder in memory', () => {
-  it('shows what was written, and keeps what was synced', () => {
+  it('reads see all writes, and a crash preserves only synced ones', () => {
     const folder = createMemoryFolder();
     writeText(folder, 'f', 'synced');
     folder.open('f', { create: false }).sync();
@@ -38,7 +38,7 @@ describe('folder in memory', () => {
     expect(folder.list()).toEqual([]);
   });
 
-  it('asks about every unsynced operation, in order', () => {
+  it('a crash calls back for every unsynced operation, in order', () => {
     const folder = createMemoryFolder();
     writeText(folder, 'f', 'abc');
     folder.open('f', { create: false }).truncate(2);
@@ -53,7 +53,7 @@ describe('folder in memory', () => {
     expect(textOf(folder, 'g')).toBe('abc');
   });
 
-  it('keeps later writes without earlier ones, and single sectors of one', () => {
+  it('a crash can preserve later writes without earlier ones, and single sectors', () => {
     const folder = createMemoryFolder();
     folder.open('f', { create: true });
     folder.syncFolder();
@@ -67,7 +67,7 @@ describe('folder in memory', () => {
     expect(content).toBe(`\0bb${'\0'.repeat(SECTOR_BYTES - 3)}${'a'.repeat(SECTOR_BYTES)}`);
   });
 
-  it('a removed file comes back, a renamed one keeps its old name', () => {
+  it('a crash undoes an unsynced removal and rename', () => {
     const folder = createMemoryFolder();
     for (const name of ['a', 'b']) writeText(folder, name, name);
     for (const name of ['a', 'b']) folder.open(name, { create: false }).sync();
@@ -78,7 +78,7 @@ describe('folder in memory', () => {
     expect(folder.list()).toEqual(['a', 'b']);
   });
 
-  it('a sync on a thread covers what was written before it, and never ends after a crash', () => {
+  it('an asynchronous sync covers earlier writes only, and never completes after a crash', () => {
     const later: (() => void)[] = [];
     const folder = createMemoryFolder({ later: (callback) => void later.push(callback) });
     writeText(folder, 'f', '1');
@@ -107,7 +107,7 @@ describe('folder in memory', () => {
     expect(() => handle.write(new Uint8Array(1), 0)).toThrow('closed');
   });
 
-  it('without crashes keeps one content', () => {
+  it('a folder that is not crashable survives kill and rejects crash', () => {
     const folder = createMemoryFolder({ crashable: false });
     writeText(folder, 'f', 'abc');
     folder.syncFolder();

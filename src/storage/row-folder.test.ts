@@ -43,7 +43,7 @@ const step = fc.oneof(
 );
 
 describe('folder in rows', () => {
-  test('a file is what a file in memory is, over any writes, cuts and restarts', () => {
+  test('files match the in-memory folder under any writes, truncations and restarts', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const rows = new RowDatabase();
@@ -65,7 +65,7 @@ describe('folder in rows', () => {
     );
   });
 
-  test('renaming replaces, removing keeps what is open, and nothing is left behind', () => {
+  test('rename replaces the target, open files survive removal, and no chunks leak', () => {
     const rows = new RowDatabase();
     const folder = openRowFolder(rows);
     folder.open('a', { create: true }).write(Uint8Array.of(1), 0);
@@ -89,7 +89,7 @@ describe('folder in rows', () => {
     expect(chunks()).toBe(1);
   });
 
-  test('says what kind of failure it was', () => {
+  test('errors have the right kind', () => {
     const rows = new RowDatabase();
     const folder = openRowFolder(rows);
     const handle = folder.open('f', { create: true });

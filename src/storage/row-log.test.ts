@@ -6,11 +6,11 @@ import { createRowLogStore } from './row-log.ts';
 
 testLogStore('rows', () => {
   const rows = new RowDatabase();
-  // What the object did is in its storage, turn by turn: dying takes nothing away.
+  // The storage commits after every event-loop iteration, so a kill loses nothing.
   return { store: () => createRowLogStore(rows), slackBytes: 0, kill: () => {}, destroy: () => {} };
 });
 
-test('an entry larger than a row comes back whole', async () => {
+test('an entry larger than a row round-trips', async () => {
   const rows = new RowDatabase();
   const log = createRowLogStore(rows);
   log.open();
@@ -21,7 +21,7 @@ test('an entry larger than a row comes back whole', async () => {
   expect(found.entries[0]!.bytes.length).toBe(large[0]!.bytes.length);
 });
 
-test('a row that is gone or changed is damage, not a shorter log (rule D5)', async () => {
+test('a missing or modified row is CORRUPT, not a shorter log (rule D5)', async () => {
   const damages = [
     'DELETE FROM log_parts WHERE id = 512',
     "UPDATE log_parts SET bytes = CAST(x'00' AS BLOB) WHERE id = 512",
@@ -39,7 +39,7 @@ test('a row that is gone or changed is damage, not a shorter log (rule D5)', asy
   }
 });
 
-test('a write that fails is the last one (rule D3)', async () => {
+test('all appends fail after a failed write (rule D3)', async () => {
   const rows = new RowDatabase();
   const log = createRowLogStore(rows);
   log.open();

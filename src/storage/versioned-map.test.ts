@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { bytesOfKey, keyOfBytes } from './byte-key.ts';
 import { type Fork, VersionedMap } from './versioned-map.ts';
 
-/** The slow and obvious one: every fork is a copy, every change is in a list. */
+/** A naive model: every fork is a copy, and every change is in a list. */
 class Model {
   now: Map<string, number> = new Map();
   readonly changes: { at: number; key: string }[] = [];
@@ -45,7 +45,7 @@ function pairs(entries: Iterable<[string, number]>): [string, number][] {
   return [...entries].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** Runs commands on both and compares everything that can be seen. */
+/** Runs commands on the map and the model, and compares all observable state. */
 function compare(
   commands: readonly (typeof command extends fc.Arbitrary<infer C> ? C : never)[],
 ): void {
@@ -96,7 +96,7 @@ describe('VersionedMap', () => {
     fc.assert(fc.property(fc.array(command, { maxLength: 120 }), compare), { numRuns: 400 });
   });
 
-  it('shows a fork while it is iterated and the map changes', () => {
+  it('a fork can be iterated while the map changes', () => {
     const map = new VersionedMap<string, number>();
     for (let i = 0; i < 100; i++) map.set(`k${i}`, i);
     const fork = map.fork();
@@ -111,14 +111,14 @@ describe('VersionedMap', () => {
     expect(seen.sort(([, a], [, b]) => a - b)).toEqual(all);
   });
 
-  it('forgets deleted keys and old values once nobody needs them', () => {
+  it('discards tombstones and old versions that are no longer needed', () => {
     const map = new VersionedMap<number, number>();
     for (let round = 0; round < 50; round++) {
       const fork = map.fork();
       for (let i = 0; i < 100; i++) map.set(round * 100 + i, i);
       for (let i = 0; i < 100; i++) map.delete(round * 100 - 100 + i);
       for (const _ of fork.dirtySince(Math.max(0, fork.mark - 1))) {
-        // Asking is what counts.
+        // Calling dirtySince is what allows the history to be discarded.
       }
       fork.release();
     }
@@ -127,7 +127,7 @@ describe('VersionedMap', () => {
     expect(map.dirtyCount(0)).toBeLessThan(600);
   });
 
-  it('hands old values from fork to fork, and drops them with the last', () => {
+  it('retains old versions until the last fork that sees them is released', () => {
     const map = new VersionedMap<string, number>();
     for (let i = 0; i < 50; i++) map.set(`k${i}`, 0);
     const older = map.fork();
@@ -143,7 +143,7 @@ describe('VersionedMap', () => {
     expect(map.heldCells()).toBe(51);
   });
 
-  it('refuses to tell changes since a mark that is forgotten', () => {
+  it('dirtySince throws for a forgotten mark', () => {
     const map = new VersionedMap<string, number>();
     map.set('a', 1);
     const first = map.mark();
@@ -154,7 +154,7 @@ describe('VersionedMap', () => {
     expect(() => [...map.fork().dirtySince(first)]).toThrow('forgotten');
   });
 
-  it('takes bytes as keys', () => {
+  it('byte keys round-trip', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
         expect(bytesOfKey(keyOfBytes(bytes))).toEqual(bytes);

@@ -1,7 +1,4 @@
-/**
- * How log lines look, as JSON or for people, and which levels there are: an event name in plain words, and fields.
- * Secrets are never passed to it.
- */
+/** Structured logging, as JSON or readable text. Secrets must never be passed to a logger. */
 
 /** Minimum severity of the messages to log. `silent` disables logging. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
@@ -67,7 +64,6 @@ function quote(value: string): string {
   return /^[\w./:@-]+$/.test(value) ? value : JSON.stringify(value);
 }
 
-/** Tells nobody. */
 export const silentLogger: Logger = {
   debug: () => {},
   info: () => {},

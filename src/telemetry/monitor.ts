@@ -1,31 +1,33 @@
-/** What a node on a server or in a Worker measures: the requests at each of its doors, syncs and applies. Pages have no monitor. */
+/**
+ * The metrics of a node on a server or in a Worker: requests per protocol, syncs and applies.
+ * Browser nodes have no monitor.
+ */
 import type { Metric, NodeService } from '../node/contract.ts';
 import { Histogram } from './metrics/histogram.ts';
 import { meteredService } from './metrics/metered-service.ts';
 import { RequestMeter } from './metrics/requests.ts';
 import type { NodeTracing, TraceParent } from './tracing/contract.ts';
 
-/** How a request came. `stream` is the protocol of `connect()`, over WebSocket or HTTP. */
+/** `stream` is the protocol of `connect()`, over WebSocket or HTTP. */
 export type DoorName = 'embedded' | 'stream' | 'http' | 'hrana' | 'rqlite';
 
-/** One way into a node. */
+/** The metrics and tracing of one protocol. */
 export interface Door {
   readonly meter: RequestMeter;
   readonly traces: boolean;
-  /** The service, counted and traced. Without tracing it is the same object each time. */
+  /** Wraps a service with metrics and tracing. Without tracing, the wrapper is cached. */
   enter(service: NodeService, parent: TraceParent): NodeService;
 }
 
-/** What the loop of a node reports to. */
+/** The part of the monitor that the replica loop reports to. */
 export type Probes = Pick<Monitor, 'applies' | 'tracing'>;
 
-/** The measurements of one node. */
 export class Monitor {
   readonly syncs: Histogram = new Histogram();
   readonly applies: Histogram = new Histogram();
   readonly tracing: NodeTracing | undefined;
   readonly #monotonicMs: () => number;
-  readonly #doors = new Map<DoorName, Door>();
+  readonly #endpoints = new Map<DoorName, Door>();
   readonly #sources: (() => readonly Metric[])[] = [];
 
   constructor(monotonicMs: () => number, tracing?: NodeTracing) {
@@ -34,11 +36,11 @@ export class Monitor {
   }
 
   door(name: DoorName): Door {
-    if (!this.#doors.has(name)) this.#doors.set(name, this.#openDoor(name));
-    return this.#doors.get(name)!;
+    if (!this.#endpoints.has(name)) this.#endpoints.set(name, this.#createEndpoint(name));
+    return this.#endpoints.get(name)!;
   }
 
-  #openDoor(name: DoorName): Door {
+  #createEndpoint(name: DoorName): Door {
     const meter = new RequestMeter();
     const known = new WeakMap<NodeService, NodeService>();
     this.collect(() => meter.samples(name));
@@ -54,7 +56,7 @@ export class Monitor {
     };
   }
 
-  /** `source` is asked with every scrape. */
+  /** Registers a source that is called on every scrape. */
   collect(source: () => readonly Metric[]): void {
     this.#sources.push(source);
   }
@@ -68,7 +70,7 @@ export class Monitor {
   }
 }
 
-/** One sample. What only grows is a counter, and its name says so. */
+/** Creates a sample. Names that end in `_total` are counters, and all others gauges. */
 export function sample(
   name: string,
   help: string,

@@ -1,16 +1,16 @@
-/** Puts some methods in front of a node's service, whatever others it has. */
+/** Builds a wrapper around a `NodeService` that overrides some of its methods. */
 import type { NodeService } from '../node/contract.ts';
 
-/** `service` with `methods` in the place of its own. The result needs no `this`, so it can be a prototype. */
+/** All methods of the result are bound, so it can serve as a prototype. */
 export function overriding(service: NodeService, methods: Partial<NodeService>): NodeService {
-  const front: { [name: string]: unknown } = { ...methods };
+  const wrapper: { [name: string]: unknown } = { ...methods };
   for (let owner = service; owner !== null; owner = Object.getPrototypeOf(owner)) {
     for (const name of Object.getOwnPropertyNames(owner) as (keyof NodeService)[]) {
-      if (name in front) continue;
+      if (name in wrapper) continue;
       const { value } = Object.getOwnPropertyDescriptor(owner, name)!;
-      if (typeof value === 'function') front[name] = value.bind(service);
-      else Object.defineProperty(front, name, { enumerable: true, get: () => service[name] });
+      if (typeof value === 'function') wrapper[name] = value.bind(service);
+      else Object.defineProperty(wrapper, name, { enumerable: true, get: () => service[name] });
     }
   }
-  return front as unknown as NodeService;
+  return wrapper as unknown as NodeService;
 }

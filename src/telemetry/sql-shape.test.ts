@@ -11,7 +11,7 @@ test.each([
   ["SELECT /* ' */ 'a''--' -- '\n AS é1", 'SELECT ? AS é1'],
 ])('%s', (sql, shape) => expect(shapeOf(sql)).toBe(shape));
 
-test('no value or comment shows, wherever the text is cut', () => {
+test('no value or comment leaks, wherever the SQL is truncated', () => {
   const unit = fc.constantFrom(
     "'",
     '"',

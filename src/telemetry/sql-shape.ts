@@ -1,7 +1,9 @@
-/** What slow queries and traces show of a statement: its text with `?` for every value, and no comments. */
+/**
+ * Normalises SQL for the slow query log and traces: values become `?`, and comments are removed.
+ */
 import { endOfToken, kindAt, skipBlank } from '../wire/sql-tokenizer.ts';
 
-/** Characters that are looked at, and that are shown. */
+/** Maximum characters of input and of output. */
 const MAX_READ = 20_000;
 const MAX_SHOWN = 2000;
 
@@ -17,7 +19,7 @@ function* maskedTokens(text: string, hidden: readonly string[]): Generator<strin
   }
 }
 
-/** Statements that differ in their values, or in how many of them a list has, have one shape. */
+/** Statements that differ only in their values or list lengths have the same shape. */
 export function shapeOf(sql: string): string {
   const shape = [...maskedTokens(sql, ['string', 'blob', 'number', 'parameter'])]
     .join('')
@@ -34,7 +36,7 @@ export interface Unbound {
   parameters: number;
 }
 
-/** The statements of a text, without comments. Those in the body of a trigger count, too. */
+/** Splits SQL into statements without comments. Statements in a trigger's body are split too. */
 export function unboundStatements(text: string): Unbound[] {
   const statements: Unbound[] = [{ sql: '', parameters: 0 }];
   for (const token of maskedTokens(text, ['parameter'])) {

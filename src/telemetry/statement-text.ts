@@ -1,4 +1,7 @@
-/** How much of a write's SQL the log shows. Only its beginning is looked at: an operation may have megabytes. */
+/**
+ * Extracts a write's SQL for the statement log. Only a prefix is read, because an operation may
+ * have megabytes.
+ */
 
 import type { WriteRequest } from '../node/contract.ts';
 import { ByteReader, ByteWriter, SQL_TEXT } from '../wire/bytes.ts';
@@ -11,39 +14,41 @@ import {
 } from '../wire/operation.ts';
 import { decodeStep } from '../wire/transaction-steps.ts';
 
-/** Longest text, characters: a log is read by people. */
+/** Maximum characters of SQL in a log line. */
 export const MAX_SQL_LENGTH = 2000;
-/** So much of an operation is encoded and read at most. */
+/** Maximum bytes of an operation that are encoded and read. */
 const MAX_BYTES = 64 * 1024;
 
-/** Operations that hold SQL, by their codes. */
+/** Names of the operations that contain SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
   (['execute', 'txn', 'batch', 'migrate'] as const).map((name) => [Op[name], name]),
 );
 
-/** A statement as a line of the log has it. */
 export interface LoggedStatement {
   readonly op: string;
   readonly sql: string | undefined;
-  /** Of a write: its texts one by one, of which each may be cut. */
+  /** For a write: its individual statements, each possibly truncated. */
   readonly texts?: readonly string[];
 }
 
-/** Cuts a long text, never within a character. */
+/** Truncates long SQL without splitting a surrogate pair. */
 export function shorten(sql: string): string {
   if (sql.length <= MAX_SQL_LENGTH) return sql;
   const isWithin = sql.codePointAt(MAX_SQL_LENGTH - 1)! > 0xffff;
   return `${sql.slice(0, MAX_SQL_LENGTH - (isWithin ? 1 : 0))}…`;
 }
 
-/** What a write is, null when it has nothing to say (sessions). It is encoded already, or refuses to be. */
+/**
+ * Describes a write for the log; null for session operations. It tolerates operations that cannot
+ * be encoded.
+ */
 export function statementOf(
   { operation }: Pick<WriteRequest, 'operation'>,
   withText: boolean,
   callName: (code: number) => string,
 ): LoggedStatement | null {
   const bytes =
-    operation instanceof Uint8Array ? operation : beginningOf(operation, withText ? MAX_BYTES : 1);
+    operation instanceof Uint8Array ? operation : encodePrefix(operation, withText ? MAX_BYTES : 1);
   const op = NAMES.get(bytes[0]!);
   if (op !== undefined) return withText ? withTexts(op, bytes) : { op, sql: undefined };
   if (isStep(bytes[0]))
@@ -54,17 +59,17 @@ export function statementOf(
   return bytes.length === 0 ? { op: 'write', sql: undefined } : null;
 }
 
-/** Ends when there is enough. */
-class Beginning extends ByteWriter {
-  readonly #most: number;
+/** A writer that throws when it reaches a size limit. */
+class PrefixWriter extends ByteWriter {
+  readonly #maxBytes: number;
 
-  constructor(most: number) {
+  constructor(maxBytes: number) {
     super();
-    this.#most = most;
+    this.#maxBytes = maxBytes;
   }
 
   override reserve(count: number): void {
-    if (this.length + count > this.#most) throw new RangeError('enough');
+    if (this.length + count > this.#maxBytes) throw new RangeError('enough');
     super.reserve(count);
   }
 
@@ -73,13 +78,13 @@ class Beginning extends ByteWriter {
   }
 }
 
-/** As much as can be encoded. */
-function beginningOf(write: (out: ByteWriter) => void, most: number): Uint8Array {
-  const out = new Beginning(most);
+function encodePrefix(write: (out: ByteWriter) => void, maxBytes: number): Uint8Array {
+  const out = new PrefixWriter(maxBytes);
   try {
     write(out);
   } catch {
-    // There was enough, or the operation holds what cannot be encoded, which its sender is told.
+    // The limit was reached, or the operation is invalid, which is reported to its sender
+    // elsewhere.
   }
   return out.view();
 }
@@ -107,27 +112,27 @@ function withTexts(
   bytes: Uint8Array,
   read: (texts: ByteReader) => unknown = readOperation,
 ): LoggedStatement {
-  const texts = new SqlTexts(bytes.subarray(0, MAX_BYTES));
+  const texts = new SqlCollector(bytes.subarray(0, MAX_BYTES));
   try {
     read(texts);
   } catch {
-    // There was enough, the bytes end here, or they are no operation.
+    // The limit was reached, or the bytes are truncated or malformed.
   }
   return { op, sql: shorten(texts.found.join('; ')), texts: texts.found };
 }
 
-/** Gathers the SQL of an operation of which only the beginning is here. */
-class SqlTexts extends ByteReader {
+/** Collects the SQL strings from the prefix of an operation. */
+class SqlCollector extends ByteReader {
   readonly found: string[] = [];
   #length = 0;
 
-  /** Lists may be longer than what is here of them. */
+  /** Disables the count checks, because lists may be truncated. */
   override get remaining(): number {
     return Number.POSITIVE_INFINITY;
   }
 
-  override text(given?: string): string {
-    if (given !== SQL_TEXT) return super.text();
+  override text(label?: string): string {
+    if (label !== SQL_TEXT) return super.text();
     const bytes = this.raw(Math.min(this.uint(), this.end - this.at));
     const sql = new TextDecoder().decode(bytes.subarray(0, 4 * MAX_SQL_LENGTH));
     this.found.push(sql);

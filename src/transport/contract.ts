@@ -1,12 +1,15 @@
 /**
- * The contract of a transport: unreliable frames to authenticated peers, on lanes. Frames to a peer may be lost, and may
- * be delivered late or twice; correctness assumes nothing else.
+ * Interface of the transport between nodes: unreliable frames to authenticated peers, on
+ * prioritised lanes. Frames may be lost, delayed or duplicated.
  */
 import type { Link, LinkEvents } from '../platform/links.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import type { LevelRange } from '../wire/feature-level.ts';
 
-/** Control frames (votes, heartbeats, acknowledgements) never wait behind bulk ones (rule R11). */
+/**
+ * Control frames (votes, heartbeats, acknowledgements) are never queued after bulk frames (rule
+ * R11).
+ */
 export const Lane = {
   control: 0,
   bulk: 1,
@@ -14,20 +17,20 @@ export const Lane = {
 } as const;
 export type Lane = (typeof Lane)[keyof typeof Lane];
 
-/** What a node says of itself when a connection is made, and what it learns of its peer. */
+/** A node's description of itself, exchanged in the handshake. */
 export interface Hello {
   /** Cluster id; 0 while the node belongs to none. */
   readonly cluster: number;
   readonly replica: ReplicaId;
-  /** Number in `nodes`. */
+  /** The node id. */
   readonly node: number;
   /** Advertised URL, '' when it cannot be dialled. */
   readonly url: string;
   /** Boot counter of the storage. */
   readonly boot: number;
-  /** Numbers that it drew at its last boots, this one's first; absent: it tells none. */
+  /** Random marks of its latest boots, newest first (see `Identity.lineage`). */
   readonly lineage?: readonly number[] | undefined;
-  /** True while the replica recovers from a lost boot of its operating system (relaxed modes). */
+  /** True while the replica recovers from an OS crash in a relaxed sync mode. */
   readonly recovering: boolean;
   readonly sync: 'durable' | 'interval' | 'os';
   /** min(acknowledged, commit) that it holds. */
@@ -36,70 +39,81 @@ export interface Hello {
   readonly pristine: boolean;
   /** Engine id: name/version/hash. */
   readonly engine: string;
-  /** Oldest and newest protocol that it speaks. */
+  /** The range of supported protocol versions. */
   readonly protocol: readonly [number, number];
-  /** Numbers of the nodes it is configured with. */
+  /** The node ids in its configuration. */
   readonly nodes: readonly number[];
   readonly role: 'voter' | 'learner';
-  /** Bytes of memory that it can give to the SQL engine for one transaction; absent: as many as settings ask for. */
+  /**
+   * Memory available to the SQL engine for one transaction. Absent: as much as the settings
+   * require.
+   */
   readonly engineBytes?: number | undefined;
-  /** Pages that its memory has no room for go to a disk; absent: the database must fit into its memory. */
+  /** Whether it can evict pages to disk. Otherwise the database must fit in its memory. */
   readonly large?: boolean | undefined;
-  /** What people should know of its data, such as that damage was set aside; absent: nothing. */
+  /** A notice for operators, for example that corrupt data was moved aside. */
   readonly note?: string | undefined;
-  /** A learner that sleeps when its connections end, and how long to leave it alone then, milliseconds; absent: none. */
+  /**
+   * For a learner that hibernates when its connections close: the minimum interval between
+   * wake-ups.
+   */
   readonly wakeMs?: number | undefined;
-  /** Bytes of the longest message that its runtime takes; absent: as many as a frame may have. */
+  /** The largest message that its runtime accepts. Absent: any frame size. */
   readonly messageBytes?: number | undefined;
-  /** Oldest and newest feature level that it can apply; absent: the first one. */
+  /** The range of supported feature levels. Absent: level 1. */
   readonly levels?: LevelRange | undefined;
 }
 
-/** A connected peer. */
 export interface Peer {
   readonly hello: Hello;
-  /** Grows with each connection to the same peer. */
+  /** Increases with each new connection. */
   readonly connection: number;
 }
 
-/** Why a connection goes down that another one to the same peer replaces. */
+/** Close reason: a newer connection to the same peer took over. */
 export const REPLACED = 'replaced by a newer connection';
 
-/** Why a connection goes down whose peer said nothing for several heartbeats: dead, unreachable, or only very busy. */
+/**
+ * Close reason: the peer was silent for several heartbeats. It may be dead, unreachable or
+ * overloaded.
+ */
 export const SILENT = 'silent for too long';
 
-/** Why a server closes its WebSockets. Members of 0.1 that stop close those of their peers so, while they may still lead. */
+/**
+ * Close reason of a stopping server. A member of release 0.1 may still be the leader when it sends
+ * this to its peers.
+ */
 export const STOPS = 'the node stops';
 
-/** What the node does about connections. All calls come from the transport, never re-entrantly from `send`. */
+/** The node's callbacks. The transport never calls them from within `send`. */
 export interface TransportHandler {
-  /** This node's hello, as of now. */
+  /** This node's current hello. */
   hello(): Hello;
-  /** Why a peer that proved the secret is refused nevertheless, or null. Sent to the peer before closing. */
+  /** Returns a reason to refuse an authenticated peer, or null. The reason is sent to the peer. */
   admit(peer: Hello): string | null;
-  /** A peer is connected, proven and admitted on both sides. */
+  /** A peer is authenticated and admitted on both sides. */
   up(peer: Peer): void;
   /**
-   * A connected peer said a fresh hello (it founded, joined, caught up) and was admitted again; `peer.hello` is the new
-   * one. A peer that is not admitted again is refused and goes down.
+   * A connected peer sent an updated hello, for example after it bootstrapped or joined, and was
+   * admitted again. A peer that is not admitted again is disconnected.
    */
   changed?(peer: Peer): void;
   /**
-   * The connection is gone, told at once. `clean`: the peer said goodbye. A connection that a newer one replaces goes
-   * down with the reason `REPLACED`, and the new one comes up before anything else happens. One that this side gives up
-   * because nothing comes goes down with the reason `SILENT`.
+   * The connection closed. `clean` means that the peer sent a goodbye. After `REPLACED`, the next
+   * event is `up` for the new connection. `SILENT` means that this side timed out.
    */
   down(peer: Peer, reason: string, clean: boolean): void;
-  /** The parts as they were sent, joined. Views of the bytes may be kept: the buffer is never reused. */
+  /**
+   * Delivers a frame's joined parts. The buffer is never reused, so views of it may be retained.
+   */
   frame(peer: Peer, lane: Lane, bytes: Uint8Array): void;
   /**
-   * A peer, or this node at a peer's, was refused; for the log and for `doctor`. Both sides hear the same reason. `url` is
-   * the one that was dialled, or the remote address of an accepted link. Repeated refusals of the same kind are told once.
+   * Either side refused the connection; for the log and `doctor`. Both sides get the same reason.
+   * `url` is the dialled URL or the remote address. Repeated refusals are reported once.
    */
   refused(url: string, reason: string): void;
 }
 
-/** Numbers for metrics. */
 export interface TransportStats {
   readonly framesSent: number;
   readonly framesReceived: number;
@@ -112,27 +126,28 @@ export interface TransportStats {
 export interface Transport {
   start(handler: TransportHandler): void;
   /**
-   * Whom to keep a connection to; the node itself is skipped, node 0 stands for whoever answers. Peers that dial in are
-   * accepted beyond these, and connections to peers that are no longer named stay open.
+   * Sets the peers to stay connected to. The node itself is skipped, and node 0 matches any node.
+   * Other peers may still dial in, and connections to unlisted peers stay open.
    */
   setPeers(peers: readonly { readonly node: number; readonly url: string }[]): void;
-  /** A link accepted by a server on the Raft endpoint; returns where its events go. */
+  /** Takes a link that a server accepted on the Raft endpoint, and returns its event handler. */
   accept(link: Link, remote: string): LinkEvents;
   /**
-   * Sends one frame, given in parts that are joined on the wire. False when it was dropped: no connection, or the
-   * lane's buffer is full. The first part is under the frame's checksum; parts behind it must carry checksums of their own
-   * (entries, snapshot chunks), unless `all` are under it. What has less than 64 KiB may be reused afterwards.
+   * Sends one frame, joined from `parts`. Returns false if it was dropped, because there is no
+   * connection or the lane is full. The frame's checksum covers the first part, or all parts with
+   * `all`. Uncovered parts (entries, snapshot chunks) must have their own checksums. Parts under 64
+   * KiB may be reused after the call.
    */
   send(to: ReplicaId, lane: Lane, parts: readonly Uint8Array[], all?: boolean): boolean;
   /** Bytes waiting for a peer on a lane. */
   buffered(to: ReplicaId, lane: Lane): number;
   peers(): readonly Peer[];
   /**
-   * Something in `handler.hello()` changed that peers should know: tells everybody who is connected. Peers of another
-   * cluster than the new one are refused, and go down before this returns.
+   * Sends the current `handler.hello()` to all peers. Peers of a different cluster are disconnected
+   * before this returns.
    */
   refreshHello(): void;
   readonly stats: TransportStats;
-  /** Says goodbye to everybody and closes; the handler hears nothing more. */
+  /** Sends a goodbye to all peers and closes. The handler gets no further calls. */
   close(): void;
 }

@@ -19,7 +19,7 @@ const template = frameTemplate(3, BIG, 1, BIG - 2);
 const head = new Uint8Array([1, 2, 3]);
 const body = new Uint8Array([4, 5]);
 
-test('a frame says where it comes from and goes to, and holds its parts joined', () => {
+test('a frame has its sender, receiver and joined parts', () => {
   const frame = joinFrame(template, FrameKind.bulk, [head, body]);
   expect(frame.length).toBe(FRAME_HEADER_BYTES + 5);
   expect(frameDefect(frame)).toBe(null);
@@ -38,14 +38,14 @@ test('the checksum covers the header and the first part, bit by bit', () => {
   }
 });
 
-test('what is too short is no frame', () => {
+test('a truncated frame is invalid', () => {
   const frame = joinFrame(template, FrameKind.bulk, [head]);
   for (let length = 0; length < frame.length; length++) {
     expect(frameDefect(frame.subarray(0, length))).not.toBe(null);
   }
 });
 
-test('a reason to refuse is cut, and freed from control characters', () => {
+test("a refusal's reason is truncated and stripped of control characters", () => {
   const refusal = { duplicate: true, reason: 'because' };
   expect(decodeRefusal(encodeRefusal(refusal))).toEqual(refusal);
   const rude = new TextEncoder().encode('\u0000a\nforged log line\u001b[31m');

@@ -1,27 +1,26 @@
 /**
- * How a message between two nodes is laid out, and when it is refused as damaged. Little-endian:
+ * Format of a frame between nodes. Little-endian:
  *
  *      0  u8   magic
- *      1  u8   protocol version; 0 in the frames of the handshake, whose layout never changes
- *      2  u8   kind: a lane, or one of the transport's own
+ *      1  u8   protocol version; 0 in handshake frames, whose layout never changes
+ *      2  u8   kind: a lane, or a frame of the transport itself
  *      3  u8   0
  *      4  u32  CRC-32C of bytes [0, 4) and [8, 36 + head)
  *      8  u53  cluster id of the sender, 0 while it belongs to none (rule M7)
  *     16  u53  replica id of the sender
- *     24  u53  replica id of the receiver, 0 while it is not known
- *     32  u32  head: how much of the payload the checksum covers
+ *     24  u53  replica id of the receiver, 0 while it is unknown
+ *     32  u32  head: bytes of the payload that the checksum covers
  *     36  …    payload
  *
- * The checksum is there because TCP's sixteen bits let about one damaged packet in ten thousand through and a WebSocket
- * adds nothing (J. Stone, C. Partridge: "When the CRC and TCP checksum disagree", 2000), while one flipped bit in an
- * acknowledgement could commit what no quorum holds. It covers the first part of a frame, its fields; the parts behind
- * are entries and chunks, which carry checksums of their own from end to end: summing them again would only cost time.
+ * TCP's 16-bit checksum misses some corrupt packets (J. Stone, C. Partridge: "When the CRC and TCP
+ * checksum disagree", 2000) and WebSocket adds none, while one flipped bit in an acknowledgement
+ * could commit an entry without a quorum. The checksum covers the first part of a frame. The later
+ * parts are entries and chunks, which have end-to-end checksums of their own.
  */
 import { Slabs } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 
-/** Bytes before the payload. */
 export const FRAME_HEADER_BYTES = 36;
 
 /** Protocol version in the header of handshake frames. */
@@ -33,19 +32,22 @@ const MAGIC = 0xd9;
 const HEAD_AT = 32;
 const TWO_32 = 4294967296;
 
-/** What a frame is. Values up to 2 are lanes. */
+/** Values up to 2 are lanes. */
 export const FrameKind = {
   control: 0,
   bulk: 1,
   snapshot: 2,
   ping: 16,
   pong: 17,
-  /** A fresh hello of a connected peer. */
+  /** An updated hello from a connected peer. */
   hello: 18,
   goodbye: 19,
-  /** Why the sender closes; its layout never changes either. */
+  /** The sender's reason for closing. Its layout never changes either. */
   refuse: 20,
-  /** A piece of a frame that is longer than the receiver's messages; sent to those alone whose hello asks for it. */
+  /**
+   * A fragment of a frame that exceeds the receiver's message size. Sent only if its hello sets
+   * `messageBytes`.
+   */
   part: 21,
   start: 32,
   challenge: 33,
@@ -72,8 +74,8 @@ export function frameTemplate(
 }
 
 /**
- * One message made of a template and the payload's parts: one buffer, each part copied once. Its checksum covers the first
- * part, or `all` of them.
+ * Builds a frame from a template and the payload's parts, copying each once. The checksum covers
+ * the first part, or all parts with `all`.
  */
 export function joinFrame(
   template: Uint8Array,
@@ -97,7 +99,7 @@ export function joinFrame(
   return frame;
 }
 
-/** What is wrong with a message that should be a frame, or null. Everything else may be read only after this. */
+/** Returns why `bytes` is not a valid frame, or null. Call it before any other accessor. */
 export function frameDefect(bytes: Uint8Array): string | null {
   if (bytes.length < FRAME_HEADER_BYTES || bytes[0] !== MAGIC) return 'not a Quorlite frame';
   const head = getU32(bytes, HEAD_AT);
@@ -106,37 +108,36 @@ export function frameDefect(bytes: Uint8Array): string | null {
   return null;
 }
 
-/** Protocol version in the header. */
 export function frameVersion(bytes: Uint8Array): number {
   return bytes[1]!;
 }
 
-/** The kind in the header; not necessarily one of `FrameKind`. */
+/** May return a value that is not in `FrameKind`. */
 export function frameKind(bytes: Uint8Array): number {
   return bytes[2]!;
 }
 
-/** Cluster id in the header. */
 export function frameCluster(bytes: Uint8Array): number {
   return getU53(bytes, 8);
 }
 
-/** Replica id of the sender. */
 export function frameFrom(bytes: Uint8Array): ReplicaId {
   return getU53(bytes, 16);
 }
 
-/** Replica id of the receiver, 0 when the sender did not know it. */
+/** 0 if the sender did not know the receiver's replica id. */
 export function frameTo(bytes: Uint8Array): ReplicaId {
   return getU53(bytes, 24);
 }
 
-/** The payload, a view. */
 export function framePayload(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(FRAME_HEADER_BYTES);
 }
 
-/** Whether nodes of these clusters may talk: a node that belongs to none may talk to any (founding, joining). */
+/**
+ * Whether nodes of these clusters may communicate. A node without a cluster (0) may connect to any,
+ * to bootstrap or join.
+ */
 export function clustersAgree(one: number, other: number): boolean {
   return one === other || one === 0 || other === 0;
 }

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { equalBytes } from '../wire/equal-bytes.ts';
 import type { Hello } from './contract.ts';
 import {
   commonProtocol,
   decodeIntroduction,
   encodeIntroduction,
-  equalInConstantTime,
   handshakeKey,
   handshakeProof,
   incompatibility,
@@ -44,17 +44,17 @@ describe('proofs', () => {
   const key = handshakeKey('a secret');
   const proof = handshakeProof(key, 'dialer', TRANSCRIPT);
 
-  test('the same on both sides', () => {
+  test('are the same on both sides', () => {
     expect(proof.length).toBe(32);
     expect(handshakeProof(handshakeKey('a secret'), 'dialer', { ...TRANSCRIPT })).toEqual(proof);
   });
 
-  test('differ by secret, by side, and by every byte that was said', () => {
+  test('differ by secret, by side, and by every byte of the transcript', () => {
     const others = [
       handshakeProof(handshakeKey('a secreT'), 'dialer', TRANSCRIPT),
       handshakeProof(handshakeKey(null), 'dialer', TRANSCRIPT),
       handshakeProof(key, 'acceptor', TRANSCRIPT),
-      // What one side said is not what the other side said.
+      // Swapping the sides changes the proof.
       handshakeProof(key, 'dialer', {
         dialerNonce: TRANSCRIPT.acceptorNonce,
         acceptorNonce: TRANSCRIPT.dialerNonce,
@@ -77,20 +77,20 @@ describe('proofs', () => {
     expect(distinct.size).toBe(1 + others.length);
   });
 
-  test('comparing', () => {
-    expect(equalInConstantTime(proof, proof.slice())).toBe(true);
+  test('are equal only if every byte matches', () => {
+    expect(equalBytes(proof, proof.slice())).toBe(true);
     for (let i = 0; i < 32; i++) {
       const changed = proof.slice();
       changed[i]! ^= 128;
-      expect(equalInConstantTime(proof, changed)).toBe(false);
+      expect(equalBytes(proof, changed)).toBe(false);
     }
-    expect(equalInConstantTime(proof, proof.subarray(0, 31))).toBe(false);
-    expect(equalInConstantTime(proof, new Uint8Array(0))).toBe(false);
+    expect(equalBytes(proof, proof.subarray(0, 31))).toBe(false);
+    expect(equalBytes(proof, new Uint8Array(0))).toBe(false);
   });
 });
 
 describe('hellos', () => {
-  test('come back as they went; a later release may append fields', () => {
+  test('round-trip, and ignore trailing fields', () => {
     for (const hello of [
       HELLO,
       {
@@ -111,9 +111,9 @@ describe('hellos', () => {
     }
   });
 
-  test('cut off anywhere, or absurd, they are refused', () => {
+  test('are refused when truncated or invalid', () => {
     const bytes = encodeHello(HELLO);
-    // The first release says neither levels nor what follows them: a hello may end before them.
+    // A hello of release 0.1 has no levels or later fields, so it may end here.
     const first = bytes.length - 4;
     expect(decodeHello(bytes.subarray(0, first))).toEqual(HELLO);
     for (let i = 0; i < bytes.length; i++) {
@@ -126,10 +126,10 @@ describe('hellos', () => {
   });
 });
 
-describe('who may talk', () => {
+describe('peer compatibility', () => {
   const other: Hello = { ...HELLO, replica: 5, node: 2 };
 
-  test('nodes of one cluster, or of none', () => {
+  test('nodes must belong to the same cluster, or to none', () => {
     expect(incompatibility(HELLO, other)).toBe(null);
     expect(incompatibility({ ...HELLO, cluster: 0 }, other)).toBe(null);
     expect(incompatibility(HELLO, { ...other, cluster: 0 })).toBe(null);
@@ -140,7 +140,7 @@ describe('who may talk', () => {
     expect(incompatibility(HELLO, HELLO)).toContain('connected to itself');
   });
 
-  test('nodes that share a protocol version speak the newest one', () => {
+  test('nodes use the highest protocol version that both support', () => {
     const speaks = (protocol: readonly [number, number]): Hello => ({ ...other, protocol });
     expect(commonProtocol(HELLO, speaks([2, 9]))).toBe(4);
     expect(commonProtocol(HELLO, speaks([1, 1]))).toBe(1);

@@ -1,6 +1,6 @@
 /**
- * How two nodes prove to each other that they hold the same secret, and which of them cannot talk at all. It takes five
- * messages, without showing the secret and without custom headers, which not every platform can send.
+ * Mutual authentication of two nodes by their shared secret. It never reveals the secret, and needs
+ * no custom HTTP headers, which some platforms cannot send.
  *
  *     dialer                          acceptor
  *       start     nonce, hello   →
@@ -10,11 +10,10 @@
  *                 checks the acceptor
  *       ready                    →
  *
- * A proof is HMAC-SHA-256 (RFC 2104) over a label, the side that proves, both hellos and both nonces: it holds for this
- * pair of replicas, this cluster and this connection only, nothing in a hello can be altered on the way, and no side can
- * be answered with its own proof. The dialer proves first, so that whoever merely reaches a node's port gets no MAC to
- * guess secrets against. What the handshake does not give is secrecy and integrity of what follows: that is TLS, in
- * `runtime/tls`.
+ * A proof is an HMAC-SHA-256 (RFC 2104) of a label, the proving side, both hellos and both nonces.
+ * It is valid only for this connection, protects the hellos against tampering, and cannot be
+ * reflected. The dialer proves first, so that a stranger who connects gets no MAC for offline
+ * guessing. The handshake does not protect later frames; TLS (`runtime/tls`) does.
  */
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -25,10 +24,9 @@ import { clustersAgree } from './frames.ts';
 /** Bytes of a nonce and of a proof. */
 export const NONCE_BYTES = 32;
 
-/** Who opened the connection, and who took it. */
 export type Side = 'dialer' | 'acceptor';
 
-/** What both sides have said when the proofs are made. */
+/** The messages that the proofs cover. */
 export interface Transcript {
   readonly dialerNonce: Uint8Array;
   readonly acceptorNonce: Uint8Array;
@@ -45,12 +43,11 @@ export interface Introduction {
 const LABEL = 'quorlite raft handshake 1';
 const encoder = new TextEncoder();
 
-/** The key for a secret; without one, the empty key (the runtime allows that on loopback only). */
+/** Without a secret the key is empty, which the runtime allows only on loopback. */
 export function handshakeKey(secret: string | null): Uint8Array {
   return encoder.encode(secret ?? '');
 }
 
-/** The proof of one side. */
 export function handshakeProof(key: Uint8Array, side: Side, transcript: Transcript): Uint8Array {
   const out = new ByteWriter(512);
   out.text(LABEL);
@@ -62,15 +59,6 @@ export function handshakeProof(key: Uint8Array, side: Side, transcript: Transcri
   return hmac(sha256, key, out.view());
 }
 
-/** Compares in a time that depends on the lengths only. */
-export function equalInConstantTime(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  let difference = 0;
-  for (let i = 0; i < one.length; i++) difference |= one[i]! ^ other[i]!;
-  return difference === 0;
-}
-
-/** Encodes an introduction. */
 export function encodeIntroduction(introduction: Introduction): Uint8Array {
   const out = new ByteWriter(NONCE_BYTES + 4 + introduction.hello.length);
   out.raw(introduction.nonce);
@@ -78,19 +66,22 @@ export function encodeIntroduction(introduction: Introduction): Uint8Array {
   return out.take();
 }
 
-/** Decodes an introduction; throws `BAD_REQUEST` when the bytes are not one. */
+/** Throws `BAD_REQUEST` for malformed input. */
 export function decodeIntroduction(bytes: Uint8Array): Introduction {
   const input = new ByteReader(bytes);
   return { nonce: input.raw(NONCE_BYTES).slice(), hello: input.blob().slice() };
 }
 
-/** The newest protocol version that both speak, or null. */
+/** The highest protocol version that both support, or null. */
 export function commonProtocol(one: Hello, other: Hello): number | null {
   const newest = Math.min(one.protocol[1], other.protocol[1]);
   return newest >= Math.max(one.protocol[0], other.protocol[0]) ? newest : null;
 }
 
-/** Why two nodes cannot talk at all, whoever they are, or null. Worded for the one that reads it, `other`. */
+/**
+ * Returns why two nodes cannot communicate, regardless of authentication, or null. The message is
+ * also sent to `other`.
+ */
 export function incompatibility(own: Hello, other: Hello): string | null {
   if (own.replica === other.replica) return 'the node connected to itself at this address';
   if (!clustersAgree(own.cluster, other.cluster)) {
@@ -108,7 +99,7 @@ export function incompatibility(own: Hello, other: Hello): string | null {
   return null;
 }
 
-/** A cluster or replica id as people see it: 14 hexadecimal digits. */
+/** Formats a cluster or replica id. */
 function hex(id: number): string {
   return id.toString(16).padStart(14, '0');
 }

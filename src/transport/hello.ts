@@ -1,7 +1,4 @@
-/**
- * What a node tells its peers of itself on connecting, as bytes. Later releases append fields; what a reader does not
- * know it skips.
- */
+/** Encoding of a `Hello`. Later releases append fields, and readers ignore trailing bytes. */
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FIRST_LEVELS } from '../wire/feature-level.ts';
@@ -13,7 +10,6 @@ const FLAG_LEARNER = 4;
 const FLAG_LARGE = 8;
 const SYNC_MODES = ['durable', 'interval', 'os'] as const;
 
-/** Encodes a hello. */
 export function encodeHello(hello: Hello): Uint8Array {
   const out = new ByteWriter(160 + hello.url.length);
   out.uint(hello.cluster);
@@ -45,7 +41,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   return out.take();
 }
 
-/** Decodes a hello; throws `BAD_REQUEST` when the bytes are not one. */
+/** Throws `BAD_REQUEST` for malformed input. */
 export function decodeHello(bytes: Uint8Array): Hello {
   const input = new ByteReader(bytes);
   const cluster = input.uint();
@@ -92,7 +88,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   };
 }
 
-/** Numbers behind their count, which is checked before anything is made of it. */
+/** The count is checked before any allocation. */
 function readList(input: ByteReader): readonly number[] {
   const count = input.uint();
   if (count > input.remaining) throw new QuorliteError('BAD_REQUEST', 'truncated hello');

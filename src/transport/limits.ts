@@ -1,44 +1,43 @@
 /**
- * How soon a lost link between nodes is dialled again, when a silent peer is pinged and given up, and how often a full
- * connection is looked at again. How long a handshake may take, how much a stranger may send, and how many of them may
- * be connected. How long a message between nodes and its parts may be, and how much may wait for one peer. All are
- * limits of one node, never part of replicated state.
+ * Timeouts and sizes of the transport between nodes. They are local to a node, never replicated.
  */
 import type { NodeLimits } from '../config/limits.ts';
 
-/** Bounds of a link transport. */
 export interface TransportLimits {
-  /** From dialling or accepting to a proven peer. */
+  /** Timeout from dialling or accepting to the end of the handshake. */
   readonly handshakeMs: number;
-  /** What a peer may send before it has proved the secret. */
+  /** Bytes that a peer may send before it is authenticated. */
   readonly unauthenticatedBytes: number;
-  /** Accepted links that have not proved the secret yet; beyond these the oldest of them is closed. */
+  /** Maximum accepted links that are not yet authenticated. Beyond it, the oldest is closed. */
   readonly unauthenticatedLinks: number;
-  /** One frame, header included. */
+  /** Maximum size of a frame, including its header. */
   readonly frameBytes: number;
-  /** The longest message that this node asks for: longer frames come in parts. 0: any. */
+  /** The largest message that this node accepts. Larger frames are fragmented. 0 means no limit. */
   readonly messageBytes: number;
   /** Bulk and snapshot frames enter the link only while less than this is buffered in it. */
   readonly windowBytes: number;
-  /** Bulk frames waiting for one peer; a single frame may be larger when nothing else waits. */
+  /** Maximum queued bulk bytes per peer. A single frame may exceed it. */
   readonly bulkQueueBytes: number;
-  /** Snapshot frames waiting for one peer. */
+  /** Maximum queued snapshot bytes per peer. */
   readonly snapshotQueueBytes: number;
-  /** How often a waiting lane looks at its link again where the link does not say that it has drained. */
+  /** Polling interval for links that do not report when they have drained. */
   readonly drainPollMs: number;
-  /** After so long a silence a link is pinged. */
+  /** A link that is silent for this long is pinged. */
   readonly heartbeatMs: number;
-  /** After so many silent heartbeats a link is closed. */
+  /** A link is closed after this many silent heartbeats. */
   readonly missedHeartbeats: number;
-  /** First pause of a redial; doubles up to `redialMaxMs`. */
+  /** Initial redial backoff. It doubles up to `redialMaxMs`. */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
 }
 
-/** Long frames come in parts of this size: each is a sign of life, which a long one delays, and none holds the loop. */
+/**
+ * Fragment size. Fragments keep a large frame from blocking the event loop or looking like a silent
+ * peer.
+ */
 const PART_BYTES = 1024 * 1024;
 
-/** What no operator sets. */
+/** Limits that are not configurable. */
 const FIXED = {
   handshakeMs: 3_000,
   unauthenticatedBytes: 4 * 1024,
@@ -51,7 +50,7 @@ const FIXED = {
   redialMaxMs: 2_000,
 };
 
-/** The limits of a node's transport. `longest` is the longest message of the runtime, where there is one. */
+/** `longest` is the runtime's maximum message size, if it has one. */
 export function transportLimits(node: NodeLimits, longest: number = PART_BYTES): TransportLimits {
   return {
     ...FIXED,

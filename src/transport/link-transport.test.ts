@@ -14,7 +14,7 @@ testTransport('a narrow virtual network', async () =>
   virtualMedium({ seed: 2, bytesPerMs: 1_000 }),
 );
 
-/** A dialer whose links can go dead: what is sent and said on them vanishes, on both sides. */
+/** A dialer whose links can silently drop all traffic and events, on both sides. */
 function mutableDialer(inner: Dialer): { dialer: Dialer; mute(): void } {
   const muted: { dead: boolean }[] = [];
   const dialer: Dialer = {
@@ -59,7 +59,7 @@ const HELLO: Hello = {
   role: 'voter',
 };
 
-/** Node `number` as a process; its links can be muted, and its boot stays 1 whatever happens. */
+/** Starts node `number`. Its links can be muted, and its boot is always 1. */
 function startNode(
   world: ReturnType<typeof createVirtualWorld>,
   number: number,
@@ -93,20 +93,20 @@ function startNode(
 const ONE = [{ node: 1, url: 'http://node-1' }];
 const TWO = [{ node: 2, url: 'http://node-2' }];
 
-test('a peer that dials again has lost the connection that it dialled before', () => {
+test("a peer's new dial replaces the connection that it dialled before", () => {
   const world = createVirtualWorld(1);
   const one = startNode(world, 1);
   const two = startNode(world, 2);
   two.transport.setPeers(ONE);
   world.run(1_000);
-  // Node 2 forgets its connection without a word, and node 1 has no reason to doubt it yet.
+  // Node 2 silently loses its connection, and node 1 has not noticed yet.
   two.mute();
   two.forget().setPeers(ONE);
   world.run(100);
   expect(one.log).toEqual(['up at 0', 'down at 10: replaced by a newer connection', 'up at 10']);
 });
 
-test('a peer that dials while this node believes in its own dial is let in when that is suspect', () => {
+test('an incoming connection replaces an outgoing one only once that is suspect', () => {
   const world = createVirtualWorld(1);
   const one = startNode(world, 1);
   const two = startNode(world, 2);
@@ -124,7 +124,7 @@ test('a peer that dials while this node believes in its own dial is let in when 
   expect(again.peers().length).toBe(1);
 });
 
-test('one that is closed leaves no timer behind, which would hold up the end of the process', () => {
+test('a closed transport leaves no timer that would keep the process alive', () => {
   const { platform, dialer } = createVirtualWorld(4).createProcess('alone');
   const { timers } = platform;
   const open = new Set<TimerHandle>();

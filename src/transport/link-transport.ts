@@ -1,14 +1,14 @@
 /**
- * Which connection is kept when two nodes have dialled each other, and which strangers are cut off; `limits.ts` says
- * how many may stay. There is one proven connection to each peer, whoever dialled it.
+ * The `Transport` over links. It maintains one authenticated connection per peer.
  *
- * Both sides may dial, so two connections can come up at once. Rules, the same on both sides:
+ * Both sides may dial, so two connections can appear together. Both sides apply the same rules:
  *
- * - a newer boot of a replica replaces what is left of an older one; an older boot is refused;
- * - a connection that is up and alive stays, and a second one is refused as a duplicate (after a ping to the first, so
- *   that a dead one is found sooner), unless the same peer dialled both: it would not have dialled with the first alive;
- * - when both are being made, the one that the smaller replica id dialled is kept. The dialer decides, since it hears
- *   first that both sides have proved themselves.
+ * - A newer boot of a replica replaces the connection of an older one. An older boot is refused.
+ * - A live connection stays, and a second one is refused as a duplicate. The first is pinged, to
+ *   detect sooner if it is dead. If the peer dialled both, the second wins, because the peer
+ *   considers the first dead.
+ * - If both are in the handshake, the one dialled by the smaller replica id wins. The dialer
+ *   decides, because it learns first that both sides are authenticated.
  */
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../platform/links.ts';
@@ -25,14 +25,11 @@ import {
 } from './contract.ts';
 import { handshakeKey, incompatibility } from './handshake.ts';
 import type { TransportLimits } from './limits.ts';
-import { type Origin, PeerLink, type PeerLinkOwner } from './peer-link.ts';
+import { type MutableStats, type Origin, PeerLink, type PeerLinkOwner } from './peer-link.ts';
 import { PendingLink, type PendingOwner } from './pending-link.ts';
 import { type RedialOwner, RedialTarget } from './redial.ts';
 import type { Refusal } from './refusal.ts';
-import { ReportedRefusals } from './reported-refusals.ts';
-import { type MutableStats, newStats } from './stats.ts';
 
-/** What a link transport is made of. */
 export interface LinkTransportOptions {
   readonly dialer: Dialer;
   readonly platform: Platform;
@@ -58,7 +55,13 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   readonly limits: TransportLimits;
   readonly platform: Platform;
   readonly key: Uint8Array;
-  readonly stats: MutableStats = newStats();
+  readonly stats: MutableStats = {
+    framesSent: 0,
+    framesReceived: 0,
+    bytesSent: 0,
+    bytesReceived: 0,
+    framesDropped: 0,
+  };
   cluster = 0;
   readonly #dialer: Dialer;
   readonly #logger: Logger;
@@ -70,8 +73,11 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   #closed = false;
   #beat: TimerHandle | null = null;
   #connections = 0;
-  /** Links with frames are looked at in the next turn, and in a while. */
-  #goingOn = false;
+  /**
+   * Whether a resume of blocked links is scheduled: for the next event-loop iteration, or after the
+   * poll interval.
+   */
+  #resumeScheduled = false;
   #polling = false;
 
   constructor(options: LinkTransportOptions) {
@@ -109,7 +115,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     if (this.#closed || this.#handler === null) {
       pending.cancel('not serving');
     } else {
-      this.#makeRoom();
+      this.#evictUnauthenticated();
       this.#pending.set(pending, null);
     }
     return pending;
@@ -134,7 +140,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const self = this.hello();
     for (const link of [...this.#peers.values()]) {
       const reason = incompatibility(self, link.peer.hello);
-      if (reason === null) link.sayHello(self);
+      if (reason === null) link.sendHello(self);
       else link.refuse({ duplicate: false, reason });
     }
   }
@@ -142,7 +148,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // A timer that is left would hold up the end of the process.
+    // A pending timer would keep the process alive.
     if (this.#beat !== null) this.platform.timers.cancel(this.#beat);
     for (const target of this.#targets) target.stop();
     for (const pending of this.#pending.keys()) pending.cancel('the node is leaving');
@@ -152,7 +158,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     this.#peers.clear();
   }
 
-  // What targets need.
+  // RedialOwner.
 
   connected(node: number): boolean {
     for (const link of this.#peers.values()) if (link.peer.hello.node === node) return true;
@@ -165,7 +171,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     pending.attach(this.#dialer.dial(target.url, pending));
   }
 
-  // What pending links need.
+  // PendingOwner.
 
   hello(): Hello {
     const self = must(this.#handler, 'a transport is started before it is used').hello();
@@ -200,9 +206,9 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
       handler.down(old.peer, REPLACED, false);
     }
     this.#logger.debug('peer connected', { peer: hello.node, by: origin.side, at: origin.label });
-    // The handshake may have been under way while this node founded or joined a cluster.
+    // This node may have bootstrapped or joined a cluster during the handshake.
     const now = this.hello();
-    if (now.cluster !== self.cluster || now.pristine !== self.pristine) peer.sayHello(now);
+    if (now.cluster !== self.cluster || now.pristine !== self.pristine) peer.sendHello(now);
     if (!this.#closed) handler.up(peer.peer);
     return peer;
   }
@@ -217,7 +223,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     if (refused) this.#report(pending.label, reason);
   }
 
-  // What peer links need.
+  // PeerLinkOwner.
 
   frame(link: PeerLink, lane: Lane, bytes: Uint8Array): void {
     must(this.#handler).frame(link.peer, lane, bytes);
@@ -249,10 +255,10 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
 
   blocked(link: PeerLink): void {
     const { timers } = this.platform;
-    if (link.ready && !this.#goingOn) {
-      this.#goingOn = true;
+    if (link.ready && !this.#resumeScheduled) {
+      this.#resumeScheduled = true;
       timers.soon(() => {
-        this.#goingOn = false;
+        this.#resumeScheduled = false;
         this.#resume();
       });
     } else if (!link.ready && !this.#polling) {
@@ -291,15 +297,15 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   }
 
   /**
-   * When too many strangers are connected the one that has had the longest time to prove itself goes, not the newest:
-   * so that whoever opens connections and says nothing keeps no peer out.
+   * Closes the oldest unauthenticated link when there are too many. Closing the newest would let
+   * idle connections lock out real peers.
    */
-  #makeRoom(): void {
-    const strangers = [...this.#pending.keys()].filter(
+  #evictUnauthenticated(): void {
+    const unauthenticated = [...this.#pending.keys()].filter(
       ({ side, accepted }) => side === 'acceptor' && accepted === null,
     );
-    if (strangers.length < this.limits.unauthenticatedLinks) return;
-    const oldest = strangers[0]!;
+    if (unauthenticated.length < this.limits.unauthenticatedLinks) return;
+    const oldest = unauthenticated[0]!;
     this.#pending.delete(oldest);
     oldest.cancel('too many unauthenticated connections');
   }
@@ -322,4 +328,31 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
 function isRival(pending: PendingLink, hello: Hello): boolean {
   const accepted = pending.accepted;
   return accepted !== null && accepted.replica === hello.replica && accepted.boot === hello.boot;
+}
+
+/** When this many refusals are remembered, the set is cleared. */
+const MAX_REPORTED_REFUSALS = 64;
+
+/**
+ * Deduplicates refusals since the last connection, so that a peer that keeps retrying does not
+ * flood the log.
+ */
+class ReportedRefusals {
+  readonly #reported = new Set<string>();
+
+  /**
+   * Whether this refusal is not yet reported. The remote port is ignored, because it changes with
+   * each attempt.
+   */
+  isNew(url: string, reason: string): boolean {
+    const key = `${url.includes('/') ? url : url.replace(/:\d+$/, '')} ${reason}`;
+    if (this.#reported.has(key)) return false;
+    if (this.#reported.size >= MAX_REPORTED_REFUSALS) this.#reported.clear();
+    this.#reported.add(key);
+    return true;
+  }
+
+  forget(): void {
+    this.#reported.clear();
+  }
 }

@@ -1,18 +1,16 @@
 /**
- * What goes first to a peer whose connection is full: votes and heartbeats, then entries, then snapshots; `limits.ts`
- * says how much may wait. Control frames enter the link at once; bulk and snapshot frames wait in bounded queues while
- * the link has a window's worth buffered, so that a control frame never stands behind more than one window and one
- * frame (rule R11). A snapshot frame goes only when no bulk frame waits.
+ * Prioritises the outgoing frames of one link: control, then bulk, then snapshot. Control frames
+ * enter the link immediately. The others wait in bounded queues while the link has a full window
+ * buffered, so a control frame waits for at most one window and one frame (rule R11).
  */
 import type { Link } from '../platform/links.ts';
 import type { Lane } from './contract.ts';
 import { FrameKind } from './frames.ts';
 import type { TransportLimits } from './limits.ts';
-import type { LateMessage } from './parts.ts';
+import type { LazyMessage } from './parts.ts';
 
-type Message = Uint8Array | LateMessage;
+type Message = Uint8Array | LazyMessage;
 
-/** A queue of messages with its size in bytes. */
 class MessageQueue {
   bytes = 0;
   readonly #limit: number;
@@ -27,7 +25,7 @@ class MessageQueue {
     return this.bytes === 0;
   }
 
-  /** Whether `count` more bytes fit; a single message always does, however large. */
+  /** An empty queue admits a message of any size. */
   admits(count: number): boolean {
     return this.bytes === 0 || this.bytes + count <= this.#limit;
   }
@@ -51,13 +49,12 @@ class MessageQueue {
   }
 }
 
-/** Sends frames over one link, by lane. */
 export class Outbox {
   readonly #link: Link;
   readonly #window: number;
   readonly #bulk: MessageQueue;
   readonly #snapshot: MessageQueue;
-  #rests = false;
+  #paused = false;
 
   constructor(link: Link, limits: TransportLimits) {
     this.#link = link;
@@ -71,28 +68,27 @@ export class Outbox {
     return !this.#bulk.empty || !this.#snapshot.empty;
   }
 
-  /** Whether one of them could go now. */
+  /** Whether a waiting frame could be sent now. */
   get ready(): boolean {
-    return this.waiting && this.#hasRoom();
+    return this.waiting && this.#hasCapacity();
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     return this.#link.bufferedBytes < this.#window;
   }
 
-  /** Bytes waiting on a lane. */
   waitingBytes(lane: Lane): number {
     if (lane === FrameKind.bulk) return this.#bulk.bytes;
     return lane === FrameKind.snapshot ? this.#snapshot.bytes : 0;
   }
 
-  /** Whether a message of `bytes` would be taken on a lane now; asked before the message is built. */
+  /** Whether a lane has capacity for `bytes`. Checked before the message is built. */
   admits(lane: Lane, bytes: number): boolean {
     if (lane === FrameKind.bulk) return this.#bulk.admits(bytes);
     return lane !== FrameKind.snapshot || this.#snapshot.admits(bytes);
   }
 
-  /** Sends a message, or keeps it until the link has room. */
+  /** Sends a message, or queues it until the link has capacity. */
   send(lane: Lane, message: Uint8Array): void {
     if (lane === FrameKind.control) {
       this.#link.send(message);
@@ -102,8 +98,8 @@ export class Outbox {
     this.drain();
   }
 
-  /** Sends messages that are parts of one frame. */
-  sendLate(lane: Lane, messages: readonly LateMessage[]): void {
+  /** Sends the fragments of one frame. */
+  sendParts(lane: Lane, messages: readonly LazyMessage[]): void {
     if (lane === FrameKind.control) {
       for (const message of messages) this.#link.send(message.make());
       return;
@@ -117,18 +113,21 @@ export class Outbox {
     return lane === FrameKind.bulk ? this.#bulk : this.#snapshot;
   }
 
-  /** Moves as much as the window takes. After a part the others wait for `resume`: making many would hold the loop. */
+  /**
+   * Fills the window. It pauses after each fragment until `resume`, because building many would
+   * block the event loop.
+   */
   drain(): void {
-    while (!this.#rests && this.waiting && this.#hasRoom()) {
+    while (!this.#paused && this.waiting && this.#hasCapacity()) {
       const message = (this.#bulk.empty ? this.#snapshot : this.#bulk).shift();
-      this.#rests = 'make' in message;
+      this.#paused = 'make' in message;
       this.#link.send('make' in message ? message.make() : message);
     }
   }
 
-  /** Goes on in another turn of the loop. */
+  /** Called in a later event-loop iteration. */
   resume(): void {
-    this.#rests = false;
+    this.#paused = false;
     this.drain();
   }
 }

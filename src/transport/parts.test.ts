@@ -1,4 +1,4 @@
-/** Frames to a peer whose runtime takes short messages alone. */
+/** Fragmentation for a peer whose runtime limits the message size. */
 
 import { expect, test } from 'vitest';
 import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
@@ -29,7 +29,7 @@ function helloOf(node: number): Hello {
   };
 }
 
-test('come in parts that fit, in order, and whole; the other way nothing is cut', () => {
+test('large frames are fragmented and reassembled in order, only towards the limited peer', () => {
   const world = createVirtualWorld(1);
   const longest = [0, 0];
   const received: [node: number, lane: number, payload: Uint8Array][] = [];
@@ -65,7 +65,7 @@ test('come in parts that fit, in order, and whole; the other way nothing is cut'
     process.listen(`http://node-${node}`, (link, remote) => transport.accept(link, remote));
     return transport;
   });
-  // Node 2 dials, so that what comes to it is seen above.
+  // Node 2 dials, so that the wrapper above sees its incoming messages.
   transports[1]!.setPeers([{ node: 1, url: 'http://node-1' }]);
   world.run(1_000);
   const large = Uint8Array.from({ length: 1_000_000 }, (_, i) => i * 7);
@@ -94,7 +94,7 @@ test('come in parts that fit, in order, and whole; the other way nothing is cut'
   expect(here.map(([, , { length }]) => length)).toEqual([1_000_001]);
 });
 
-test('parts are refused that say another size than they have, or one beyond a frame', () => {
+test('fragments with a wrong or excessive frame size are refused', () => {
   const template = new Uint8Array(FRAME_HEADER_BYTES);
   const parts = cutFrame(
     template,

@@ -1,42 +1,42 @@
 /**
- * Cuts long messages between nodes into several, and puts them together there; `limits.ts` says how long each is. Some
- * runtimes take no longer ones, and no turn of the loop has to copy all of a large entry.
+ * Fragments large frames and reassembles them. Some runtimes limit the message size, and fragments
+ * avoid copying a large entry in one event-loop iteration.
  */
 import { malformed } from '../wire/bytes.ts';
 import { getU53, setU53 } from '../wire/u53.ts';
 import { FRAME_HEADER_BYTES, FrameKind, joinFrame } from './frames.ts';
 
-/** No peer needs shorter ones. */
-const LEAST_BYTES = 64 * 1024;
-/** Before the bytes of a part: its lane, and the bytes of the whole frame. */
+/** Lower bound for a peer's message size limit. */
+const MIN_MESSAGE_BYTES = 64 * 1024;
+/** A fragment starts with its lane and the size of the whole frame. */
 const PART_HEADER_BYTES = 9;
 const NOTHING: readonly Uint8Array[] = [];
 
-/** A message that is made when its turn comes. */
-export interface LateMessage {
+/** A message that is built only when it is sent. */
+export interface LazyMessage {
   readonly length: number;
   make(): Uint8Array;
 }
 
-/** The messages that carry the frame of `parts` to a peer that takes no longer ones than `most` bytes. `all`: see `joinFrame`. */
+/** Splits the frame of `parts` into messages of at most `maxBytes`. For `all`, see `joinFrame`. */
 export function cutFrame(
   template: Uint8Array,
   lane: number,
   parts: readonly Uint8Array[],
-  most: number,
+  maxBytes: number,
   all: boolean,
-): LateMessage[] {
-  const size = Math.max(most, LEAST_BYTES) - FRAME_HEADER_BYTES - PART_HEADER_BYTES;
-  // What the checksum covers wholly is summed message by message, not in one go.
+): LazyMessage[] {
+  const size = Math.max(maxBytes, MIN_MESSAGE_BYTES) - FRAME_HEADER_BYTES - PART_HEADER_BYTES;
+  // A fully checksummed payload is checksummed per fragment.
   const isWhole = all || parts.length === 1;
-  // Fields before entries and chunks may stand in memory that is used again.
+  // The first part is copied now, because the caller may reuse its buffer.
   const fields = isWhole ? NOTHING : parts.slice(0, 1);
   const pieces = [joinFrame(template, lane as FrameKind, fields), ...parts.slice(fields.length)];
   const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
   const header = new Uint8Array(PART_HEADER_BYTES);
   header[0] = lane;
   setU53(new DataView(header.buffer), 1, bytes);
-  const messages: LateMessage[] = [];
+  const messages: LazyMessage[] = [];
   for (let left = bytes; left > 0; ) {
     const length = Math.min(size, left);
     left -= length;
@@ -62,17 +62,17 @@ function take(pieces: Uint8Array[], count: number): Uint8Array[] {
   return taken;
 }
 
-/** Puts frames together again, each part when it comes; parts of different lanes may come between each other. */
+/** Reassembles frames. Fragments of different lanes may be interleaved. */
 export class PartCollector {
-  readonly #most: number;
+  readonly #maxBytes: number;
   readonly #lanes: Map<number, { readonly frame: Uint8Array; length: number }> = new Map();
 
-  /** `most`: bytes of a whole frame. */
-  constructor(most: number) {
-    this.#most = most;
+  /** `maxBytes` limits the size of a whole frame. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
-  /** Takes a part; gives the frame when it was the last one. Throws `BAD_REQUEST` for parts of no frame. */
+  /** Returns the frame after its last fragment. Throws `BAD_REQUEST` for an invalid fragment. */
   add(payload: Uint8Array): Uint8Array | null {
     if (payload.length <= PART_HEADER_BYTES) throw malformed('empty frame part');
     const lane = payload[0]!;
@@ -88,7 +88,7 @@ export class PartCollector {
   }
 
   #begin(lane: number, bytes: number): { readonly frame: Uint8Array; length: number } {
-    if (lane > FrameKind.snapshot || bytes > this.#most)
+    if (lane > FrameKind.snapshot || bytes > this.#maxBytes)
       throw malformed('parts that do not form a frame');
     const begun = { frame: new Uint8Array(bytes), length: 0 };
     this.#lanes.set(lane, begun);

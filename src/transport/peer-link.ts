@@ -1,11 +1,11 @@
 /**
- * Pings a connected peer, gives it up when it is silent (`limits.ts` says when), and refuses frames that are not its
- * own.
+ * An authenticated connection to a peer: sends and validates frames, and detects silence with
+ * pings.
  */
 import type { Link } from '../platform/links.ts';
 import { assert } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { type Hello, type Lane, SILENT } from './contract.ts';
+import { type Hello, type Lane, SILENT, type TransportStats } from './contract.ts';
 import {
   clustersAgree,
   FRAME_HEADER_BYTES,
@@ -26,30 +26,30 @@ import type { TransportLimits } from './limits.ts';
 import { Outbox } from './outbox.ts';
 import { cutFrame, PartCollector } from './parts.ts';
 import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
-import type { MutableStats } from './stats.ts';
 
 const NOTHING: readonly Uint8Array[] = [];
 
-/** What a peer link tells the transport. */
+/** Counters since the transport started. They exclude the transport's own frames. */
+export type MutableStats = { -readonly [K in keyof TransportStats]: number };
+
+/** The transport's callbacks. */
 export interface PeerLinkOwner {
   readonly limits: TransportLimits;
   readonly stats: MutableStats;
   /** Cluster id of this node, 0 while it belongs to none. */
   readonly cluster: number;
   frame(link: PeerLink, lane: Lane, bytes: Uint8Array): void;
-  /** The peer said a fresh hello; null when it is still welcome. */
+  /** The peer sent an updated hello. Returns null to admit it again. */
   renewed(link: PeerLink, hello: Hello): Refusal | null;
-  /** The link is finished. */
   ended(link: PeerLink, reason: string, clean: boolean): void;
-  /** This side, or the peer, refuses to go on; `ended` follows. */
+  /** Either side refused the connection. `ended` follows. */
   refused(link: PeerLink, refusal: Refusal): void;
-  /** Frames wait, for room in the link or for another turn of the loop. */
+  /** Frames are waiting for capacity in the link, or for the next event-loop iteration. */
   blocked(link: PeerLink): void;
 }
 
-/** How a connection came about. */
 export interface Origin {
-  /** What this node was. */
+  /** This node's side. */
   readonly side: Side;
   /** The URL that was dialled, or the remote address. */
   readonly label: string;
@@ -57,13 +57,12 @@ export interface Origin {
   readonly version: number;
 }
 
-/** The `Peer` that handlers see; its hello is replaced when the peer says a fresh one. */
+/** The `Peer` that handlers see. Its hello is replaced on each update. */
 export interface ConnectedPeer {
   hello: Hello;
   readonly connection: number;
 }
 
-/** A connection to a peer that has proved the secret. */
 export class PeerLink {
   readonly peer: ConnectedPeer;
   readonly origin: Origin;
@@ -74,7 +73,7 @@ export class PeerLink {
   #parts: PartCollector | null = null;
   #template: Uint8Array;
   #open = true;
-  /** Whether anything came since the last heartbeat. */
+  /** Whether anything arrived since the last heartbeat. */
   #heard = true;
   #missed = 0;
 
@@ -95,17 +94,16 @@ export class PeerLink {
     this.#template = this.#newTemplate(self.cluster);
   }
 
-  /** True when nothing came for two heartbeats: probably dead, but not given up yet. */
+  /** True after two silent heartbeats: the peer is probably dead, but not yet disconnected. */
   get suspect(): boolean {
     return this.#missed >= 2;
   }
 
-  /** Whether frames wait for room in the link. */
   get waiting(): boolean {
     return this.#outbox.waiting;
   }
 
-  /** Whether a frame that waits could go now. */
+  /** Whether a waiting frame could be sent now. */
   get ready(): boolean {
     return this.#outbox.ready;
   }
@@ -128,7 +126,7 @@ export class PeerLink {
     if (bytes <= messageBytes) {
       this.#outbox.send(lane, joinFrame(this.#template, lane, parts, all));
     } else {
-      this.#outbox.sendLate(lane, cutFrame(this.#template, lane, parts, messageBytes, all));
+      this.#outbox.sendParts(lane, cutFrame(this.#template, lane, parts, messageBytes, all));
     }
     const { stats } = this.#owner;
     stats.framesSent++;
@@ -137,32 +135,30 @@ export class PeerLink {
     return true;
   }
 
-  /** Moves waiting frames into the link as far as it has room. */
+  /** Moves waiting frames into the link while it has capacity. */
   drain(): void {
     if (!this.#open) return;
     this.#outbox.drain();
     if (this.#outbox.ready) this.#owner.blocked(this);
   }
 
-  /** The same in a turn of its own. */
+  /** Like `drain`, in a new event-loop iteration. */
   resume(): void {
     if (this.#open) this.#outbox.resume();
   }
 
-  /** Tells the peer what this node says of itself now. */
-  sayHello(self: Hello): void {
+  sendHello(self: Hello): void {
     this.#template = this.#newTemplate(self.cluster);
     this.#sendOwn(FrameKind.hello, [encodeHello(self)]);
   }
 
-  /** Asks for a sign of life. */
   ping(): void {
     this.#sendOwn(FrameKind.ping, NOTHING);
   }
 
   /**
-   * Called once per heartbeat. Counts heartbeats, not time: after a suspension one late heartbeat counts once, and what
-   * the peer sent meanwhile is read before the next one (rule T1).
+   * Called once per heartbeat. It counts heartbeats instead of time, so a process pause counts
+   * once, and pending messages are read before the next one (rule T1).
    */
   beat(): void {
     if (this.#heard) {
@@ -178,7 +174,6 @@ export class PeerLink {
     }
   }
 
-  /** One message from the link. */
   receive(bytes: Uint8Array): void {
     if (!this.#open) return;
     this.#heard = true;
@@ -199,14 +194,14 @@ export class PeerLink {
     if (this.#outbox.waiting) this.drain();
   }
 
-  /** The link has closed by itself. */
+  /** The underlying link closed. */
   lost(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
     this.#owner.ended(this, reason, false);
   }
 
-  /** Says why, closes, and reports both. */
+  /** Sends the reason, closes the link, and notifies the owner. */
   refuse(refusal: Refusal): void {
     if (!this.#open) return;
     this.#sendOwn(FrameKind.refuse, [encodeRefusal(refusal)]);
@@ -214,7 +209,7 @@ export class PeerLink {
     this.#end(refusal.reason, false);
   }
 
-  /** Closes without a report; with a goodbye when this node leaves. */
+  /** Closes without notifying the owner. `goodbye` signals a clean shutdown to the peer. */
   close(reason: string, goodbye: boolean): void {
     if (!this.#open) return;
     if (goodbye) this.#sendOwn(FrameKind.goodbye, NOTHING);

@@ -1,10 +1,10 @@
 /**
- * Whether a node that connects is let in: runs the handshake over one link, within the time and bytes of `limits.ts`,
- * and makes it a `PeerLink`.
+ * Runs the handshake on one link, within limits on time and bytes, and turns it into a `PeerLink`.
  */
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Link, LinkEvents, LinkProblem } from '../platform/links.ts';
 import { must } from '../wire/assert.ts';
+import { equalBytes } from '../wire/equal-bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { Hello } from './contract.ts';
 import {
@@ -21,7 +21,6 @@ import {
   commonProtocol,
   decodeIntroduction,
   encodeIntroduction,
-  equalInConstantTime,
   handshakeProof,
   type Introduction,
   incompatibility,
@@ -33,31 +32,31 @@ import type { TransportLimits } from './limits.ts';
 import type { Origin, PeerLink } from './peer-link.ts';
 import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 
-/** What a pending link asks and tells the transport. */
+/** The transport's callbacks. */
 export interface PendingOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
   readonly key: Uint8Array;
   hello(): Hello;
-  /** Whether a peer that has proved the secret on this link is welcome. */
+  /** Decides whether to admit an authenticated peer. */
   judge(pending: PendingLink, hello: Hello): Refusal | null;
-  /** Both sides agree: makes the peer link, which takes over the link's messages. */
+  /** Creates the peer link, which receives all further messages. */
   connect(pending: PendingLink, link: Link, origin: Origin, self: Hello, hello: Hello): PeerLink;
-  /** The link is finished without a peer. `refusal` is null when it just failed. */
+  /** The handshake failed. `refusal` is null unless one side refused. */
   failed(pending: PendingLink, refusal: Refusal | null, reason: string): void;
 }
 
-/** What the next message must be. */
+/** The next expected message. */
 type Stage = 'opening' | 'start' | 'challenge' | 'proof' | 'accept' | 'ready' | 'done';
 
 const NOTHING: readonly Uint8Array[] = [];
 const SECRETS_DIFFER = 'the Raft secrets differ: set the same secretRaft on all nodes';
 
-/** One side of a handshake. Give it the link right after creating it. */
+/** One side of a handshake. Call `attach` right after creating it. */
 export class PendingLink implements LinkEvents {
   readonly side: Side;
   readonly label: string;
-  /** Number of the node that is meant, 0 when anybody is. */
+  /** The expected node id; 0 accepts any. */
   readonly expected: number;
   readonly #owner: PendingOwner;
   readonly #timer: TimerHandle;
@@ -79,7 +78,7 @@ export class PendingLink implements LinkEvents {
     this.#stage = side === 'dialer' ? 'opening' : 'start';
     this.#nonce = new Uint8Array(NONCE_BYTES);
     owner.platform.entropy.fill(this.#nonce);
-    this.#timer = owner.platform.timers.after(owner.limits.handshakeMs, () => this.#tooLate());
+    this.#timer = owner.platform.timers.after(owner.limits.handshakeMs, () => this.#timeOut());
   }
 
   attach(link: Link): void {
@@ -87,7 +86,7 @@ export class PendingLink implements LinkEvents {
     link.limitIncoming?.(this.#owner.limits.unauthenticatedBytes);
   }
 
-  /** The hello of a peer that was accepted and has only to confirm; null before. */
+  /** The hello of an admitted peer whose `ready` is outstanding; otherwise null. */
   get accepted(): Hello | null {
     return this.#stage === 'ready' ? this.#hello : null;
   }
@@ -116,7 +115,7 @@ export class PendingLink implements LinkEvents {
     this.refuse(hint ? `${detail}: ${hint}` : detail);
   }
 
-  /** Ends the handshake; the other side hears why. */
+  /** Aborts the handshake and sends the reason to the other side. */
   refuse(reason: string, duplicate: boolean = false): void {
     if (!this.#finish()) return;
     const refusal = { duplicate, reason };
@@ -126,7 +125,7 @@ export class PendingLink implements LinkEvents {
     this.#owner.failed(this, refusal, reason);
   }
 
-  /** Ends the handshake without a report. */
+  /** Aborts the handshake without notifying the owner. */
   cancel(reason: string): void {
     if (this.#finish()) must(this.#link).close(reason);
   }
@@ -148,55 +147,52 @@ export class PendingLink implements LinkEvents {
 
   #step(kind: number, payload: Uint8Array): void {
     try {
-      if (kind === FrameKind.start && this.#stage === 'start') this.#start(payload);
-      else if (kind === FrameKind.challenge && this.#stage === 'challenge') this.#answer(payload);
-      else if (kind === FrameKind.proof && this.#stage === 'proof') this.#accept(payload);
-      else if (kind === FrameKind.accept && this.#stage === 'accept') this.#confirm(payload);
+      if (kind === FrameKind.start && this.#stage === 'start') this.#onStart(payload);
+      else if (kind === FrameKind.challenge && this.#stage === 'challenge')
+        this.#onChallenge(payload);
+      else if (kind === FrameKind.proof && this.#stage === 'proof') this.#onProof(payload);
+      else if (kind === FrameKind.accept && this.#stage === 'accept') this.#onAccept(payload);
       else if (kind === FrameKind.ready && this.#stage === 'ready') this.#connect();
       else this.refuse('unexpected handshake message');
     } catch (error) {
-      // Malformed bytes. Once connected, an error is the handler's own and none of ours to swallow.
+      // Refuse malformed input. Once connected, errors come from the handler and must propagate.
       if (!(error instanceof QuorliteError) || this.#stage === 'done') throw error;
       this.refuse(error.message);
     }
   }
 
-  /** Acceptor: somebody dialled. */
-  #start(payload: Uint8Array): void {
-    if (!this.#meet(payload)) return;
+  #onStart(payload: Uint8Array): void {
+    if (!this.#readIntroduction(payload)) return;
     this.#introduce(FrameKind.challenge);
     this.#stage = 'proof';
   }
 
-  /** Dialer: the acceptor has said who it is. */
-  #answer(payload: Uint8Array): void {
-    if (!this.#meet(payload)) return;
+  #onChallenge(payload: Uint8Array): void {
+    if (!this.#readIntroduction(payload)) return;
     this.#send(FrameKind.proof, [this.#proof('dialer')]);
     this.#stage = 'accept';
   }
 
-  /** Acceptor: the dialer's proof. */
-  #accept(payload: Uint8Array): void {
+  #onProof(payload: Uint8Array): void {
     if (!this.#admit('dialer', payload)) return;
     this.#send(FrameKind.accept, [this.#proof('acceptor')]);
     this.#stage = 'ready';
   }
 
-  /** Dialer: the acceptor's proof. */
-  #confirm(payload: Uint8Array): void {
+  #onAccept(payload: Uint8Array): void {
     if (!this.#admit('acceptor', payload)) return;
     this.#send(FrameKind.ready, NOTHING);
     this.#connect();
   }
 
   #introduce(kind: FrameKind): void {
-    // The acceptor has looked at its hello already, when it met the dialer.
+    // The acceptor already took its hello when it checked the dialer's.
     this.#self ??= this.#owner.hello();
     this.#own = { nonce: this.#nonce, hello: encodeHello(this.#self) };
     this.#send(kind, [encodeIntroduction(this.#own)]);
   }
 
-  #meet(payload: Uint8Array): boolean {
+  #readIntroduction(payload: Uint8Array): boolean {
     this.#self ??= this.#owner.hello();
     this.#other = decodeIntroduction(payload);
     const hello = decodeHello(this.#other.hello);
@@ -212,7 +208,7 @@ export class PendingLink implements LinkEvents {
   }
 
   #admit(side: Side, proof: Uint8Array): boolean {
-    if (!equalInConstantTime(proof, this.#proof(side))) {
+    if (!equalBytes(proof, this.#proof(side))) {
       this.refuse(SECRETS_DIFFER);
       return false;
     }
@@ -253,7 +249,7 @@ export class PendingLink implements LinkEvents {
     this.#owner.failed(this, refusal, refusal.reason);
   }
 
-  #tooLate(): void {
+  #timeOut(): void {
     const reason = `no handshake within ${this.#owner.limits.handshakeMs} ms`;
     if (!this.#finish()) return;
     must(this.#link).close(reason);

@@ -4,7 +4,7 @@ import type { VirtualWorld } from '../runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
 import { RedialTarget, redialPause } from './redial.ts';
 
-/** A target whose dials are written down. */
+/** A target that records its dials. */
 function target(seed = 1): {
   world: VirtualWorld;
   target: RedialTarget;
@@ -35,12 +35,12 @@ function pauses(seed: number): number[] {
   return dials.slice(1).map((at, i) => at - i * 2_000);
 }
 
-test('pauses double up to a bound', () => {
+test('the backoff doubles up to a limit', () => {
   const steps = [1, 2, 3, 4, 5, 6, 7, 8, 1e9].map((n) => redialPause(n, TRANSPORT_LIMITS));
   expect(steps).toEqual([50, 100, 200, 400, 800, 1_600, 2_000, 2_000, 2_000]);
 });
 
-test('each pause is a random one between half and all of it', () => {
+test('jitter makes each pause between half and all of the backoff', () => {
   const seen = [1, 2, 3].map(pauses);
   for (const list of seen) {
     for (const [i, pause] of list.entries()) {
@@ -52,7 +52,7 @@ test('each pause is a random one between half and all of it', () => {
   expect(new Set(seen.map((list) => list.join())).size).toBe(3);
 });
 
-test('a connection that lasted is dialled again at once, one that did not is waited for', () => {
+test('a stable connection is redialled immediately, and a short-lived one after a backoff', () => {
   const { world, dials, target: redial } = target();
   redial.dial();
   redial.settled();
@@ -69,7 +69,7 @@ test('a connection that lasted is dialled again at once, one that did not is wai
   expect(dials.length).toBe(3);
 });
 
-test('a goodbye and a refusal are waited for; a stopped target dials no more', () => {
+test('a goodbye or refusal causes a backoff, and a stopped target never dials', () => {
   const { world, dials, target: redial } = target();
   redial.up();
   world.run(5_000);

@@ -1,19 +1,15 @@
-/**
- * Dials a lost connection to a node again: at once, or later and later, at a random moment; `limits.ts` says how soon.
- */
+/** Redials a peer with exponential backoff and jitter. */
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { TransportLimits } from './limits.ts';
 
-/** What a target needs from the transport. */
 export interface RedialOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
-  /** Whether a connection to the node exists; then nothing is dialled. */
+  /** A connected node is not dialled. */
   connected(node: number): boolean;
   dial(target: RedialTarget): void;
 }
 
-/** A node and where to dial it. */
 export class RedialTarget {
   readonly node: number;
   readonly url: string;
@@ -21,7 +17,7 @@ export class RedialTarget {
   #timer: TimerHandle | null = null;
   #dialling = false;
   #stopped = false;
-  /** Attempts since the last connection that lasted. */
+  /** Attempts since the last stable connection. */
   #attempts = 0;
   #upAt = 0;
 
@@ -31,7 +27,6 @@ export class RedialTarget {
     this.url = url;
   }
 
-  /** Dials now, unless it dials already. */
   dial(): void {
     if (this.#stopped || this.#dialling || this.#owner.connected(this.node)) return;
     this.#cancel();
@@ -40,27 +35,26 @@ export class RedialTarget {
     this.#owner.dial(this);
   }
 
-  /** A dial failed; `refused` when trying again soon would only be refused again. */
+  /** A dial failed. After a refusal, the backoff jumps to its maximum. */
   failed(refused: boolean): void {
     this.#dialling = false;
     if (refused) this.#attempts = Number.MAX_SAFE_INTEGER;
     this.#schedule();
   }
 
-  /** This node's dial became a connection, or was given up because another connection exists. */
+  /** This node's dial succeeded, or was abandoned for another connection. */
   settled(): void {
     this.#dialling = false;
   }
 
-  /** A connection to the node exists. */
   up(): void {
     this.#upAt = this.#owner.platform.clock.monotonicMs();
     this.#cancel();
   }
 
   /**
-   * The connection is gone. One that lasted is dialled again at once; one that came and went goes on waiting, so that
-   * two nodes cannot spin; one that ended with a goodbye waits, too.
+   * A stable connection is redialled immediately. A short-lived one continues the backoff, so that
+   * two nodes cannot spin. A clean shutdown also waits.
    */
   down(clean: boolean): void {
     const lasted = this.#owner.platform.clock.monotonicMs() - this.#upAt;
@@ -70,7 +64,6 @@ export class RedialTarget {
     else this.#schedule();
   }
 
-  /** Never dials again. */
   stop(): void {
     this.#stopped = true;
     this.#cancel();
@@ -96,7 +89,7 @@ export class RedialTarget {
   }
 }
 
-/** The longest pause after so many attempts, milliseconds. */
+/** The backoff in milliseconds, before jitter. */
 export function redialPause(attempts: number, limits: TransportLimits): number {
   let pause = limits.redialMinMs;
   for (let i = 1; i < attempts && pause < limits.redialMaxMs; i++) pause *= 2;

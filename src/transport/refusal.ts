@@ -1,20 +1,22 @@
-/** Why a side ends a connection, as it goes over the wire. The layout holds for all protocol versions. */
+/**
+ * Encoding of the reason for refusing a connection. The layout is the same in all protocol
+ * versions.
+ */
 
-/** A reason to end a connection. */
 export interface Refusal {
-  /** True when another connection to the same peer is kept instead: nothing is wrong. */
+  /** True if another connection to the same peer is used instead, which is not an error. */
   readonly duplicate: boolean;
-  /** A sentence for the log of both sides. */
+  /** Logged by both sides. */
   readonly reason: string;
 }
 
-/** Longest reason, in UTF-8 bytes; what is longer is cut. */
+/** Longer reasons are truncated. */
 const REASON_BYTES = 400;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The payload of a `refuse` frame: one byte, then text. */
+/** The payload of a `refuse` frame: a flag byte, then UTF-8. */
 export function encodeRefusal(refusal: Refusal): Uint8Array {
   const text = encoder.encode(refusal.reason).subarray(0, REASON_BYTES);
   const payload = new Uint8Array(1 + text.length);
@@ -24,8 +26,8 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
 }
 
 /**
- * Reads a `refuse` frame's payload. The sender may have proved nothing, so its text is cut and freed from control
- * characters before it reaches a log.
+ * The sender may be unauthenticated, so the reason is truncated and stripped of control characters
+ * before it is logged.
  */
 export function decodeRefusal(payload: Uint8Array): Refusal {
   const text = decoder.decode(payload.subarray(1, 1 + REASON_BYTES));

@@ -12,7 +12,7 @@ const commands = fc.record({
   fate: fc.constantFrom('kept', 'kept', 'kept', 'cancelled', 'taken back'),
 });
 
-test('an operation that came encoded leaves out just the text above it, and has it again on its own', () => {
+test('a pre-encoded operation omits only repeated SQL, and copy restores it', () => {
   const property = fc.property(fc.array(commands, { minLength: 20 }), (all) => {
     const builder = new BatchBuilder(1);
     let above: string | null = null;

@@ -7,7 +7,7 @@ import { type CommandOutcome, readOutcome, writeOutcome } from './result.ts';
 import { codeName, codeNumber } from './sqlite-codes.ts';
 import { readSqlite } from './sqlite-reading.ts';
 
-test('result codes by name and number', () => {
+test('result codes convert between name and number', () => {
   for (const [name, code] of [
     ['SQLITE_ERROR', 1],
     ['SQLITE_CONSTRAINT', 19],
@@ -21,7 +21,7 @@ test('result codes by name and number', () => {
   expect(codeNumber('SQLITE_NONSENSE')).toBeUndefined();
 });
 
-describe('without a schema, only what is certain', () => {
+describe('constraintOf returns only unambiguous fields', () => {
   const unique = 'UNIQUE constraint failed: ';
   test.each([
     ['UNIQUE', `${unique}t.a`, { kind: 'unique', table: 't', columns: ['a'] }],
@@ -41,21 +41,21 @@ describe('without a schema, only what is certain', () => {
     expect(constraintOf(`SQLITE_CONSTRAINT_${code}`, message)).toEqual(expected);
   });
 
-  test('a code that is about something else', () => {
+  test('other error codes have no constraint', () => {
     expect(constraintOf('SQLITE_ERROR', `${unique}t.a`)).toBeUndefined();
     expect(constraintOf('SQLITE_CONSTRAINT', `${unique}r.id`)?.kind).toBe('unique');
     expect(constraintOf('SQLITE_CONSTRAINT', 'constraint failed')).toBeUndefined();
   });
 });
 
-describe('notes behind an outcome', () => {
+describe('the constraint trailer', () => {
   const plain = new QuorliteError('SQL_CONSTRAINT', 'UNIQUE constraint failed: t.a, t.b', {
     sqliteCode: 'SQLITE_CONSTRAINT_UNIQUE',
   });
   const constraint = { kind: 'unique', table: 't', columns: ['a', 'b'] } as const;
   const error = amendError(plain, { constraint });
 
-  test('stay when the code is read', () => {
+  test('a known constraint survives parsing of the SQLite error', () => {
     expect(withReading(plain, readSqlite)).toMatchObject({
       sqliteErrno: 2067,
       constraint: { kind: 'unique' },
@@ -72,7 +72,7 @@ describe('notes behind an outcome', () => {
     },
   ];
 
-  test.each(outcomes)('come back, and a reader that knows none stops before them', (outcome) => {
+  test.each(outcomes)('round-trips, and older readers stop before it', (outcome) => {
     const out = new ByteWriter(64);
     writeOutcome(out, outcome);
     const { length } = out;

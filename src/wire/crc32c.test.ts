@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { crc32c } from './crc32c.ts';
 
 describe('crc32c', () => {
-  test('the check value of the catalogue', () => {
+  test('matches the standard check value', () => {
     expect(crc32c(new TextEncoder().encode('123456789'))).toBe(0xe3069283);
   });
 

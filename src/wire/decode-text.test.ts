@@ -1,4 +1,7 @@
-/** Text as people save it: marks, encodings, cuts anywhere, and what is refused where. */
+/**
+ * Decoding of text files: byte-order marks, encodings, arbitrary chunk boundaries and error
+ * positions.
+ */
 import { describe, expect, test } from 'vitest';
 import { decodeText, TextDecoding } from './decode-text.ts';
 import { QuorliteError } from './error.ts';
@@ -21,9 +24,9 @@ describe.each([
   ['UTF-16, low byte first', utf16(TEXT, false)],
   ['UTF-16, high byte first', utf16(TEXT, true)],
 ])('%s', (_, bytes) => {
-  test('as a whole', () => expect(decodeText(bytes, 'a.sql')).toBe(TEXT));
+  test('decodes in one piece', () => expect(decodeText(bytes, 'a.sql')).toBe(TEXT));
 
-  test('from a buffer that is filled anew', () => {
+  test('decodes from a reused buffer', () => {
     const decoding = new TextDecoding('a.sql');
     const buffer = Buffer.alloc(3);
     let text = '';
@@ -35,7 +38,7 @@ describe.each([
     expect(text + decoding.push(new Uint8Array(0), true)).toBe(TEXT);
   });
 
-  test('in pieces of every size', () => {
+  test('decodes in chunks of every size', () => {
     for (let size = 1; size < bytes.length; size++) {
       const decoding = new TextDecoding('a.sql');
       let text = '';
@@ -51,21 +54,21 @@ test.each([
   ['UTF-8', utf8.encode('a\x1ab\x1a')],
   ['UTF-16, low byte first', utf16('a\x1ab\x1a', false)],
   ['UTF-16, high byte first', utf16('a\x1ab\x1a', true)],
-])('a Ctrl-Z ends a file and is text elsewhere: %s', (_, bytes) => {
+])('only a trailing Ctrl-Z is removed: %s', (_, bytes) => {
   expect(decodeText(bytes, 'a')).toBe('a\x1ab');
   const decoding = new TextDecoding('a');
   const pieces = Array.from(bytes, (byte) => decoding.push(Uint8Array.of(byte)));
   expect(pieces.join('') + decoding.push(new Uint8Array(0), true)).toBe('a\x1ab');
 });
 
-test('nothing is an empty text, and so is a mark alone', () => {
+test('an empty file or a lone byte-order mark decodes to an empty string', () => {
   expect(decodeText(new Uint8Array(0), 'a')).toBe('');
   expect(decodeText(utf16('', false), 'a')).toBe('');
   expect(decodeText(utf8.encode('\ufeff'), 'a')).toBe('');
   expect(decodeText(utf8.encode('a'), 'a')).toBe('a');
 });
 
-describe('refused, with the place', () => {
+describe('invalid input is refused with its position', () => {
   test.each([
     [
       'a legacy code page',

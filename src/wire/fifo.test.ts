@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Fifo } from './fifo.ts';
 
-test('a queue is an array that is pushed and shifted', () => {
+test('a Fifo behaves like an array with push and shift', () => {
   const word = fc.constantFrom('shift', 'odd', 'take');
   const step = fc.oneof(word, fc.integer({ min: 1, max: 99 }));
   fc.assert(

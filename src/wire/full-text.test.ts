@@ -14,7 +14,7 @@ test.each([
   expect(contentTableOf(`CREATE VIRTUAL TABLE i USING fts5 (v, ${options})`)).toBe(table);
 });
 
-test('content_rowid is another option than content', () => {
+test('content_rowid is not confused with content', () => {
   const sql = 'CREATE VIRTUAL TABLE i USING fts5 (v, content=t, content_r="id")';
   expect(fullTextOption(sql, 'content_rowid')).toBe('id');
 });

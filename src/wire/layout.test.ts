@@ -22,12 +22,12 @@ test.each<[Note, number[]]>([
   [{ type: 'none' }, [0]],
   [{ type: 'order', order: { names: [] } }, [1, 0, 0]],
   [{ type: 'order', order: { rush: true, count: 0, names: ['a'] } }, [1, 5, 0, 1, 1, 97]],
-])('%j has its bytes, and comes back', (note, bytes) => {
+])('%j encodes to the expected bytes and round-trips', (note, bytes) => {
   expect(bytesOf(NOTE, note)).toEqual(bytes);
   expect(NOTE.read(new ByteReader(Uint8Array.from(bytes)))).toStrictEqual(note);
 });
 
-test('any bytes are refused, or are a value that comes back', () => {
+test('arbitrary bytes are refused, or decode to a value that round-trips', () => {
   fc.assert(
     fc.property(fc.uint8Array({ max: 5 }), (bytes) => {
       let note: Note;

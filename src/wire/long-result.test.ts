@@ -42,7 +42,7 @@ it.each<[string, CommandOutcome, number]>([
   ['a statement without rows', done({ type: 'statement', result: written }), 0],
   ['settings', done({ type: 'settings', settings: { keys: 5 } }), 0],
   ['an error', { ok: false, index: 3, error }, 0],
-])('%s: the same bytes, and what they say, in steps', (_, outcome, least) => {
+])('%s: incremental encoding and decoding match the plain functions', (_, outcome, least) => {
   expect(isLongOutcome(outcome)).toBe(least > 0);
   const out = new ByteWriter();
   expect(count(writeLongOutcome(out, outcome)).steps).toBeGreaterThan(least);

@@ -1,4 +1,4 @@
-/** Which part of a migration runs, and which directives are refused. */
+/** Finding the Up section of a migration, and rejecting unsupported directives. */
 import { expect, test } from 'vitest';
 import { findUpSection, upSectionOf } from './migration-sections.ts';
 

@@ -38,7 +38,7 @@ describe('splitStatements', () => {
     expect(splitStatements(text)).toEqual({ statements, rest });
   });
 
-  test('line by line gives what the whole text gives', () => {
+  test('splitting line by line matches splitting the whole text', () => {
     const piece = fc.constantFrom(
       'SELECT 1',
       ';',
@@ -61,7 +61,7 @@ describe('splitStatements', () => {
           statements.push(...split.statements);
           rest = split.rest;
         }
-        // Comments in front of a statement may be dropped with the line that they stand on.
+        // Comments before a statement may be dropped along with their line.
         const bare = (list: readonly string[]): string[] =>
           list.map((sql) =>
             sql

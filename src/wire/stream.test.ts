@@ -55,7 +55,7 @@ function roundTrip<T>(
 }
 
 describe('frames', () => {
-  test('several in one message come back in order', () => {
+  test('several frames in one message round-trip in order', () => {
     const frame = fc.record({
       type: fc.constantFrom(...Object.values(StreamFrame)),
       request: uint,
@@ -96,7 +96,7 @@ describe('frames', () => {
     });
   });
 
-  test('a body that is shorter or longer than what it holds is refused', () => {
+  test('a body whose length does not match its content is refused', () => {
     const input = new ByteReader(new Uint8Array(8));
     input.at = 4;
     expect(() => finishFrame(input, 3)).toThrow(QuorliteError);
@@ -107,7 +107,7 @@ describe('frames', () => {
 });
 
 describe('bodies', () => {
-  test('hello, challenge, welcome, leader', () => {
+  test('hello, challenge, welcome and leader round-trip', () => {
     const hello = fc.record({
       oldest: uint,
       newest: uint,
@@ -145,7 +145,7 @@ describe('bodies', () => {
     );
   });
 
-  test('queries', () => {
+  test('queries round-trip', () => {
     const consistency = fc.oneof(
       fc.constantFrom<StreamConsistency>('linearizable', 'session', 'stale'),
       fc.record({ maxLagMs: fc.double({ min: 0, noNaN: true }) }),
@@ -190,7 +190,7 @@ describe('bodies', () => {
     expect(() => readQuery(new ByteReader(out.view()), out.length)).toThrow('outside');
   });
 
-  test('results and calls', () => {
+  test('results and calls round-trip', () => {
     const width = fc.nat({ max: 5 });
     const result = width.chain((count) =>
       fc.record({
@@ -231,12 +231,12 @@ describe('token proof', () => {
   const keys = deriveTokenKeys(token, salt, verifier.iterations);
   const transcript = proofTranscript(new Uint8Array([1, 2]), new Uint8Array([3]));
 
-  test('the right token proves itself, to and by the verifier', () => {
+  test('the right token authenticates client and server to each other', () => {
     expect(checkTokenProof(verifier, transcript, tokenProof(keys, transcript))).toBe(true);
     expect(serverSignature(keys, transcript)).toEqual(serverSignature(verifier, transcript));
   });
 
-  test('a wrong token, another transcript, a changed or short proof do not', () => {
+  test('a wrong token, a different transcript and a modified proof are rejected', () => {
     const proof = tokenProof(keys, transcript);
     const wrong = deriveTokenKeys(`${token}.`, salt, verifier.iterations);
     expect(checkTokenProof(verifier, transcript, tokenProof(wrong, transcript))).toBe(false);
@@ -251,7 +251,7 @@ describe('token proof', () => {
     }
   });
 
-  test('what a node stores is no proof', () => {
+  test('the stored verifier cannot produce a proof', () => {
     const thief = { ...keys, clientKey: verifier.storedKey };
     expect(checkTokenProof(verifier, transcript, tokenProof(thief, transcript))).toBe(false);
   });

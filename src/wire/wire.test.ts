@@ -38,7 +38,7 @@ const sqlValue = fc.oneof(
   fc.uint8Array(),
 );
 
-/** What becomes of lone surrogates on the way through UTF-8. */
+/** Replaces lone surrogates as UTF-8 encoding does. */
 function wellFormed(text: string): string {
   return new TextDecoder().decode(new TextEncoder().encode(text));
 }
@@ -49,8 +49,8 @@ function written(write: (out: ByteWriter) => void): ByteReader {
   return new ByteReader(out.take());
 }
 
-describe('long texts', () => {
-  // 1.1 million units of two bytes need a longer length than they have units.
+describe('long strings', () => {
+  // 1.1 million two-byte characters need a longer length prefix than their UTF-16 length would.
   const texts = ['x', 'é', '漢', '😀', 'xé😀', '\ud83d'].flatMap((unit) =>
     [16_383, 16_384, 50_000].map((length) => unit.repeat(length)),
   );
@@ -70,9 +70,9 @@ describe('long texts', () => {
     }
   }
 
-  test('come back as they were', expectSame);
+  test('round-trip', expectSame);
 
-  test('also where a runtime decodes them', () => {
+  test('round-trip with a native decoder', () => {
     let decoded = 0;
     speedUpTexts({
       ...quickText,
@@ -91,7 +91,7 @@ describe('long texts', () => {
     expect(() => damaged.text()).toThrow('not valid UTF-8');
   });
 
-  test('step by step', () => {
+  test('round-trip incrementally', () => {
     for (const text of [...texts, `\ufeff${'\ufeff€'.repeat(300_000)}`]) {
       if (!text.isWellFormed()) continue;
       const out = new ByteWriter();
@@ -110,7 +110,7 @@ describe('long texts', () => {
 });
 
 describe('bytes', () => {
-  test('integers, text and blobs come back', () => {
+  test('integers, strings and blobs round-trip', () => {
     fc.assert(
       fc.property(safe, anyText, fc.uint8Array(), (n, text, blob) => {
         const input = written((out) => {
@@ -134,7 +134,7 @@ describe('bytes', () => {
 });
 
 describe('values', () => {
-  test('every SQL value comes back as it was', () => {
+  test('every SQL value round-trips', () => {
     fc.assert(
       fc.property(sqlValue, (value) => {
         expect(readValue(written((out) => writeValue(out, value)))).toEqual(value);
@@ -142,7 +142,7 @@ describe('values', () => {
     );
   });
 
-  test('parameters come back, named and positional', () => {
+  test('named and positional parameters round-trip', () => {
     const lists = fc.oneof(fc.array(sqlValue), fc.dictionary(fc.string(), sqlValue));
     fc.assert(
       fc.property(lists, (params) => {
@@ -171,7 +171,7 @@ describe('values', () => {
 });
 
 describe('entries', () => {
-  test('a record comes back, and any flipped bit is noticed', () => {
+  test('a record round-trips, and any flipped bit is detected', () => {
     fc.assert(
       fc.property(
         safe,
@@ -201,7 +201,7 @@ describe('entries', () => {
   });
 });
 
-test('a batch of commands comes back with its header', () => {
+test('a batch of commands round-trips with its header', () => {
   const builder = new BatchBuilder(1);
   const key = { scope: 'api', key: 'k', hash: new Uint8Array(16).fill(7) };
   builder.begin(5, 1, 1);
@@ -255,7 +255,7 @@ test.each<[string, Operation]>([
   ['openSession', { op: 'openSession', session: 2 ** 52 }],
   ['settings', { op: 'settings', patch: { entryBytes: 5 } }],
   ['tick', { op: 'tick' }],
-])('operation %s comes back', (_name, operation) => {
+])('operation %s round-trips', (_name, operation) => {
   const out = new ByteWriter();
   writeOperation(out, operation);
   expect(decodeOperation(out.take())).toEqual(operation);
@@ -278,7 +278,7 @@ test('every error code crosses the wire with its details', () => {
   }
 });
 
-test('membership and its entries come back', () => {
+test('memberships and membership entries round-trip', () => {
   const members = [{ replica: 2 ** 52, node: 1, url: 'http://x' }];
   const membership = { voters: [1], outgoing: [2], learners: [3], learnersNext: [2], members };
   expect(decodeMembership(encodeMembership(membership))).toEqual(membership);
@@ -299,7 +299,7 @@ test('membership and its entries come back', () => {
   }
 });
 
-test('a message comes back with its entries', () => {
+test('a message round-trips with its entries', () => {
   const message = {
     type: MessageType.append,
     from: 1,
@@ -320,7 +320,7 @@ test('a message comes back with its entries', () => {
   expect(readMessage(written((out) => writeMessage(out, message)))).toEqual(message);
 });
 
-describe('a text that stands above', () => {
+describe('repeated SQL in a batch', () => {
   const first = 'INSERT INTO t VALUES (?)';
   const second = 'DELETE FROM t WHERE a = ?';
 
@@ -331,7 +331,7 @@ describe('a text that stands above', () => {
     return { start, end: builder.bytes, textAt: builder.textAt };
   }
 
-  /** What stands in the log, and each command on its own. */
+  /** Decodes a self-contained copy of each command. */
   function commandsOf(
     builder: BatchBuilder,
     ranges: { start: number; end: number; textAt: number }[],
@@ -343,7 +343,7 @@ describe('a text that stands above', () => {
     });
   }
 
-  test('is left out, and is there again when a command stands alone', () => {
+  test('is omitted, and restored when a command is copied', () => {
     const builder = new BatchBuilder();
     const a = add(builder, 1, first, 1);
     const b = add(builder, 2, first, 2);
@@ -367,7 +367,7 @@ describe('a text that stands above', () => {
     ]);
   });
 
-  test('is written again after a command that was taken back, appended or of another kind', () => {
+  test('is written again after a cancelled, appended or different kind of command', () => {
     const builder = new BatchBuilder();
     builder.begin(5, 1, 1);
     writeExecute(builder.writer, first, [1], false);
@@ -385,7 +385,7 @@ describe('a text that stands above', () => {
     expect([a, c, d, e].map(({ textAt }) => textAt)).toEqual([0, 0, 0, 0]);
   });
 
-  test('is refused where nothing stands above', () => {
+  test('is refused in a command without a predecessor', () => {
     const builder = new BatchBuilder();
     add(builder, 1, first, 1);
     const { start, end } = add(builder, 2, first, 2);

@@ -13,13 +13,13 @@ test.each([
   expect(withoutUser(url)).toBe(shown);
 });
 
-test('no message has the password of a URL', async () => {
+test("no error message contains a URL's password", async () => {
   for (const url of ['ftp://ada:s3cret@db', 'http://ada:s3cret@db?x', 'ada://ada:s3cret@[db']) {
     expect(JSON.stringify(parseNodeUrl(url))).not.toContain('s3cret');
     const failed = await (async () => connect(url))().catch((error: Error) => error);
     expect(String(failed)).not.toContain('s3cret');
   }
-  // Nobody listens there.
+  // Nothing listens on this port.
   const client = connectSql('http://ada:s3cret@127.0.0.1:1', { timeoutMs: 50 });
   const error = await client.query('SELECT 1').catch((thrown: Error) => thrown);
   expect(error).toMatchObject({ code: 'NO_QUORUM' });

@@ -1,4 +1,4 @@
-/** Which files are merged: bounds on their number, on the space they take and on the bytes that are written. */
+/** The merge plan bounds the number of files, their size and the write amplification. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CHECKPOINT_DELTA_SHARE, CHECKPOINT_FAN_IN } from '../limits.ts';
@@ -6,7 +6,7 @@ import { firstOfDue, firstToMerge } from './merge-plan.ts';
 
 const UNIT = 1024;
 
-/** A checkpoint's files, each with the pages it holds: what a store would do, without bytes. */
+/** A model of a checkpoint's files, as sets of page numbers. */
 class Files {
   /** Oldest first. */
   layers: Set<number>[] = [];
@@ -26,15 +26,15 @@ function pages(first: number, count: number): Set<number> {
   return new Set(Array.from({ length: count }, (_, i) => first + i));
 }
 
-/** Deltas that a base of `count` pages can have: some per level, as many levels as the largest delta has. */
+/** The most deltas that a base of `count` pages can have. */
 function deltasMost(count: number): number {
   const share = count * CHECKPOINT_DELTA_SHARE;
   const levels = 1 + Math.max(0, Math.ceil(Math.log(share / 4) / Math.log(CHECKPOINT_FAN_IN)));
   return levels * (CHECKPOINT_FAN_IN - 1);
 }
 
-describe('what a checkpoint merges', () => {
-  it('nothing, four of a size, four of those, and all when the deltas outgrow the base', () => {
+describe('the merge plan', () => {
+  it('merges four files of one level, cascades, and rewrites the base when the deltas outgrow it', () => {
     const plan = (...sizes: number[]) => firstToMerge(sizes, 10, 16);
     expect(plan()).toBe(0);
     expect(plan(1000)).toBe(1);
@@ -47,13 +47,13 @@ describe('what a checkpoint merges', () => {
     expect(plan(1000, 200, 200, 91)).toBe(0);
   });
 
-  it('smaller neighbours go along, and what is out of order is put right', () => {
+  it('includes smaller adjacent files, and repairs an unordered sequence', () => {
     expect(firstToMerge([10_000, 900, 10, 10], 300, 16)).toBe(2);
     expect(firstToMerge([10_000, 10, 300, 10, 10], 300, 16)).toBe(3);
     expect(firstToMerge([10_000, 10, 10, 10, 300], 10, 16)).toBe(1);
   });
 
-  it('leaves files alone that are too large together', () => {
+  it('skips merges that exceed the byte limit', () => {
     const plan = (mostBytes: number, ...sizes: number[]) => firstToMerge(sizes, 10, 16, mostBytes);
     expect(plan(0)).toBe(0);
     expect(plan(0, 15)).toBe(1);
@@ -61,11 +61,11 @@ describe('what a checkpoint merges', () => {
     expect(plan(29, 1000, 10, 10, 10)).toBe(4);
     expect(plan(30, 1000, 10, 10, 10)).toBe(1);
     expect(plan(30, 1000, 40, 40, 40, 10, 10, 10)).toBe(4);
-    // Files that are being merged stand for a base that nothing outgrows.
+    // An infinite base represents the files that are being merged.
     expect(plan(1000, Number.POSITIVE_INFINITY, 500)).toBe(2);
   });
 
-  it('finds what is due without anything new, until nothing is', () => {
+  it('finds the merges that are due without new changes', () => {
     expect(firstOfDue([])).toBeNull();
     expect(firstOfDue([1000], 16)).toBeNull();
     expect(firstOfDue([1000, 10, 10, 10], 16)).toBeNull();
@@ -74,7 +74,7 @@ describe('what a checkpoint merges', () => {
     expect(firstOfDue([1400, 400, 101], 16)).toBeNull();
   });
 
-  it('leaves few files and little space to waste, whatever is written (property)', () => {
+  it('bounds the number of files and the wasted space for any workload (property)', () => {
     const cut = fc.record({ first: fc.nat(1900), count: fc.integer({ min: 0, max: 100 }) });
     const mostly = fc.record({ first: fc.nat(1900), count: fc.integer({ min: 0, max: 4 }) });
     const cuts = fc.array(
@@ -109,11 +109,11 @@ describe('what a checkpoint merges', () => {
       files.checkpoint(pages((round * 8 * 127) % count, 8));
     }
     const levels = Math.log(count / 8) / Math.log(CHECKPOINT_FAN_IN);
-    // The base again and again: once for each half of its size, with the deltas on it.
+    // The base is rewritten whenever the deltas reach half its size.
     expect(files.written / (rounds * 8)).toBeLessThan(levels + 1 / CHECKPOINT_DELTA_SHARE + 1);
   });
 
-  it('a set of pages that changes again and again is not copied up', () => {
+  it('does not promote a hot set of pages to higher levels', () => {
     const files = new Files();
     files.checkpoint(pages(0, 4000));
     files.written = 0;

@@ -1,4 +1,4 @@
-/** Checkpoints whose deltas are merged level by level hold what a naive model says. */
+/** Compares checkpoints with tiered merges against a simple model. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { transfer, World } from '../../../test/conformance/snapshot-store.ts';
@@ -17,7 +17,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant('reopen' as const) }) },
 );
 
-/** A store, and the world that it holds: a base much larger than what changes. */
+/** A store and its model, with a base much larger than the changes. */
 class Kept {
   readonly later = new Later();
   readonly folder = createMemoryFolder({ later: this.later.push });
@@ -52,7 +52,7 @@ class Kept {
 }
 
 describe('deltas merged level by level', () => {
-  it('hold what was checkpointed, cut off, deleted and brought back (property)', () => {
+  it('preserve written, truncated, deleted and recreated data (property)', () => {
     let partial = 0;
     fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 150 }), (steps) => {
@@ -77,11 +77,11 @@ describe('deltas merged level by level', () => {
       }),
       { numRuns: 25, endOnFailure: true },
     );
-    // The runs are of use only if there were merges that left the base alone.
+    // The test is meaningful only if some merges excluded the base.
     expect(partial).toBeGreaterThan(20);
   });
 
-  it('a page that was cut off in between is all zero when it is back', () => {
+  it('a page that was truncated and recreated is all zero', () => {
     const kept = new Kept();
     // The cut of a real page store lists pages that come back; a merge must not rely on it.
     kept.world.resize(PAGES - 8);
@@ -98,7 +98,7 @@ describe('deltas merged level by level', () => {
     content.close();
   });
 
-  it('go to a peer as they are', () => {
+  it('are sent to a peer unmerged', () => {
     const kept = new Kept();
     for (let round = 1; round <= 7; round++) {
       kept.world.page(round, round + 1);

@@ -1,4 +1,4 @@
-/** Files that are merged while further checkpoints are written. */
+/** Background merges that run while checkpoints are written. */
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { expectHolds, transfer, World } from '../../../test/conformance/snapshot-store.ts';
@@ -18,7 +18,7 @@ let merging: Later;
 let folder: MemoryFolder;
 let store: SnapshotStore;
 let world: World;
-/** What merges ended with. */
+/** The results of finished merges. */
 let ended: (Error | null)[];
 
 beforeEach(begin);
@@ -47,7 +47,7 @@ function checkpoint(mergeBytes = 0): void {
     mergeBytes,
   );
   later.drain();
-  // It waits for a merge behind which too much was written.
+  // The checkpoint waits for the merge if too much was written meanwhile.
   if (outcome === undefined) finishMerge();
   later.drain();
   expect(outcome).toBeNull();
@@ -79,8 +79,8 @@ const step = fc.oneof(
   { weight: 6, arbitrary: fc.record({ do: fc.constant('merge a little' as const) }) },
 );
 
-describe('files merged beside checkpoints', () => {
-  it('hold what was checkpointed before, meanwhile and after (property)', () => {
+describe('background merges', () => {
+  it('preserve the data checkpointed before, during and after them (property)', () => {
     let beside = 0;
     fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
@@ -111,7 +111,7 @@ describe('files merged beside checkpoints', () => {
     expect(beside).toBeGreaterThan(20);
   });
 
-  it('stand in the place of those that went into them, before what came meanwhile', () => {
+  it('replace their input files, ahead of newer deltas', () => {
     outgrow(101);
     checkpoint();
     const old = names();
@@ -126,13 +126,13 @@ describe('files merged beside checkpoints', () => {
     expect(names()).toEqual([expect.not.stringMatching(old.join('|')), newer]);
     expect([store.newest?.index, store.previousIndex]).toEqual([3, 2]);
     expectHolds(store, world);
-    // What the checkpoint before needs stays until there is a newer one.
+    // The previous checkpoint's files stay until there is a newer checkpoint.
     expect(folder.list()).toEqual(expect.arrayContaining(old));
     checkpoint();
     expect(folder.list()).toEqual(expect.not.arrayContaining(old));
   });
 
-  it('leave nothing behind when they are stopped', () => {
+  it('leave no files when cancelled', () => {
     outgrow(101);
     checkpoint();
     const files = folder.list();
@@ -147,7 +147,7 @@ describe('files merged beside checkpoints', () => {
     expectHolds(store, world);
   });
 
-  it('are dropped when a snapshot takes the place of all', () => {
+  it('are cancelled when a snapshot replaces their input', () => {
     outgrow(101);
     checkpoint();
     merge();
@@ -166,7 +166,7 @@ describe('files merged beside checkpoints', () => {
     expect(folder.list()).toHaveLength(2);
   });
 
-  it('hold the next checkpoint up once more was written than they merge', () => {
+  it('delay the next checkpoint once newer files exceed their input', () => {
     outgrow(101);
     checkpoint();
     merge();
@@ -186,7 +186,7 @@ describe('files merged beside checkpoints', () => {
     expectHolds(store, world);
   });
 
-  it('do not begin on a disk that has no room for them', () => {
+  it('do not start without enough free space', () => {
     outgrow(101);
     checkpoint();
     store = opened({ ...createFaultyFolder(folder, () => null), freeBytes: () => 1000 });

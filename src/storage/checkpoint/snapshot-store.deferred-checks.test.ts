@@ -1,4 +1,7 @@
-/** A store that leaves most checks for later: what it finds at the start, what later, and what it then falls back to. */
+/**
+ * Deferred verification: the corruption found at startup, the corruption found later, and the
+ * fallback.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { expectHolds, World } from '../../../test/conformance/snapshot-store.ts';
 import { Later } from '../../../test/kit/checkpoint-runs.ts';
@@ -8,7 +11,10 @@ import { createFaultyFolder } from '../faulty-folder.ts';
 import { createMemoryFolder, type MemoryFolder } from '../memory-folder.ts';
 import { createSnapshotStore } from './snapshot-store.ts';
 
-/** Pages of the base; of those, what the second checkpoint changes: less than half, so that it is a delta. */
+/**
+ * Pages in the base, and pages that the second checkpoint changes: fewer than half, so it is a
+ * delta.
+ */
 const PAGES = 600;
 const CHANGED = 250;
 
@@ -43,7 +49,7 @@ function checkpoint(store: SnapshotStore): void {
   expect(outcome).toBeNull();
 }
 
-/** What the checks left for later tell. */
+/** Runs the deferred checks and returns their error. */
 function checkRest(store: SnapshotStore): Error | null {
   let outcome: Error | null | undefined;
   store.checkRest!(later.push, (error) => {
@@ -53,27 +59,27 @@ function checkRest(store: SnapshotStore): Error | null {
   return outcome!;
 }
 
-/** Changes a byte of data file `number`: an image, or what leads to them. */
+/** Corrupts one byte of data file `number`, in a page image or in the index. */
 function spoil(number: number, where: 'image' | 'index'): void {
   folder.damage(`checkpoint-${number}.data`, (content) => {
     content[where === 'image' ? 5000 : content.length - 100]! ^= 1;
   });
 }
 
-describe('checks that a start leaves for later', () => {
-  it('find nothing where nothing is wrong', () => {
+describe('deferred checkpoint checks', () => {
+  it('pass on intact files', () => {
     const store = open();
     expect(expectHolds(store, world).fellBack).toBe(false);
     expect(checkRest(store)).toBeNull();
     expect(checkRest(store)).toBeNull();
   });
 
-  it('are not what leads to the pages: a damaged index is noticed at once', () => {
+  it('exclude the index, whose corruption is found at startup', () => {
     spoil(2, 'index');
     expect(expectHolds(open(), first).fellBack).toBe(true);
   });
 
-  it('and those of a start come in slices, before it opens anything', () => {
+  it('prepare runs the startup checks in slices, and open does not repeat them', () => {
     const reads: string[] = [];
     const watched = createFaultyFolder(folder, ({ kind, file, length }) => {
       if (kind === 'read' && length > 4096) reads.push(file);
@@ -90,11 +96,11 @@ describe('checks that a start leaves for later', () => {
     const before = reads.length;
     expect(before).toBeGreaterThan(0);
     store.open()!.content.close();
-    // The ends of both files are looked at, and nothing is checked again.
+    // Only the tails of both files are read again.
     expect(reads.length - before).toBeLessThan(before);
   });
 
-  it('leave damage that is met before the start to the start', () => {
+  it('corruption found by prepare is reported by open', () => {
     spoil(2, 'index');
     const store = open();
     store.prepare!(later.push, (error) => expect(error).toBeNull());
@@ -102,7 +108,7 @@ describe('checks that a start leaves for later', () => {
     expect(expectHolds(store, first).fellBack).toBe(true);
   });
 
-  it('find a damaged page; the next start then falls back, although newer checkpoints stand on it', () => {
+  it('find a corrupt page, and the next start falls back past the checkpoints that depend on it', () => {
     spoil(2, 'image');
     const store = open();
     expect(store.open()!.fellBack).toBe(false);
@@ -122,7 +128,7 @@ describe('checks that a start leaves for later', () => {
     expect(expectHolds(open(), world).fellBack).toBe(false);
   });
 
-  it('find a damaged page of the base, which nothing stands in for', () => {
+  it('find a corrupt page in the base, which has no fallback', () => {
     spoil(1, 'image');
     const store = open();
     expect(store.open()!.fellBack).toBe(false);
@@ -131,7 +137,7 @@ describe('checks that a start leaves for later', () => {
     expect(() => open().open()).toThrow(expect.objectContaining({ code: 'CORRUPT' }));
   });
 
-  it('end when they are told to', () => {
+  it('stop when cancelled', () => {
     const store = open();
     store.open();
     let outcome: Error | null = null;

@@ -1,4 +1,7 @@
-/** Checkpoints under crashes, failing disks and rot: what was reported durable is there, or its loss is told. */
+/**
+ * Checkpoints under crashes, disk failures and corruption: durable data survives, or its loss is
+ * reported.
+ */
 import { describe, expect, it } from 'vitest';
 import { transfer, World } from '../../../test/conformance/snapshot-store.ts';
 import {
@@ -18,7 +21,7 @@ import { createFaultyFolder } from '../faulty-folder.ts';
 import { createMemoryFolder } from '../memory-folder.ts';
 import { createSnapshotStore } from './snapshot-store.ts';
 
-/** Small deltas on a large base: fours of them become one. */
+/** Small deltas on a large base, merged in groups of four. */
 const TIERED: Shape = {
   rounds: 12,
   reopened: 7,
@@ -81,7 +84,7 @@ describe.each([
     for (let at = 0; at < operations; at++) {
       const kind = at % 2 === 0 ? 'io' : 'no-space';
       const run = runWith(({ number, kind: operation }) => {
-        // A read that fails at open is damage: see below.
+        // A failed read during open counts as corruption, which is tested below.
         return number === at && operation !== 'read' ? { type: 'error', kind } : null;
       }, shape);
       if (run.failure !== null) failures++;
@@ -93,7 +96,7 @@ describe.each([
 });
 
 describe('checkpoints on a full disk', () => {
-  it('a failed write leaves the store usable, and nothing behind', () => {
+  it('a failed write leaves the store usable and removes its files', () => {
     const later = new Later();
     const folder = createMemoryFolder({ later: later.push });
     let full = false;
@@ -120,7 +123,7 @@ describe('checkpoints on a full disk', () => {
     expectSafe(run);
   });
 
-  it('accepts nothing more when it is unknown which checkpoint is in force (rule D3)', () => {
+  it('the store accepts nothing more after an ambiguous switch (rule D3)', () => {
     const later = new Later();
     const folder = createMemoryFolder({ later: later.push });
     let failing = false;
@@ -143,7 +146,7 @@ describe('checkpoints on a full disk', () => {
   });
 });
 
-describe('checkpoints and rot', () => {
+describe('corrupt checkpoints', () => {
   /** Two checkpoints: a base, and a delta on it. */
   function twoCheckpoints(): Run {
     const later = new Later();
@@ -158,7 +161,7 @@ describe('checkpoints and rot', () => {
     return run;
   }
 
-  /** What opening says: the number of the checkpoint, or the code of the error. */
+  /** The result of opening: the checkpoint's number, or the error code. */
   function outcome(run: Run): string {
     try {
       const found = createSnapshotStore({ folder: run.folder }).open()!;
@@ -171,7 +174,7 @@ describe('checkpoints and rot', () => {
     }
   }
 
-  it('falls back to the one before when the newest is damaged (rule S6)', () => {
+  it('open falls back to the previous checkpoint when the newest is corrupt (rule S6)', () => {
     expect(outcome(twoCheckpoints())).toBe('2');
     const expected = {
       'checkpoint-1.data': 'CORRUPT',
@@ -192,7 +195,7 @@ describe('checkpoints and rot', () => {
     }
   });
 
-  it('falls back when a file of the newest was cut, lost, or cannot be read', () => {
+  it('open falls back when a file of the newest is truncated, missing or unreadable', () => {
     for (const name of ['checkpoint-2.data', 'checkpoint-2.manifest']) {
       for (const size of [0, 40]) {
         const run = twoCheckpoints();
@@ -211,7 +214,7 @@ describe('checkpoints and rot', () => {
     expect(outcome(run)).toBe('1 fell back');
   });
 
-  it('goes on after a fall-back: the next checkpoint replaces the damaged one', () => {
+  it('after a fallback, the next checkpoint replaces the corrupt one', () => {
     const run = twoCheckpoints();
     run.folder.damage('checkpoint-2.data', (content) => content.fill(7));
     const store = createSnapshotStore({ folder: run.folder });
@@ -228,7 +231,7 @@ describe('checkpoints and rot', () => {
     expect(run.folder.list().some((name) => name === 'checkpoint-2.data')).toBe(false);
   });
 
-  it('does not pass rot on when it merges', () => {
+  it('a merge detects corruption instead of copying it', () => {
     const run = twoCheckpoints();
     const store = opened(run.folder);
     run.folder.damage('checkpoint-1.data', (content) => {
@@ -243,7 +246,7 @@ describe('checkpoints and rot', () => {
     expect((run.failure as Error).message).toContain('checkpoint-1.data');
   });
 
-  it('refuses a file that is too small, or none of ours', () => {
+  it('a received file that is not a checkpoint is refused', () => {
     const run = twoCheckpoints();
     const source = opened(run.folder);
     const reader = source.read()!;

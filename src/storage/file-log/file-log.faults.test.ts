@@ -1,4 +1,6 @@
-/** The log under crashes and a failing disk: whatever happens, what was acknowledged is there, or the log says `CORRUPT`. */
+/**
+ * The log under crashes and disk failures: acknowledged writes survive, or open throws `CORRUPT`.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { entries, write } from '../../../test/conformance/log-store.ts';
@@ -76,7 +78,7 @@ describe('file log under crashes', () => {
     }
   });
 
-  it('relaxed modes come back with a prefix, and with every vote (rule E1)', () => {
+  it('relaxed modes recover a prefix of the log and every vote (rule E1)', () => {
     for (const mode of [{ mode: 'os' }, { mode: 'interval', ms: 5 }] as const) {
       for (let at = 0; at < OPERATIONS; at++) {
         const { folder, run } = runWith(
@@ -90,7 +92,7 @@ describe('file log under crashes', () => {
     }
   });
 
-  it('any script, any crash, any sectors (property)', () => {
+  it('acknowledged writes survive any script, crash point and set of sectors (property)', () => {
     const step = fc.oneof(
       {
         weight: 5,
@@ -131,11 +133,11 @@ describe('file log under crashes', () => {
   });
 });
 
-describe('file log in a segment that was begun in a crash (rule D7)', () => {
-  it('does not reuse a file that holds records of a generation to come', () => {
+describe('file log after a crash during a rollover (rule D7)', () => {
+  it('does not reuse a file with records of a later generation', () => {
     const { folder, died } = runWith(
       ({ kind, length }) => {
-        // The last append's.
+        // The write of the last append.
         return kind === 'write' && length === 224 ? { type: 'crash' } : null;
       },
       [
@@ -201,7 +203,7 @@ describe('file log on a failing disk', () => {
     }
   });
 
-  it('goes on after a short write', () => {
+  it('continues after a short write', () => {
     for (let at = 0; at < OPERATIONS; at++) {
       const { folder, run } = runWith(({ number, kind }) => {
         return number === at && kind === 'write' ? { type: 'short', bytes: 33 } : null;
@@ -211,7 +213,7 @@ describe('file log on a failing disk', () => {
     }
   });
 
-  it('never acknowledges after a failed sync, and takes nothing more (rule D3)', () => {
+  it('rejects all appends after a failed sync (rule D3)', () => {
     const time = new ManualTime();
     const folder = createMemoryFolder();
     let failing = false;
@@ -242,7 +244,7 @@ describe('file log on a failing disk', () => {
     ]);
   });
 
-  it('a full disk at rollover is a definite failure with advice', () => {
+  it('a full disk at rollover fails with a definite outcome and a hint', () => {
     const { folder, run } = runWith(({ kind, file }) => {
       const full = kind === 'write' && file !== 'log-1.seg';
       return full ? { type: 'error', kind: 'no-space' } : null;

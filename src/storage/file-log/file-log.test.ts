@@ -8,7 +8,7 @@ import { HEALTHY_SYNCS, LOG_CLAIM_MS, SLOW_SYNC_MS } from '../limits.ts';
 import { createMemoryFolder, type MemoryFolder } from '../memory-folder.ts';
 import { createFileLogStore } from './file-log.ts';
 
-/** A log over a disk whose syncs take `syncMs`, and what was done to it. */
+/** A log on a disk whose syncs take `syncMs`, with a trace of its file operations. */
 class Bench {
   readonly time: ManualTime = new ManualTime();
   readonly folder: MemoryFolder;
@@ -72,7 +72,7 @@ class Bench {
 }
 
 describe('file log', () => {
-  it('makes one write and one sync per append, and a claim that is not synced once it is idle', () => {
+  it('makes one write and one sync per append, and writes an unsynced claim when idle', () => {
     const bench = new Bench({ mode: 'durable' });
     bench.append();
     bench.append();
@@ -84,7 +84,7 @@ describe('file log', () => {
     expect(bench.calls).toHaveLength(5);
   });
 
-  it('gathers what an append holds into one write', () => {
+  it('writes all entries of an append with one call', () => {
     const bench = new Bench({ mode: 'durable' });
     bench.store.append(write(entries(1, 50, 1), { term: 1, vote: 3, commit: 0 }), () => {});
     expect(bench.calls).toEqual([`write ${120 + 50 * 52}`, 'sync']);
@@ -112,7 +112,7 @@ describe('file log', () => {
     expect(bench.calls).not.toContain('syncAsync');
   });
 
-  it('commits in groups: what arrives during a sync is the next batch, and the watchdog sees the wait', () => {
+  it('batches the appends that arrive during a sync, and reports their wait in stalledMs', () => {
     const bench = new Bench({ mode: 'durable' });
     bench.syncMs = 100;
     bench.append();
@@ -167,7 +167,7 @@ describe('file log', () => {
     expect(shape(again.open().entries)).toBe('1/1 2/1');
   });
 
-  it('does not write a commit hint that nobody waits for', () => {
+  it('does not write a commit hint on its own', () => {
     const bench = new Bench({ mode: 'durable' });
     const hardState = { term: 0, vote: 0, commit: 5 };
     let done = false;
@@ -178,7 +178,7 @@ describe('file log', () => {
     expect(bench.calls).toEqual([]);
   });
 
-  it('gives no segment back before the record that frees it is synced', () => {
+  it('recycles a segment only after the compaction record is synced', () => {
     const bench = new Bench({ mode: 'interval', ms: 10 }, 4096);
     bench.syncMs = 100;
     bench.store.append(write([], { term: 1, vote: 1, commit: 0 }), () => {});
@@ -186,7 +186,7 @@ describe('file log', () => {
       bench.append(100);
       bench.time.advance(30);
     }
-    // A sync of the interval is under way when the segment is freed.
+    // An interval sync is running when the segment is compacted.
     bench.append(100);
     bench.time.advance(60);
     const { bytes } = bench.store;

@@ -57,7 +57,7 @@ describe('the engine over a cached page store', () => {
 describe('pages in a file', () => {
   const pages = Array.from({ length: 100 }, (_, i) => new Uint8Array(PAGE_SIZE).fill(i));
 
-  test('neighbours go in one write', () => {
+  test('adjacent slots are combined into one write', () => {
     const writes: FileOperation[] = [];
     const faulty = createFaultyFolder(createMemoryFolder(), (operation) => {
       if (operation.kind === 'write') writes.push(operation);
@@ -83,7 +83,7 @@ describe('pages in a file', () => {
     expect(writes.map(({ length }) => length / PAGE_SIZE)).toEqual([64, 36]);
   });
 
-  test('that a process left are gone when it is opened, and the file when it is closed', () => {
+  test('opening discards leftover pages, and closing removes the file', () => {
     const memory = createMemoryFolder();
     openFileBacking(memory).write(Int32Array.of(0), pages, 1);
     memory.kill();
@@ -103,7 +103,7 @@ describe('pages in a file', () => {
     { type: 'flip', bit: 9000 },
   ];
   test.each(faults)(
-    'fault %j at any operation: the right page, or STORAGE_FAILED for good',
+    'fault %j at any operation yields the right page or a permanent STORAGE_FAILED',
     (fault) => {
       for (let at = 0; at < 60; at++) {
         let operations = 0;
@@ -116,7 +116,7 @@ describe('pages in a file', () => {
     },
   );
 
-  test('a write that stops half way is gone on with', () => {
+  test('a short write is continued', () => {
     const faulty = createFaultyFolder(
       createMemoryFolder({ crashable: false }),
       ({ kind, number }) =>
@@ -127,7 +127,7 @@ describe('pages in a file', () => {
   });
 });
 
-/** Writes and reads ten times the cache. Returns whether all went well. */
+/** Writes and reads ten times the cache size. Returns whether no operation failed. */
 function expectNothingWrong(backing: ReturnType<typeof openFileBacking>): boolean {
   const store = createCachedPageStore({ cacheBytes: CACHE, backing, hash: suitePageHash });
   const bytes = new Uint8Array(PAGE_SIZE);

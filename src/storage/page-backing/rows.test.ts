@@ -35,7 +35,7 @@ describe('pages in rows', () => {
     expect(() => second.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page in slot 0/);
   });
 
-  test('cost nothing while there are none', () => {
+  test('need no table until the first is written', () => {
     const storage = new RowDatabase();
     const written: string[] = [];
     storage.before = (sql) => void (sql.startsWith('DROP TABLE IF') || written.push(sql));
@@ -47,7 +47,7 @@ describe('pages in rows', () => {
     expect(written).toEqual([]);
   });
 
-  test('behind the end that is cut off are gone, those before it stay', () => {
+  test('are removed by truncate only from the given slot on', () => {
     const backing = openRowBacking(new RowDatabase());
     const pages = Array.from({ length: 120 }, (_, i) => new Uint8Array(PAGE_SIZE).fill(i));
     backing.write(Int32Array.from(pages.keys()), pages, 120);
@@ -60,7 +60,7 @@ describe('pages in rows', () => {
     );
   });
 
-  test('that the storage does not take stop the store, and no page is wrong', () => {
+  test('a failed insert stops the store without returning a wrong page', () => {
     const storage = new RowDatabase();
     const backing = openRowBacking(storage);
     const store = createCachedPageStore({ cacheBytes: CACHE, backing });

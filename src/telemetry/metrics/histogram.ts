@@ -1,7 +1,7 @@
-/** Which buckets durations are counted in, and how they become the samples of a Prometheus histogram. */
+/** A Prometheus histogram of durations, with fixed buckets. */
 import type { Metric } from '../../node/contract.ts';
 
-/** Upper bounds, milliseconds. */
+/** Upper bounds of the buckets. */
 const BOUNDS_MS = [
   0.1,
   0.25,
@@ -22,7 +22,7 @@ const BOUNDS_MS = [
   Infinity,
 ];
 
-/** Takes milliseconds, shows seconds. */
+/** Takes milliseconds and reports seconds. */
 export class Histogram {
   readonly #counts = new Float64Array(BOUNDS_MS.length);
   #sumMs = 0;

@@ -1,10 +1,13 @@
-/** Which calls of a door are counted and timed. The meter stands in front of rights and limits: it sees what the caller sees. */
+/**
+ * Wraps a service to count and time its requests. The meter is outside access control and limits,
+ * so it sees what the caller sees.
+ */
 import type { Callback, NodeService } from '../../node/contract.ts';
 import { failureOf } from '../../wire/result.ts';
 import { overriding } from '../overriding.ts';
 import { type RequestMeter, readName, writeName } from './requests.ts';
 
-/** The same service, whose answers `meter` counts. A stream of rows counts until it is open. */
+/** A row stream is timed until it opens. */
 export function meteredService(
   service: NodeService,
   meter: RequestMeter,

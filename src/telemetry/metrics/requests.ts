@@ -1,11 +1,14 @@
-/** How the requests of one protocol are counted: by operation and error code, with their durations. */
+/**
+ * Request metrics by operation and error code, and the operation names that metrics and traces
+ * share. No name comes from a client, which bounds the number of series.
+ */
 import { moduleOperation } from '../../modules/operations.ts';
 import type { Metric, QueryRequest, WriteRequest } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../../wire/operation.ts';
 import { Histogram } from './histogram.ts';
 
-/** The operation of a request that was turned away before anybody looked at what it asks for. */
+/** The operation name of a request that was rejected before it was parsed. */
 const REFUSED = 'refused';
 
 interface Series {
@@ -15,10 +18,10 @@ interface Series {
   readonly durations: Histogram | null;
 }
 
-/** The requests of one protocol. */
+/** Counts the requests of one protocol. */
 export class RequestMeter {
   readonly #series = new Map<string, Series>();
-  /** Most requests are like the one before. */
+  /** Caches the last lookup, because consecutive requests usually have the same operation. */
   #last: Series = this.#seriesOf('query');
 
   count(operation: string, ms: number, error: QuorliteError | null): void {
@@ -29,7 +32,9 @@ export class RequestMeter {
     series.durations?.observe(ms);
   }
 
-  /** A wrong token, a malformed body, a full connection. */
+  /**
+   * Counts an early rejection, such as a wrong token, a malformed body or an overloaded connection.
+   */
   refused(error: QuorliteError): void {
     this.count(REFUSED, 0, error);
   }
@@ -66,7 +71,10 @@ export class RequestMeter {
   }
 }
 
-/** `write` for SQL and settings, `transaction` and `commit` for the steps of one, `session`, or the name of a module's operation. */
+/**
+ * `write` for SQL and settings, `transaction` or `commit` for transaction steps, `session`, or a
+ * module operation's name.
+ */
 export function writeName({ operation, code }: Pick<WriteRequest, 'operation' | 'code'>): string {
   const first = typeof operation === 'function' ? code : operation[0];
   if (first === undefined || first < Op.openSession) return 'write';
@@ -81,7 +89,7 @@ export function readName({ call, sql }: Pick<QueryRequest, 'call' | 'sql'>): str
   return moduleOperation(sql)?.name ?? 'live';
 }
 
-/** Whether a read waits for news as long as it was asked to, so that its duration says nothing about the node. */
+/** Whether a read is a long poll, whose duration does not reflect the node's latency. */
 export function waitsForNews(name: string): boolean {
   return name === 'live' || name === 'locks.turn' || moduleOperation(name)?.listens === true;
 }

@@ -1,4 +1,4 @@
-/** The attributes that spans of clients and nodes share, as OpenTelemetry's conventions for databases name them. */
+/** Span attributes shared by clients and nodes, following OpenTelemetry's database conventions. */
 
 import type { QueryRequest, WriteRequest } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -6,13 +6,12 @@ import { shapeOf } from '../sql-shape.ts';
 import { statementOf } from '../statement-text.ts';
 import type { SpanAttributes } from './contract.ts';
 
-/** What an answer may tell. */
-export interface Answered {
+/** The fields of a response that spans record. */
+export interface TracedResponse {
   readonly index?: number;
   readonly rows?: readonly unknown[];
 }
 
-/** What a read asks for. */
 export function readAttributes({
   call,
   sql,
@@ -24,23 +23,22 @@ export function readAttributes({
   };
 }
 
-/** What a write asks for. */
 export function writeAttributes(request: Pick<WriteRequest, 'operation'>): SpanAttributes {
   const texts = statementOf(request, true, String)?.texts;
   return { 'db.query.text': texts?.map(shapeOf).join('; ') };
 }
 
-/** What came of a request. Of an error only the code is told: its message may quote values. */
-export function answerAttributes(
+/** Only an error's code is recorded, because its message may quote values. */
+export function responseAttributes(
   operation: string,
   error: QuorliteError | null,
-  answer: Answered | null,
+  response: TracedResponse | null,
 ): SpanAttributes {
   return {
     'db.system.name': 'quorlite',
     'db.operation.name': operation,
-    'db.response.returned_rows': answer?.rows?.length,
-    'quorlite.index': answer?.index || undefined,
+    'db.response.returned_rows': response?.rows?.length,
+    'quorlite.index': response?.index || undefined,
     'error.type': error?.code,
   };
 }

@@ -1,25 +1,30 @@
-/** The spans of a remote client: one for each call, however often it is sent. */
+/** Tracing of a remote client: one span per call, including all retries. */
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { failureOf } from '../../wire/result.ts';
 import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
-import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
+import {
+  readAttributes,
+  responseAttributes,
+  type TracedResponse,
+  writeAttributes,
+} from './attributes.ts';
 import type { SpanAttributes, Tracer } from './contract.ts';
 
 interface TracedCall {
-  /** They take the span to the node. */
+  /** The call's limits, with the trace context for the node. */
   readonly limits: CallLimits;
-  end(error: QuorliteError | null, answer: Answered | null): void;
+  end(error: QuorliteError | null, response: TracedResponse | null): void;
 }
 
-/** The same driver, traced. */
 export function tracedDriver(driver: Driver, tracer: Tracer): Driver {
   function begin(name: string, limits: CallLimits, describe: () => SpanAttributes): TracedCall {
     const span = tracer.start(`quorlite ${name}`, 'client', undefined);
-    const asked = span.recording ? describe() : {};
+    const attributes = span.recording ? describe() : {};
     return {
       limits: { ...limits, trace: span.traceparent },
-      end: (error, answer) => span.end({ ...asked, ...answerAttributes(name, error, answer) }),
+      end: (error, response) =>
+        span.end({ ...attributes, ...responseAttributes(name, error, response) }),
     };
   }
 
@@ -29,11 +34,11 @@ export function tracedDriver(driver: Driver, tracer: Tracer): Driver {
       const call = begin(writeName({ operation, code }), limits, () =>
         writeAttributes({ operation }),
       );
-      const answer: typeof done = (outcome) => {
+      const response: typeof done = (outcome) => {
         call.end(failureOf(outcome), outcome);
         done(outcome);
       };
-      driver.write(operation, call.limits, answer, code);
+      driver.write(operation, call.limits, response, code);
     },
     query(query, limits, done) {
       const name = readName(query);
@@ -56,10 +61,10 @@ export function tracedDriver(driver: Driver, tracer: Tracer): Driver {
   };
 }
 
-function ending<T>(call: TracedCall, answer: Promise<T>): Promise<T> {
-  answer.then(
+function ending<T>(call: TracedCall, response: Promise<T>): Promise<T> {
+  response.then(
     () => call.end(null, null),
     (error) => call.end(asQuorliteError(error), null),
   );
-  return answer;
+  return response;
 }

@@ -1,4 +1,7 @@
-/** What tracing asks of an SDK, and what clients and nodes ask of tracing. Its code comes with the option, so others load none. */
+/**
+ * Tracing interfaces. The implementation arrives with the `tracing` option, so it is not loaded
+ * otherwise.
+ */
 import type { Driver } from '../../client/driver.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
@@ -34,13 +37,15 @@ export interface Tracer {
   ): Span;
 }
 
-/** How far an entry has come on one node. */
+/** The stages of an entry on one node. */
 export type Stage = 'appended' | 'stored' | 'committed' | 'applying';
 
-/** The tracing of one node. */
 export interface NodeTracing {
   mark(stage: Stage, entries: readonly Entry[]): void;
-  /** `service`, which needs no `this`, with a span for each request. `parent` is for requests that bring none. */
+  /**
+   * Wraps `service`, whose methods must be bound, with a span per request. `parent` is the default
+   * trace parent.
+   */
   service(service: NodeService, protocol: string, parent: TraceParent): NodeService;
 }
 

@@ -1,34 +1,39 @@
-/** The spans of a node: one for each request, and below that of a write its way through the log. */
+/** Tracing of a node: one span per request, with child spans for a write's stages in the log. */
 import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
+import type { LogIndex } from '../../wire/entry.ts';
 import { failureOf } from '../../wire/result.ts';
 import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
-import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
-import type { NodeTracing, SpanAttributes, TraceParent, Tracer } from './contract.ts';
-import { Timeline } from './timeline.ts';
+import {
+  readAttributes,
+  responseAttributes,
+  type TracedResponse,
+  writeAttributes,
+} from './attributes.ts';
+import type { NodeTracing, SpanAttributes, Stage, TraceParent, Tracer } from './contract.ts';
 
-/** The tracing of one node. */
 export function nodeTracing(tracer: Tracer, clock: Clock): NodeTracing {
   const timeline = new Timeline();
 
   function traced(service: NodeService, protocol: string, parent: TraceParent): NodeService {
-    /** Returns how to end the span. */
+    /** Returns a callback that ends the span. */
     function begin(
       name: string,
       trace: string | undefined,
       isWrite: boolean,
       describe: () => SpanAttributes,
-    ): Callback<Answered> {
+    ): Callback<TracedResponse> {
       const begun = clock.monotonicMs();
-      // The wall clock has whole milliseconds, and may be set meanwhile.
+      // Use the monotonic clock for durations: the wall clock has millisecond resolution and may
+      // jump.
       const origin = clock.wallMs() - begun;
       const kind = protocol === 'embedded' ? 'client' : 'server';
       const span = tracer.start(`quorlite ${name}`, kind, trace ?? parent, origin + begun);
       if (!span.recording) return () => span.end({});
-      const asked = describe();
-      return (error, answer) => {
-        const answered = clock.monotonicMs();
-        const phases = isWrite ? timeline.phases(answer?.index ?? 0, begun, answered) : [];
+      const attributes = describe();
+      return (error, response) => {
+        const finished = clock.monotonicMs();
+        const phases = isWrite ? timeline.phases(response?.index ?? 0, begun, finished) : [];
         for (const [phase, from, to] of phases) {
           tracer.start(phase, 'internal', span.traceparent, origin + from).end({}, origin + to);
         }
@@ -38,22 +43,22 @@ export function nodeTracing(tracer: Tracer, clock: Clock): NodeTracing {
           'quorlite.leader': service.summary?.().leader ?? undefined,
         };
         span.end(
-          { ...asked, ...where, ...answerAttributes(name, error, answer) },
-          origin + answered,
+          { ...attributes, ...where, ...responseAttributes(name, error, response) },
+          origin + finished,
         );
       };
     }
 
-    function reading<T extends Answered>(
+    function reading<T extends TracedResponse>(
       name: string,
       request: QueryRequest,
       done: Callback<T>,
     ): Callback<T> {
       if (waitsForNews(name)) return done;
       const end = begin(name, request.trace, false, () => readAttributes(request));
-      return (error, answer) => {
-        end(error, answer);
-        done(error, answer);
+      return (error, response) => {
+        end(error, response);
+        done(error, response);
       };
     }
 
@@ -80,4 +85,44 @@ export function nodeTracing(tracer: Tracer, clock: Clock): NodeTracing {
     },
     service: traced,
   };
+}
+
+/** Number of recent entries whose times are retained. */
+const TIMELINE_ENTRIES = 4096;
+
+type Times = { readonly index: LogIndex } & { [S in Stage]?: number };
+
+/** A phase of a write, in monotonic milliseconds. */
+type Phase = readonly [name: string, from: number, to: number];
+
+/**
+ * The stage times of recent entries. Many writes share an entry, so the log carries no trace
+ * context. A write looks up its times by the index in its response.
+ */
+class Timeline {
+  readonly #ring: Times[] = [];
+
+  mark(stage: Stage, index: LogIndex, at: number): void {
+    // An entry from a newer leader may replace another at the same index.
+    if (stage === 'appended') this.#ring[index % TIMELINE_ENTRIES] = { index };
+    const times = this.#ring[index % TIMELINE_ENTRIES];
+    if (times?.index === index) times[stage] = at;
+  }
+
+  /**
+   * Returns no phases for a write that never reached the log, or that got the result of an earlier
+   * attempt.
+   */
+  phases(index: LogIndex, begun: number, finished: number): Phase[] {
+    const times = this.#ring[index % TIMELINE_ENTRIES];
+    if (times?.index !== index || times.appended! < begun) return [];
+    const { appended, stored, committed, applying } = times;
+    const phases: (readonly [string, number | undefined, number | undefined])[] = [
+      ['propose', begun, appended],
+      ['sync', appended, stored],
+      ['commit', appended, committed],
+      ['apply', applying, finished],
+    ];
+    return phases.filter((phase): phase is Phase => !phase.includes(undefined));
+  }
 }

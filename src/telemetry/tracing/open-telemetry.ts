@@ -1,4 +1,4 @@
-/** Tracing by the user's own `@opentelemetry/api`, and how a W3C `traceparent` is read and written. */
+/** Adapter for the application's `@opentelemetry/api`, including W3C `traceparent` parsing. */
 import { badRequest } from '../../wire/error.ts';
 import type { SpanAttributes, TraceParent, Tracing } from './contract.ts';
 import { tracingWith } from './tracing.ts';

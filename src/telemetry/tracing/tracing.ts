@@ -1,4 +1,4 @@
-/** Makes the option `tracing` of any tracer. What that throws costs a span, never a request. */
+/** Builds the `tracing` option from any tracer. */
 import { tracedDriver } from './client-spans.ts';
 import type { Span, Tracer, Tracing } from './contract.ts';
 import { nodeTracing } from './node-spans.ts';
@@ -22,19 +22,22 @@ export function tracingWith(given: Tracer): Tracing {
   };
 }
 
-/** Spans end in the midst of applying an entry, where an exception would stop the node. */
+/**
+ * Catches the tracer's exceptions. Spans end while an entry is being applied, where an exception
+ * would stop the node.
+ */
 function guarded(tracer: Tracer): Tracer {
-  let isTold = false;
+  let isLogged = false;
   function attempt<T>(run: () => T): T | undefined {
     try {
       return run();
     } catch (error) {
-      if (!isTold)
+      if (!isLogged)
         globalThis.console.error(
           'quorlite: dropping spans because the tracer threw an error:',
           error,
         );
-      isTold = true;
+      isLogged = true;
       return undefined;
     }
   }

@@ -6,13 +6,13 @@ export const CORE: readonly Mutant[] = [
   {
     name: 'a transfer whose target caught up is put off to the next tick',
     file: 'src/raft/replication.ts',
-    find: 'if (news) maybeCommit(core);\n  advanceTransfer(core);',
-    put: 'if (news) maybeCommit(core);\n',
+    find: 'if (advanced) maybeCommit(core);\n  advanceTransfer(core);',
+    put: 'if (advanced) maybeCommit(core);\n',
     runs: CORES,
   },
   {
     name: 'a vote is not stored',
-    file: 'src/raft/effects.ts',
+    file: 'src/raft/raft.ts',
     find: 'written.term !== term || written.vote !== vote',
     put: 'written.term !== term',
     runs: CORES,
@@ -54,14 +54,14 @@ export const CORE: readonly Mutant[] = [
   },
   {
     name: 'a follower that hears its leader helps to depose it',
-    file: 'src/raft/step.ts',
+    file: 'src/raft/raft.ts',
     find: 'if (asksVote && !message.force && inLease(core, message.from)) return false;',
     put: '',
     runs: CORES,
   },
   {
     name: 'a leader of an old term is not told',
-    file: 'src/raft/step.ts',
+    file: 'src/raft/raft.ts',
     find: 'reply.reject = true;\n      core.send(reply);',
     put: 'reply.reject = true;\n',
     runs: CORES,

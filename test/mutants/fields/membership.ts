@@ -12,7 +12,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     name: 'two changes are under way at once',
-    file: 'src/raft/append-change.ts',
+    file: 'src/raft/membership-entries.ts',
     find: 'core.membershipPending = entry.index;',
     put: '',
     runs: CORES,
@@ -47,7 +47,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     name: 'entries are stored without the commit index',
-    file: 'src/raft/effects.ts',
+    file: 'src/raft/raft.ts',
     find: 'voted || core.written.commit !== log.commit',
     put: 'voted',
     runs: CORES,
@@ -62,7 +62,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'a leader that is no voter any more leads on',
     file: 'src/raft/reconfigure.ts',
-    find: 'if (!core.voter) abdicate(core);',
+    find: 'if (!core.voter) stepDown(core);',
     put: '',
     runs: CORES,
   },
@@ -82,7 +82,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     name: 'a removed replica that asks is not told',
-    file: 'src/raft/step.ts',
+    file: 'src/raft/raft.ts',
     find: '  sendRemoved(core, message.from, index);',
     put: '',
     runs: CORES,

@@ -30,7 +30,7 @@ export const OBSERVERS: readonly Mutant[] = [
   },
   {
     name: "a client's write goes on under the observer's session",
-    file: 'src/observer/cluster.ts',
+    file: 'src/observer/cluster-client.ts',
     find: 'new ForwardedWrite(bytes, session, done)',
     put: 'new ForwardedWrite(bytes, undefined, done)',
     runs: withObserver('retries'),
@@ -38,7 +38,7 @@ export const OBSERVERS: readonly Mutant[] = [
   {
     name: 'a snapshot is taken in without the modules',
     file: 'src/observer/observer.ts',
-    find: 'this.#renewal.section(readFeedSection(input, end));',
+    find: 'this.#resync.section(readFeedSection(input, end));',
     put: '',
     runs: withObserver('counters'),
   },

@@ -1,4 +1,7 @@
-/** The way from an observer to the cluster: writes, reads that must be linearizable, and what concerns the members. */
+/**
+ * An observer's client for the requests that it forwards to the cluster: writes, linearizable reads
+ * and admin calls.
+ */
 import {
   type Answered,
   type Call,
@@ -34,8 +37,8 @@ import type { SqlValue } from '../wire/value.ts';
 type ClientSession = NonNullable<WriteRequest['session']>;
 
 /**
- * A write on its way to the cluster. Under the session of somebody who is connected here, that one's own sequence makes it
- * exactly-once. A failure keeps the index of its entry, by which clients know that the log has decided.
+ * A forwarded write. If the client has a session, its own sequence number makes the write
+ * exactly-once. A failure retains its log index, which shows clients that the outcome is final.
  */
 class ForwardedWrite extends WriteCall {
   readonly #bytes: Uint8Array;
@@ -72,8 +75,8 @@ class ForwardedWrite extends WriteCall {
   }
 }
 
-/** See the file's comment. It follows the leader, and has a session of its own for writes that come without one. */
-export class ClusterWay {
+/** Follows the leader, and has its own session for writes that arrive without one. */
+export class ClusterClient {
   readonly #dispatcher: Dispatcher;
   readonly #streamBytes: number;
 
@@ -82,12 +85,12 @@ export class ClusterWay {
     this.#streamBytes = options.limits.streamCreditBytes;
   }
 
-  /** Runs a write; returns a function that gives up waiting. */
+  /** Returns a function that stops waiting for the outcome. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const { operation, session, key, timeoutMs } = request;
     let bytes: Uint8Array;
     try {
-      if (key !== undefined) throw keyed();
+      if (key !== undefined) throw keysUnsupported();
       bytes = operation instanceof Uint8Array ? operation.slice() : encode(operation);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
@@ -96,7 +99,6 @@ export class ClusterWay {
     return this.#submit(new ForwardedWrite(bytes, session, done), timeoutMs, request.trace);
   }
 
-  /** Runs a read at the cluster. */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
       const call = new ReadCall(readBody(request, false), translated(done));
@@ -107,7 +109,6 @@ export class ClusterWay {
     }
   }
 
-  /** Opens a stream of rows at the cluster. */
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
     let call: RowsCall;
     try {
@@ -124,7 +125,6 @@ export class ClusterWay {
     return stop;
   }
 
-  /** Calls a method of a node. */
   call(
     method: StreamMethod,
     argument: object,
@@ -147,7 +147,10 @@ export class ClusterWay {
   }
 }
 
-/** A token that the cluster refuses is the observer's own: whoever asks it here has shown a right one. */
+/**
+ * An authentication failure concerns the observer's token. Its client was already authenticated
+ * locally.
+ */
 function forClients(error: QuorliteError): QuorliteError {
   if (error.code !== 'UNAUTHENTICATED') return error;
   return new QuorliteError('NOT_READY', `the cluster rejected this observer: ${error.message}`, {
@@ -162,7 +165,7 @@ function translated<T>(done: Callback<T>): Callback<T> {
     error === null ? done(null, value as T) : done(forClients(error), null);
 }
 
-function keyed(): QuorliteError {
+function keysUnsupported(): QuorliteError {
   return new QuorliteError('NOT_SUPPORTED', 'observers do not support idempotency keys', {
     hint: 'send requests with an idempotency key to a cluster member',
   });
@@ -192,12 +195,12 @@ function readBody(request: QueryRequest, stream: boolean): ReadBody {
   return { query, statement };
 }
 
-/** 0: as the node has it. */
+/** 0 means the node's limit. */
 function finite(limit: number | undefined): number {
   return limit !== undefined && Number.isSafeInteger(limit) ? limit : 0;
 }
 
-/** Portions of the remote stream, handed out a few rows at a time. */
+/** Adapts a remote row stream to `QueryStream`. */
 function rowsOf(call: RowsCall, stop: () => void): QueryStream {
   let rows: SqlValue[][] = [];
   return {

@@ -1,4 +1,6 @@
-/** The log on a disk that rots: bytes that changed are harmless or `CORRUPT`, never a silent loss. */
+/**
+ * The log under corruption: a changed byte is harmless or causes `CORRUPT`, never a silent loss.
+ */
 import { describe, expect, it } from 'vitest';
 import { entries, write } from '../../../test/conformance/log-store.ts';
 import {
@@ -16,7 +18,7 @@ import { createMemoryFolder, type MemoryFolder } from '../memory-folder.ts';
 import { createFileLogStore } from './file-log.ts';
 import { readHeader } from './record.ts';
 
-describe('file log and rot', () => {
+describe('corrupt file log', () => {
   /** A log of two records; `variant` changes the entries, not their sizes. */
   function twoRecords(variant: number): { folder: MemoryFolder; first: number; second: number } {
     const folder = createMemoryFolder();
@@ -29,7 +31,7 @@ describe('file log and rot', () => {
     return { folder, first, second };
   }
 
-  /** Overwrites bytes of one log by those of the other, as a write to the wrong place or a lost one does. */
+  /** Overwrites bytes of one log with those of another, like a misdirected or lost write. */
   function misdirect(from: number, to: number): MemoryFolder {
     const { folder } = twoRecords(1);
     const other = twoRecords(2).folder.contentOf('log-1.seg');
@@ -37,7 +39,7 @@ describe('file log and rot', () => {
     return folder;
   }
 
-  it('a good record that does not follow from the one before it is bad (rule D6)', () => {
+  it('a valid record that breaks the checksum chain is corrupt (rule D6)', () => {
     const { second } = twoRecords(1);
     const folder = misdirect(second, second + 120 + 4 * 52);
     expect(() => openStore(folder, { mode: 'durable' }, new ManualTime()).open()).toThrow(
@@ -45,7 +47,7 @@ describe('file log and rot', () => {
     );
   });
 
-  it('good entries under the header of others are bad', () => {
+  it('valid entries under the wrong header are corrupt', () => {
     const { first } = twoRecords(1);
     const folder = misdirect(first + 120, first + 120 + 4 * 52);
     expect(() => openStore(folder, { mode: 'durable' }, new ManualTime()).open()).toThrow(
@@ -90,7 +92,7 @@ describe('file log and rot', () => {
     expect(corrupt).toBeGreaterThan(total / 4);
   });
 
-  /** Puts a file back as it was before the flip and before what opening it wrote. */
+  /** Undoes the bit flip and whatever `open` wrote to the file. */
   function restore(
     folder: MemoryFolder,
     name: string,
@@ -116,7 +118,7 @@ describe('file log and rot', () => {
     for (const name of folder.list()) pristine.set(name, folder.contentOf(name));
   }
 
-  it('a file that was cut, emptied or lost is `CORRUPT`', () => {
+  it('a truncated, emptied or missing file is `CORRUPT`', () => {
     for (const [name, content] of pristine) {
       for (const size of [0, 100, content.length - 1, -1]) {
         const { folder, run } = closedLog();
@@ -135,7 +137,7 @@ describe('file log and rot', () => {
     }
   });
 
-  it('zeros and garbage behind the end are no records (rule D6)', () => {
+  it('zeros and garbage after the end are not read as records (rule D6)', () => {
     const { folder, run } = runWith(() => null, SCRIPT.slice(0, 3));
     folder.crash(() => true);
     const [name] = folder.list();
@@ -151,7 +153,7 @@ describe('file log and rot', () => {
     expect(matches(found, run.now)).toBe(true);
   });
 
-  it('the damaged file is named, not one that was needed when its last good record was written', () => {
+  it('the error names the corrupt file, not a segment that was recycled', () => {
     const folder = createMemoryFolder();
     const time = new ManualTime();
     const store = openStore(folder, { mode: 'durable' }, time);
@@ -167,7 +169,7 @@ describe('file log and rot', () => {
     for (const name of older) folder.remove(name);
     expect(openStore(folder, { mode: 'durable' }, time).open().entries).toHaveLength(2);
     folder.crash();
-    // Into the record behind the opening one.
+    // Corrupt the record after the opening one.
     folder.damage(newest!, (content) => {
       content[readHeader(content, 0)!.length + 20]! ^= 1;
     });
@@ -180,7 +182,7 @@ describe('file log and rot', () => {
     return Math.ceil(end / 8) * 8;
   }
 
-  it('bytes of a client that look like a record do not count behind a torn one', () => {
+  it('client data that looks like a record is ignored after a torn write', () => {
     // The client sends the records of another log, which claim everything as synced; then power fails.
     const forged = saltedLog(createMemoryFolder(), 1);
     for (let i = 1; i <= 5; i++) {
@@ -198,7 +200,7 @@ describe('file log and rot', () => {
       return openStore(victim.folder, { mode: 'durable' }, new ManualTime()).open();
     }
     expect(reopened(2).entries).toEqual([]);
-    // It would have worked with the salt known.
+    // With the right salt, the forgery succeeds.
     expect(() => reopened(1)).toThrow('shows that it was synced');
   });
 
