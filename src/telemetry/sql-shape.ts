@@ -7,7 +7,10 @@ import { endOfToken, kindAt, skipBlank } from '../wire/sql-tokenizer.ts';
 const MAX_READ = 20_000;
 const MAX_SHOWN = 2000;
 
-/** The first tokens of a text, with '?' for each token of the `hidden` kinds and ' ' for white space and comments. */
+/**
+ * The first tokens of the SQL, with '?' for each token of the `hidden` kinds and ' ' for white
+ * space and comments.
+ */
 function* maskedTokens(text: string, hidden: readonly string[]): Generator<string> {
   const sql = text.slice(0, MAX_READ);
   for (let at = 0; at < sql.length; ) {

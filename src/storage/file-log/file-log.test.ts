@@ -34,7 +34,7 @@ class Bench {
     this.calls.length = 0;
   }
 
-  /** Appends one entry; its index goes to `answers` when it is done. */
+  /** Appends one entry, and records its index in `answers` on completion. */
   append(size: number = 20): void {
     const index = this.#next++;
     this.store.append(write(entries(index, index, 1, size)), (error) => {
