@@ -1,6 +1,6 @@
 /** A sample of the simulator's seeds, and the simulator itself: that it repeats, gets somewhere, and tells failures apart. */
 import { describe, expect, test } from 'vitest';
-import { runCampaign } from '../../src/simulator/campaign.ts';
+import { type CampaignPlan, runCampaign } from '../../src/simulator/campaign.ts';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
 import { FAULTS } from '../../src/simulator/faults/list.ts';
@@ -48,7 +48,7 @@ function small(options: Partial<SimulateOptions> = {}): SimulateOptions {
 }
 
 test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
-  const plan = { from: 1, goesOn: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
+  const plan: CampaignPlan = { from: 1, goesOn: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
   const { failures, tallies } = await runCampaign(plan, { engine });
   expect(failures).toEqual([]);
   expect([tallies.node.runs, tallies.core.runs]).toEqual([SAMPLE / 2, SAMPLE / 2]);

@@ -57,7 +57,7 @@ export class Life {
   }
 
   /** Whether the event can run now. If not, it has been dropped or deferred. */
-  takes(event: WorldEvent): boolean {
+  admit(event: WorldEvent): boolean {
     if (!this.alive) return false;
     if (this.#paused) {
       this.#held.push(event);

@@ -10,13 +10,13 @@ export interface Living {
   readonly name: string;
   readonly alive: boolean;
   /** Whether the event can run now. If not, it has been dropped or deferred. */
-  takes(event: WorldEvent): boolean;
+  admit(event: WorldEvent): boolean;
 }
 
 export interface WorldEvent extends QueuedEvent {
   readonly kind: VirtualEvent['kind'];
   /** Null for an event of the world itself. */
-  readonly life: Living | null;
+  readonly incarnation: Living | null;
   readonly run: () => void;
   readonly bytes: Uint8Array | null;
   cancelled: boolean;
@@ -45,7 +45,7 @@ export class Scheduler {
       time: Math.max(time, this.now),
       order: 0,
       kind,
-      life: incarnation,
+      incarnation,
       run,
       bytes,
       cancelled: false,
@@ -67,14 +67,14 @@ export class Scheduler {
       if (next === undefined || next.time > limit) return false;
       this.#queue.pop();
       this.now = next.time;
-      if (next.cancelled || (next.life !== null && !next.life.takes(next))) continue;
+      if (next.cancelled || (next.incarnation !== null && !next.incarnation.admit(next))) continue;
       this.#run(next);
       return true;
     }
   }
 
   #run(event: WorldEvent): void {
-    const { life: incarnation } = event;
+    const { incarnation } = event;
     this.trace.add(
       this.now,
       event.kind,
