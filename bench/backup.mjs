@@ -1,8 +1,10 @@
 /**
- * What encrypted backups cost the writes of a cluster of three, by the client inside its leader. `continuous`: two clusters, one
- * with backups, are written to in turns. `copy`: the latency of 5,000 writes per second before, during and after a full copy.
+ * Measures the cost of encrypted backups for writes, using the client embedded in the leader of
+ * three nodes. `continuous` alternates between a cluster with backups and one without. `copy`
+ * reports the latency of 5,000 writes/s before, during and after a full backup.
  *
- *     npm run build && node bench/backup.mjs [--only continuous|copy] [--megabytes 1000] [--turns 60] [--to s3://…]
+ *     npm run build && node bench/backup.mjs [--only continuous|copy] [--megabytes 1000]
+ *       [--turns 60] [--to s3://…]
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +17,7 @@ import { startNode } from '../dist/node/index.js';
 import { startNodes } from './three-nodes.mjs';
 
 const INSERT = 'INSERT INTO t (ts, name) VALUES (?, ?)';
-/** Four megabytes that shrink to a third. */
+/** Inserts 4 MB that compress to a third. */
 const FILL = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4000)
   INSERT INTO filler SELECT hex(randomblob(250)) || printf('%500s', i) FROM n`;
 const WRITES_PER_MS = 5;
@@ -33,7 +35,7 @@ const { values } = parseArgs({
 const publicKey = await identityToRecipient(await generateX25519Identity());
 const opened = [];
 
-/** Node 1 runs in this process, and leads. */
+/** Starts a cluster whose leader, node 1, runs in this process. */
 async function open(backup) {
   const more = backup ? ['--backup', `${backup.to},publicKey=${publicKey}`] : [];
   const cluster = await startNodes([1, 2, 3], { embedded: 1, more });
@@ -47,15 +49,18 @@ async function open(backup) {
   return db;
 }
 
-/** Writes for `ms`. With `ships` the turn ends when its log is stored, so that the other cluster pays for none of it. */
-async function turn(db, outstanding, ms, ships) {
+/**
+ * Writes for `ms`. With `ships`, also waits for the log upload, so that its cost is not charged to
+ * the other cluster.
+ */
+async function turn(db, concurrency, ms, ships) {
   const from = performance.now();
   let writes = 0;
   let isOver = false;
   async function loop() {
     while (!isOver) await db.execute(INSERT, [Date.now(), `Name ${writes++}`]);
   }
-  const loops = Array.from({ length: outstanding }, loop);
+  const loops = Array.from({ length: concurrency }, loop);
   await sleep(ms);
   if (ships) await db.backups.flush();
   isOver = true;
@@ -63,19 +68,19 @@ async function turn(db, outstanding, ms, ships) {
   return { writes, ms: performance.now() - from };
 }
 
-/** The log is shipped once for each second of writing, as by default. */
-async function compare(sides, outstanding) {
+/** Uploads the log once per second of writing, which matches the default interval. */
+async function compare(sides, concurrency) {
   const sums = sides.map(() => ({ writes: 0, ms: 0 }));
   for (let i = 1; i <= Number(values.turns); i++) {
     for (const side of i % 2 ? [0, 1] : [1, 0]) {
       const ships = side === 1 && i % Math.round(1000 / TURN_MS) === 0;
-      const { writes, ms } = await turn(sides[side], outstanding, TURN_MS, ships);
+      const { writes, ms } = await turn(sides[side], concurrency, TURN_MS, ships);
       sums[side].writes += writes;
       sums[side].ms += ms;
     }
   }
   const [off, on] = sums.map(({ writes, ms }) => Math.round((writes * 1000) / ms));
-  return { outstanding, off, on, 'on / off': (on / off).toFixed(3) };
+  return { concurrency, off, on, 'on / off': (on / off).toFixed(3) };
 }
 
 async function continuous() {
@@ -84,8 +89,8 @@ async function continuous() {
   console.table([await compare(sides, 1), await compare(sides, 64)]);
 }
 
-/** Writes at a fixed rate until `work` is done; a write's time counts from when it was due. */
-async function beside(db, work) {
+/** Writes at a fixed rate until `work` settles. Latency counts from a write's scheduled time. */
+async function latencyDuring(db, work) {
   const delays = monitorEventLoopDelay({ resolution: 1 });
   const from = performance.now();
   const times = [];
@@ -120,18 +125,19 @@ async function copy() {
   for (let filled = 0; filled < megabytes; filled += 4)
     await db.execute(FILL, [], { timeoutMs: 60_000 });
   await db.snapshot({ timeoutMs: 600_000 });
-  // Until checkpoints are merged, which waits for writes to pause, the first copy is stored, and the code is warm.
+  // Wait for checkpoint merging (which needs a pause in writes), the first full backup and JIT
+  // warm-up.
   const ms = Math.max(8000, 30 * megabytes);
   await sleep(ms);
   while ((await db.status()).backup.copying) await sleep(500);
-  await beside(db, sleep(8000));
-  const before = await beside(db, sleep(ms));
-  const during = await beside(db, db.backups.create());
-  const after = await beside(db, sleep(ms));
+  await latencyDuring(db, sleep(8000));
+  const before = await latencyDuring(db, sleep(ms));
+  const during = await latencyDuring(db, db.backups.create());
+  const after = await latencyDuring(db, sleep(ms));
   console.table({ before, during, after });
   const ratio = during.p99 / Math.min(before.p99, after.p99);
   process.stdout.write(
-    `p99 during a copy of ${megabytes} MB: ${ratio.toFixed(2)} times that of the calmer time without\n`,
+    `p99 during a full backup of ${megabytes} MB: ${ratio.toFixed(2)} times the lower p99 before or after\n`,
   );
 }
 

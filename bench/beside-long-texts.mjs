@@ -1,9 +1,9 @@
 /**
- * What a long text costs those who write beside it: one client sends many statements as one text to three processes, while
- * one client per node writes a row at a time. Tells how long their writes took before and meanwhile, whether the leader changed, and
- * how many connections had to be made anew.
+ * Measures how a long SQL script affects concurrent writers on three nodes. One client sends the
+ * script while one client per node writes single rows. Reports write latency before and during the
+ * script, leader changes and reconnections.
  *
- *     npm run build && node bench/beside-long-texts.mjs [--statements 3000] [--json]
+ *     npm run build && node bench/long-sql-contention.mjs [--statements 3000] [--json]
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,11 +12,11 @@ import { startThree } from './three-nodes.mjs';
 
 const at = process.argv.indexOf('--statements');
 const count = at < 0 ? 3000 : Number(process.argv[at + 1]);
-/** Writes of each client before the text is sent, and pause between two. */
+/** Writes per client before the script is sent. */
 const QUIET_WRITES = 300;
 const PAUSE_MS = 2;
 
-/** Connections that were opened by this process. */
+/** Connections opened by this process. */
 let dialled = 0;
 subscribe('net.client.socket', () => dialled++);
 
@@ -24,7 +24,6 @@ const insert = (i) => `INSERT INTO t (name) VALUES ('name ${i}')`;
 const names = (i) => `('name ${i}')`;
 const list = (make) => Array.from({ length: count }, (_, i) => make(i));
 
-/** How the rows are sent. */
 const LOADS = {
   'batch, atomic': (db) => db.batch(list(insert).join(';\n'), { slow: true }),
   'batch, each on its own': (db) =>
@@ -32,8 +31,8 @@ const LOADS = {
   'one statement': (db) => db.execute(`INSERT INTO t (name) VALUES ${list(names).join()}`),
 };
 
-/** Writes until `isOver` says so; the milliseconds that each write took go into `waits`. */
-async function writeBeside(url, waits, isOver) {
+/** Appends the latency of each write to `waits`, in ms. */
+async function writeConcurrently(url, waits, isOver) {
   const db = connect([url], { timeoutMs: 30_000 });
   while (!isOver()) {
     const begun = performance.now();
@@ -52,7 +51,7 @@ function summary(waits) {
 async function measure(cluster, db, name, send) {
   const waits = [];
   let isOver = false;
-  const writers = cluster.urls.map((url) => writeBeside(url, waits, () => isOver));
+  const writers = cluster.urls.map((url) => writeConcurrently(url, waits, () => isOver));
   while (waits.length < QUIET_WRITES * writers.length) await sleep(PAUSE_MS);
   const quiet = summary(waits.splice(0));
   const { term } = await db.cluster.status();
@@ -61,7 +60,7 @@ async function measure(cluster, db, name, send) {
   await send(db);
   const ms = Math.round(performance.now() - begun);
   while (waits.length === 0) await sleep(PAUSE_MS);
-  const anew = dialled - dialledBefore;
+  const reconnections = dialled - dialledBefore;
   isOver = true;
   await Promise.all(writers);
   const beside = summary(waits);
@@ -72,7 +71,7 @@ async function measure(cluster, db, name, send) {
     'before, longest': quiet.longest,
     'beside it, median': beside.median,
     'beside it, longest': beside.longest,
-    'connections anew': anew,
+    'connections anew': reconnections,
     'leader changed': (await db.cluster.status()).term !== term,
   };
 }
@@ -83,7 +82,7 @@ try {
   await db.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT NOT NULL)');
   const results = [];
   for (const [name, send] of Object.entries(LOADS)) {
-    // Once before: the first statements would count the compiler of JavaScript.
+    // Warm up the JIT compiler.
     await send(db);
     results.push(await measure(cluster, db, name, send));
   }

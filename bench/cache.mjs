@@ -1,9 +1,11 @@
 /**
- * Caches through the embedded client on the leader of three processes, as closed loops with a new key for each put: volatile ones
- * against the floor without syncs, durable ones against INSERTs, and the time of a `get`. Each has a cluster of its own.
+ * Measures caches with the client embedded in the leader of three nodes, in closed loops with a new
+ * key per put. Volatile puts are compared with the unsynced floor, and durable puts with INSERTs.
+ * Also times `get`. Each run has its own cluster.
  *
  *     npm run build && node bench/cache.mjs [volatile] [durable] [--rounds N] [--json]
- *     node bench/cache.mjs --million     # the longest pause of the loop while a cache fills, evicts, is listed and cleared
+ *
+ * `--million` reports the longest event-loop pause during fill, eviction, listing and clearing.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -15,7 +17,7 @@ import { MEASURED, WARM_UP } from './loads.mjs';
 import { startNodes } from './three-nodes.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
-/** What each kind is compared with. */
+/** The baseline command for each kind of cache. */
 const BASES = {
   volatile: [join(import.meta.dirname, 'floor/floor.mjs'), '--no-sync', '--json'],
   durable: [import.meta.filename, '--one', 'insert'],
@@ -99,8 +101,8 @@ async function pauses(db, kind) {
   return results;
 }
 
-/** Measures in this process, as node 1. */
-async function measureHere(kind) {
+/** Runs node 1 in this process. */
+async function measureInProcess(kind) {
   const cluster = await startNodes(flags.million ? [1] : [1, 2, 3], { embedded: 1 });
   try {
     const nodes = Object.fromEntries(cluster.urls.map((url, i) => [i + 1, url]));
@@ -143,7 +145,7 @@ function compare(kind) {
 }
 
 if (flags.one) {
-  process.stdout.write(JSON.stringify(await measureHere(flags.one)), () => process.exit(0));
+  process.stdout.write(JSON.stringify(await measureInProcess(flags.one)), () => process.exit(0));
 } else {
   const kinds = positionals.length > 0 ? positionals : Object.keys(BASES);
   if (flags.json) process.stdout.write(`${JSON.stringify(kinds.flatMap(compare))}\n`);

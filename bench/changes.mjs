@@ -1,10 +1,11 @@
 /**
- * What the change feed costs writes while nobody listens: two clusters of three, one with the feed on, are written to in turns by the
- * client inside their leaders. Then how fast a listener catches up, and the longest pause of the loop beside large transactions.
+ * Measures the write overhead of the change feed without listeners, alternating between a
+ * three-node cluster with the feed and one without. Then measures a listener's catch-up speed and
+ * the longest event-loop pause during large transactions.
  *
- *     npm run build && node bench/changes.mjs [--outstanding 64 --turns 40]
+ *     npm run build && node bench/changes.mjs [--concurrency 64 --turns 40]
  *
- * With `--outstanding` only writes are compared, at that number.
+ * With `--concurrency`, only writes are compared.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,12 +14,12 @@ import { startNode } from '../dist/node/index.js';
 import { startNodes } from './three-nodes.mjs';
 
 const INSERT = 'INSERT INTO t (ts, name) VALUES (?, ?)';
-const options = { outstanding: { type: 'string' }, turns: { type: 'string', default: '40' } };
+const options = { concurrency: { type: 'string' }, turns: { type: 'string', default: '40' } };
 const { values: given } = parseArgs({ options });
 const TURNS = Number(given.turns);
 const TURN_MS = 120;
 
-/** Node 1 runs in this process, and leads. */
+/** Starts a cluster whose leader, node 1, runs in this process. */
 async function open(changeMs) {
   const folders = [];
   const cluster = await startNodes([1, 2, 3], { prepare: (folder) => folders.push(folder) });
@@ -33,24 +34,24 @@ async function open(changeMs) {
 }
 
 /** Writes per second. */
-async function turn({ db }, outstanding, ms) {
+async function turn({ db }, concurrency, ms) {
   const from = performance.now();
   let writes = 0;
   async function loop() {
     while (performance.now() - from < ms)
       await db.execute(INSERT, [1_700_000_000, `Name ${writes++}`]);
   }
-  await Promise.all(Array.from({ length: outstanding }, loop));
+  await Promise.all(Array.from({ length: concurrency }, loop));
   return (writes * 1000) / (performance.now() - from);
 }
 
-async function compare(outstanding) {
+async function compare(concurrency) {
   const rates = [0, 0];
   const ratios = [];
   for (let i = 0; i < TURNS; i++) {
     const pair = [];
     for (const side of [i % 2, 1 - (i % 2)]) {
-      pair[side] = await turn(sides[side], outstanding, TURN_MS);
+      pair[side] = await turn(sides[side], concurrency, TURN_MS);
       rates[side] += pair[side] / TURNS;
     }
     ratios.push(pair[1] / pair[0]);
@@ -58,11 +59,11 @@ async function compare(outstanding) {
   const [off, on] = rates.map(Math.round);
   const median = ratios.sort((a, b) => a - b)[TURNS >> 1];
   return {
-    outstanding,
+    concurrency,
     off,
     on,
     'on / off': (on / off).toFixed(3),
-    'median of turns': median.toFixed(3),
+    'median ratio': median.toFixed(3),
   };
 }
 
@@ -96,10 +97,10 @@ const sides = [await open(0), await open(86_400_000)];
 try {
   for (const side of sides) await turn(side, 64, 2000);
   const results = [];
-  for (const outstanding of given.outstanding?.split(',') ?? [1, 16, 64, 256])
-    results.push(await compare(Number(outstanding)));
+  for (const concurrency of given.concurrency?.split(',') ?? [1, 16, 64, 256])
+    results.push(await compare(Number(concurrency)));
   console.table(results);
-  if (given.outstanding === undefined) await listenerAndPauses();
+  if (given.concurrency === undefined) await listenerAndPauses();
 } finally {
   for (const side of sides) await side.end();
 }

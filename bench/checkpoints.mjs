@@ -1,6 +1,6 @@
 /**
- * Bytes that checkpoints write per byte that changed, and how many files they consist of: the store of checkpoints alone, over
- * files in memory, without a database. Counted, not timed, so the figures are the same on every machine.
+ * Measures the write amplification and file count of checkpoints, using the snapshot store on
+ * in-memory files. The results are counts, so they are the same on every machine.
  *
  *     npm run build && node bench/checkpoints.mjs [--mib 64] [--json]
  */
@@ -16,8 +16,8 @@ const mib = at < 0 ? 64 : Number(process.argv[at + 1]);
 const pageCount = (mib * MIB) / PAGE_SIZE;
 const bytes = new Uint8Array(PAGE_SIZE).fill(1);
 
-/** Numbers below 1 that are the same in every run (mulberry32). */
-function numbers(seed) {
+/** Seeded random numbers in [0, 1) (mulberry32). */
+function seededRandom(seed) {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -27,7 +27,7 @@ function numbers(seed) {
   };
 }
 
-/** Pages that change between two checkpoints. `share` of the database each time. */
+/** Page access patterns. `share` is the fraction of pages changed between two checkpoints. */
 const LOADS = [
   { name: 'anywhere', share: 1 / 128, page: (random) => Math.floor(random() * pageCount) },
   { name: 'anywhere', share: 1 / 1024, page: (random) => Math.floor(random() * pageCount) },
@@ -63,7 +63,7 @@ function cutOf(index, since, pages) {
   };
 }
 
-/** Checkpoints until as many bytes have changed as the database has. */
+/** Writes checkpoints until the changed bytes add up to the database size. */
 async function measure({ name, share, page }) {
   let written = 0;
   const folder = createFaultyFolder(
@@ -75,7 +75,7 @@ async function measure({ name, share, page }) {
   );
   const store = createSnapshotStore({ folder });
   store.open();
-  const random = numbers(7);
+  const random = seededRandom(7);
   const take = (cut) =>
     new Promise((resolve, reject) =>
       store.write(cut, queueMicrotask, (error) => (error ? reject(error) : resolve())),
@@ -117,9 +117,9 @@ for (const load of LOADS) rows.push(await measure(load));
 if (process.argv.includes('--json')) {
   process.stdout.write(`${JSON.stringify({ mib, rows }, null, 2)}\n`);
 } else {
-  process.stdout.write(`A database of ${mib} MiB, until as much has changed.\n\n`);
+  process.stdout.write(`A database of ${mib} MiB, until the changes add up to its size.\n\n`);
   process.stdout.write(
-    '| pages that change | MiB per checkpoint | written per byte changed | files at most | on disk |\n|---|---|---|---|---|\n',
+    '| access pattern | MiB per checkpoint | written per byte changed | max files | on disk |\n|---|---|---|---|---|\n',
   );
   for (const { load, changedMiB, perByte, files, onDisk } of rows) {
     process.stdout.write(

@@ -1,11 +1,11 @@
-/** The Chromium of `test/runtimes`, for the programs of this folder. */
+/** Loads the Chromium that `test/runtimes` installs. */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-/** What starts a browser whose profile is in a folder. */
+/** Returns a function that launches a browser with a given profile directory. */
 export async function loadChromium() {
   const require = createRequire(join(ROOT, 'test', 'runtimes', 'package.json'));
   const load = (name) => import(pathToFileURL(require.resolve(name)).href);

@@ -1,9 +1,10 @@
 /**
- * Quorlite beside the floor (`floor/floor.mjs`), in alternating rounds of whole processes: medians and their ratio.
+ * Compares Quorlite with the floor (`floor/floor.mjs`) in alternating rounds, each in new
+ * processes. Prints the medians and their ratio.
  *
  *     npm run build && node bench/compare.mjs [rounds] [--against OTHER]
  *
- * With `--against` another checkout, built, takes the place of the floor.
+ * `--against` compares with another built checkout instead of the floor.
  */
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
@@ -21,7 +22,7 @@ function run(name, script, cwd = resolve(import.meta.dirname, '..')) {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   for (const { name: what, concurrency, rate } of JSON.parse(output)) {
-    const key = concurrency === undefined ? what : `${what}, ${concurrency} outstanding`;
+    const key = concurrency === undefined ? what : `${what}, concurrency ${concurrency}`;
     runs[name].set(key, [...(runs[name].get(key) ?? []), rate]);
   }
 }

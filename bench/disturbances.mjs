@@ -1,10 +1,12 @@
 /**
- * What clients that write all the time feel of a checkpoint and of a restart, on three processes.
+ * Measures write latency during checkpoints and restarts, on three nodes.
  *
- *     npm run build && node bench/disturbances.mjs [checkpoint] [restart] [--rounds 5] [--mib 16] [--checkout OTHER]
+ *     npm run build && node bench/disturbances.mjs [checkpoint] [restart] [--rounds 5] [--mib 16]
+ *       [--checkout OTHER]
  *
- * `checkpoint`: p99 while all three nodes write `--mib` of changed pages, beside p99 just before. `restart`: the longest write from
- * the signal until the node is ready again. `--checkout`: the nodes are those of another one, built.
+ * - `checkpoint`: p99 before and while all nodes checkpoint `--mib` of changed pages.
+ * - `restart`: the slowest write between the signal and the node becoming ready again.
+ * - `--checkout`: runs the nodes from another built checkout.
  */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,7 +17,7 @@ import { endAll } from './peers/processes.mjs';
 import { serve, token } from './peers/quorlite.mjs';
 import { CREATE, INSERT, nextRow } from './peers/workload.mjs';
 
-const OUTSTANDING = 16;
+const CONCURRENCY = 16;
 const WARM_UP_MS = 3000;
 const STEADY_MS = 500;
 const PAGES_PER_MIB = 256;
@@ -29,14 +31,13 @@ const { values: flags, positionals } = parseArgs({
   },
 });
 
-/** Writes until `work` is done. */
 async function writeDuring(work) {
-  let goesOn = true;
+  let running = true;
   const insert = () => db.execute(INSERT, nextRow());
   const [seen] = await Promise.all([
-    closedLoop(OUTSTANDING, insert, () => goesOn),
+    closedLoop(CONCURRENCY, insert, () => running),
     work.finally(() => {
-      goesOn = false;
+      running = false;
     }),
   ]);
   return seen;
@@ -86,7 +87,7 @@ async function restart() {
 
 const PARTS = { checkpoint, restart };
 const unknown = positionals.find((name) => !Object.hasOwn(PARTS, name));
-if (unknown) throw new Error(`there is no part ${unknown}; known: checkpoint, restart`);
+if (unknown) throw new Error(`unknown part ${unknown}; known: checkpoint, restart`);
 const cluster = await serve(resolve(flags.checkout), [1, 2, 3]);
 const urls = Object.values(cluster.nodes);
 const db = connect(urls, { token });

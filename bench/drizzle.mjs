@@ -1,7 +1,7 @@
 /**
- * What drizzle adds to the plain client: the time of the same work through both, in turns, against three processes.
+ * Measures Drizzle's overhead over the plain client, in alternating rounds on three nodes.
  *
- *   node bench/drizzle.mjs [--calls 500] [--rounds 7] [--concurrency 1]
+ *     node bench/drizzle.mjs [--calls 500] [--rounds 7] [--concurrency 1]
  */
 import { parseArgs } from 'node:util';
 import { eq, sql } from 'drizzle-orm';
@@ -21,8 +21,8 @@ const users = sqliteTable('users', { id: integer().primaryKey(), name: text(), a
 const INSERT = 'INSERT INTO users (name, age) VALUES (?, ?)';
 const SELECT = 'SELECT id, name, age FROM users';
 
-/** Each work: plain, built by drizzle for each call, and prepared by drizzle. */
-function works(client) {
+/** Each workload has up to three variants: plain, built by Drizzle per call, and prepared. */
+function workloads(client) {
   const db = drizzle(client);
   const insert = (on, age) => on.insert(users).values({ name: 'ada', age });
   const one = (on, id) => on.select().from(users).where(eq(users.id, id));
@@ -47,7 +47,7 @@ function works(client) {
   };
 }
 
-/** Microseconds for a call. */
+/** Microseconds per call. */
 async function time(call) {
   let next = 1;
   async function loop() {
@@ -67,7 +67,7 @@ const client = connect(cluster.urls);
 try {
   await client.execute('CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, age INTEGER)');
   process.stdout.write('| | plain client | drizzle | drizzle, prepared |\n|---|---|---|---|\n');
-  for (const [name, ways] of Object.entries(works(client))) {
+  for (const [name, ways] of Object.entries(workloads(client))) {
     const times = ways.map(() => []);
     for (const way of ways) await time(way);
     for (let round = 0; round < rounds; round++) {

@@ -1,5 +1,5 @@
 /**
- * The write and read paths of the embedded client on the leader of three processes, as closed loops.
+ * Measures closed-loop writes and reads of the client embedded in the leader of three nodes.
  *
  *     npm run build && node bench/embedded.mjs [--sync durable|os] [--json]
  */
@@ -22,7 +22,6 @@ function percentile(sorted, part) {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))];
 }
 
-/** Runs `calls` calls of `call`, `concurrency` at a time. */
 async function closedLoop(name, concurrency, calls, call) {
   const latencies = new Float64Array(calls);
   let next = 0;
@@ -85,11 +84,11 @@ async function main() {
     const row = id++;
     return db.execute(INSERT, [row, 1_700_000_000, `Name ${row}`]);
   };
-  for (const [outstanding, calls] of WARM_UP) {
-    await closedLoop('warm-up', outstanding, calls, insertNext);
+  for (const [concurrency, calls] of WARM_UP) {
+    await closedLoop('warm-up', concurrency, calls, insertNext);
   }
-  for (const [outstanding, calls] of MEASURED) {
-    results.push(await closedLoop('insert', outstanding, calls, insertNext));
+  for (const [concurrency, calls] of MEASURED) {
+    results.push(await closedLoop('insert', concurrency, calls, insertNext));
   }
   const many = () =>
     Array.from({ length: 25_000 }, () => {

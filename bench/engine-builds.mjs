@@ -1,6 +1,7 @@
 /**
- * Builds of SQLite under our host, without a node and with equal caches: size, scans and inserted rows, in milliseconds. The
- * official one, ours, and variants that `wasm/fast/build/build.mjs --out` made.
+ * Compares SQLite builds without a node and with equal cache sizes: binary size, and scan and
+ * insert times in ms. Covers the official build, the fast read build, and variants from
+ * `wasm/fast/build/build.mjs --out`.
  *
  *     npm run build && node bench/engine-builds.mjs [--rows 200000] [--rounds 7] [VARIANT.wasm …]
  */
@@ -35,7 +36,7 @@ const builds = await Promise.all([sqlitePath(), fastPath(), ...positionals].map(
 const loads = [
   ...SCANS.map(({ name, sql }) => [name, ({ reader }) => scan(reader, sql)]),
   ['25,000 INSERTs', ({ writer }) => insertEach(writer)],
-  ['the same rows in one', ({ writer }) => insertAtOnce(writer)],
+  ['the same in one statement', ({ writer }) => insertInOneStatement(writer)],
 ];
 const table = {
   KB: byBuild(builds.map(({ sqlite }) => sqlite.length / 1000)),
@@ -83,6 +84,6 @@ function insertEach(writer) {
   writer.exec('COMMIT');
 }
 
-function insertAtOnce(writer) {
+function insertInOneStatement(writer) {
   writer.exec(`INSERT INTO t (at, name) SELECT id, '${NAME}' FROM sale LIMIT ${INSERTED}`);
 }

@@ -1,4 +1,4 @@
-/** For `worker-start.mjs`: an object that has SQLite and nothing else of ours. */
+/** A Durable Object with only the SQL engine, for `worker-start.mjs`. */
 import { loadModuleEngine } from '../dist/wasm/load/worker.js';
 import { createMemoryPageStore } from '../dist/wasm/page-store/memory.js';
 import { DEFAULT_ENGINE_LIMITS } from '../dist/wasm/limits.js';

@@ -1,6 +1,6 @@
 /**
- * The two SQL engines beside each other, without network, log or consensus: one writer over pages in memory, one command
- * per transaction unless it says otherwise, as the state machine drives it. The engines take turns; medians of the rounds.
+ * Compares the two SQL engines without network, log or consensus. One writer runs on in-memory
+ * pages, by default with one command per transaction. Prints medians of alternating rounds.
  *
  *     npm run build && node bench/engines.mjs [--rounds 5] [--json]
  */
@@ -43,7 +43,6 @@ function timed(work) {
   return performance.now() - started;
 }
 
-/** What is measured: from a warm engine with an open writer and reader to a figure. */
 const MEASURES = [
   {
     name: 'one INSERT per transaction, µs',
@@ -185,7 +184,7 @@ if (process.argv.includes('--json')) {
   process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
 } else {
   const [a, b] = results;
-  process.stdout.write(`| what | ${a.name} | ${b.name} | ratio |\n|---|---|---|---|\n`);
+  process.stdout.write(`| measurement | ${a.name} | ${b.name} | ratio |\n|---|---|---|---|\n`);
   for (const key of Object.keys(a).filter((one) => one !== 'name')) {
     const figure = (value) => (value < 10 ? value.toFixed(2) : value.toFixed(0));
     const ratio = (b[key] / a[key]).toFixed(2);

@@ -1,6 +1,6 @@
 /**
- * Exports in each format: rows per second, the node's longest pause, and how much its memory grows. Beside them `sqlite3`
- * on the exported file, where it is installed. Linux, which tells memory in `/proc`.
+ * Measures exports in each format: rows per second, the node's longest event-loop pause and its
+ * memory growth. Compares with `sqlite3` if it is installed. Requires Linux (`/proc`).
  *
  *     npm run build && node bench/export.mjs [--rows 2000000]
  */
@@ -50,12 +50,12 @@ async function measure(name, options, path) {
   const began = performance.now();
   await writeFile(path, db.export(options)).finally(() => clearInterval(watch));
   const pause = (await cluster.longestPause(1)).toFixed(0);
-  tell(name, began, `, longest pause ${pause} ms, node from ${before} to at most ${most} MB`);
+  report(name, began, `, longest pause ${pause} ms, node from ${before} to at most ${most} MB`);
 }
 
 function native(name, args) {
   const began = performance.now();
-  if (spawnSync('sqlite3', args, { stdio: 'ignore' }).status === 0) tell(name, began, '');
+  if (spawnSync('sqlite3', args, { stdio: 'ignore' }).status === 0) report(name, began, '');
 }
 
 function residentMb() {
@@ -63,7 +63,7 @@ function residentMb() {
   return Math.round(Number(/VmRSS:\s+(\d+)/.exec(status)[1]) / 1024);
 }
 
-function tell(name, began, more) {
+function report(name, began, more) {
   const rate = Math.round(rows / (performance.now() - began)) * 1000;
   process.stdout.write(
     `${name.padEnd(16)}${rate.toLocaleString('en').padStart(11)} rows/s${more}\n`,

@@ -1,6 +1,6 @@
 /**
- * How long writes wait when the leader of three processes is killed: the longest pause of a client that writes all the
- * time, for one leader after the other.
+ * Measures failover: repeatedly kills the leader of three nodes and reports the longest gap between
+ * the writes of one client.
  *
  *     npm run build && node bench/failover.mjs [--rounds 24]
  */
@@ -10,7 +10,7 @@ import { startThree } from './three-nodes.mjs';
 
 const at = process.argv.indexOf('--rounds');
 const rounds = at < 0 ? 24 : Number(process.argv[at + 1]);
-/** Between two writes; and before and after a death. */
+/** Delay between two writes. */
 const PAUSE_MS = 2;
 const STEADY_MS = 1500;
 
@@ -27,8 +27,8 @@ async function leader() {
   }
 }
 
-/** Kills the leader while somebody writes; milliseconds of the longest pause from then on. */
-async function pauseOfDeath() {
+/** Kills the leader under load. Returns the longest gap between writes after the kill, in ms. */
+async function measureFailover() {
   const id = await leader();
   let killed = Number.POSITIVE_INFINITY;
   let longest = 0;
@@ -55,7 +55,7 @@ async function pauseOfDeath() {
 }
 
 const pauses = [];
-for (let round = 0; round < rounds; round++) pauses.push(await pauseOfDeath());
+for (let round = 0; round < rounds; round++) pauses.push(await measureFailover());
 pauses.sort((a, b) => a - b);
 process.stdout.write(
   `ms without a write: median ${pauses[rounds >> 1]}, longest ${pauses.at(-1)} of ${rounds}\n`,

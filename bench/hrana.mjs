@@ -1,8 +1,10 @@
 /**
- * Hrana beside our own HTTP API: the same statements at the leader of three nodes, from wrk, in rounds that take turns. The
- * goal is a ratio of at least 1. Then one huge batch, and how long it holds the node's loop. Needs `wrk`.
+ * Compares Hrana with the native HTTP API, using `wrk` against the leader of three nodes in
+ * alternating rounds. The goal is a ratio of at least 1. Then measures the event-loop pause caused
+ * by one very large batch.
  *
- *     npm run build && node bench/hrana.mjs [--rounds 5] [--seconds 2] [--connections 64] [--huge 100000]
+ *     npm run build && node bench/hrana.mjs [--rounds 5] [--seconds 2] [--connections 64]
+ *       [--huge 100000]
  */
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
@@ -27,7 +29,7 @@ function stmtOf({ sql, params = [] }) {
   return { sql, args };
 }
 
-/** With the steps that `@libsql/client` puts around it. */
+/** Wraps the statements in a transaction, as `@libsql/client` does. */
 function batchOf(statements) {
   const steps = [{ sql: 'BEGIN IMMEDIATE' }, ...statements, { sql: 'COMMIT' }].map((one, i) => ({
     condition: i === 0 ? null : { type: 'ok', step: i - 1 },
@@ -46,9 +48,9 @@ async function compare(load, own, hrana) {
   const rates = { own: [], hrana: [] };
   // The first round warms up.
   for (let round = 0; round <= Number(values.rounds); round++) {
-    for (const door of round % 2 === 0 ? ['own', 'hrana'] : ['hrana', 'own']) {
-      const { rate } = await measure(door, Number(values.connections), 1000 * values.seconds);
-      if (round > 0) rates[door].push(rate);
+    for (const api of round % 2 === 0 ? ['own', 'hrana'] : ['hrana', 'own']) {
+      const { rate } = await measure(api, Number(values.connections), 1000 * values.seconds);
+      if (round > 0) rates[api].push(rate);
     }
   }
   const [ours, theirs] = [rates.own, rates.hrana].map((list) => Math.round(median(list)));
@@ -80,7 +82,7 @@ try {
   const [ms, pause] = [performance.now() - started, await cluster.longestPause(leader)].map(
     Math.round,
   );
-  console.log(`batch of ${values.huge}: ${ms} ms, longest pause of the loop ${pause} ms`);
+  console.log(`batch of ${values.huge}: ${ms} ms, longest event-loop pause ${pause} ms`);
 } finally {
   await db.close();
   await cluster.end();

@@ -1,10 +1,13 @@
 /**
- * How fast `quorlite import` is, how much memory it takes, and what a writer beside it feels. Rows have about 100 bytes; `sqlite3` makes
- * the inputs, and its own time for the dump is the yardstick. Memory is the largest resident size, in the first half and in all of it (Linux).
+ * Measures `quorlite import`: throughput, memory and the latency of concurrent writes. Rows have
+ * about 100 bytes. `sqlite3` creates the inputs, and its time to load the dump is the baseline.
+ * Memory is the peak RSS in the first half and in the whole run (Linux).
  *
- *     node bench/import.mjs [--rows 20000000] [--nodes 3] [--formats db,sql,csv] [--cache 256MiB] [--index]
+ *     node bench/import.mjs [--rows 20000000] [--nodes 3] [--formats db,sql,csv] [--cache 256MiB]
+ *       [--index]
  *
- * `--index` adds an index whose keys come in no order. `--cache` is the page cache of a node, which would else grow to a quarter of the machine's memory.
+ * `--index` adds an index with unordered keys. `--cache` limits each node's page cache, which
+ * otherwise grows to a quarter of the machine's memory.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -48,7 +51,7 @@ try {
     print(`${format}: ${await measure(join(folder, `events.${format}`))}`);
     if (format === 'sql')
       print(
-        `sqlite3 reads that dump at ${Math.round(rows / sqlite3('copy.db', '.read events.sql'))} rows/s`,
+        `sqlite3 loads the dump at ${Math.round(rows / sqlite3('copy.db', '.read events.sql'))} rows/s`,
       );
     if (format in WRITE)
       for (const name of [`events.${format}`, 'copy.db'])
@@ -72,11 +75,11 @@ async function measure(file) {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     const ended = once(command, 'exit');
-    const looks = [];
+    const samples = [];
     while (command.exitCode === null && command.signalCode === null) {
       const sent = performance.now();
       await db.execute('INSERT INTO beside VALUES (1)');
-      looks.push({
+      samples.push({
         ms: performance.now() - sent,
         command: megabytes(command.pid),
         node: megabytes(cluster.pid(1)),
@@ -88,18 +91,18 @@ async function measure(file) {
     const [code] = await ended;
     if (code !== 0 || (await db.queryOne('SELECT max(rowid) AS n FROM events')).n !== rows)
       throw new Error('the import failed');
-    const waits = looks.map(({ ms }) => Math.round(ms)).sort((a, b) => a - b);
-    const early = looks.filter(({ at }) => at < began + 500 * seconds);
+    const waits = samples.map(({ ms }) => Math.round(ms)).sort((a, b) => a - b);
+    const early = samples.filter(({ at }) => at < began + 500 * seconds);
     const memory = (who) =>
-      [early, looks]
-        .map((some) => some.reduce((most, look) => Math.max(most, look[who]), 0))
+      [early, samples]
+        .map((some) => some.reduce((most, sample) => Math.max(most, sample[who]), 0))
         .join(' → ');
     const pauses = await Promise.all(ids.map(cluster.longestPause));
     return [
       `${Math.round(statSync(file).size / 1e6)} MB in ${seconds.toFixed(1)} s, ${Math.round(rows / seconds)} rows/s`,
       `command ${memory('command')} MB, node ${memory('node')} MB`,
-      `writes beside it: p50 ${waits[waits.length >> 1]}, p99 ${waits[Math.floor(waits.length * 0.99)]}, most ${waits.at(-1)} ms`,
-      `longest pause of a loop ${Math.round(Math.max(...pauses))} ms`,
+      `concurrent writes: p50 ${waits[waits.length >> 1]}, p99 ${waits[Math.floor(waits.length * 0.99)]}, max ${waits.at(-1)} ms`,
+      `longest event-loop pause ${Math.round(Math.max(...pauses))} ms`,
     ].join('; ');
   } finally {
     await db.close();
@@ -107,7 +110,7 @@ async function measure(file) {
   }
 }
 
-/** Runs a script, and tells its seconds. */
+/** Runs a script and returns its duration in seconds. */
 function sqlite3(file, input) {
   const began = performance.now();
   execFileSync('sqlite3', ['-bail', file], { cwd: folder, input });

@@ -1,7 +1,6 @@
 /**
- * How long large requests hold up the loop of a node that serves others as well: three processes, requests near the limits over
- * HTTP, to the leader and to a follower. Tells the longest pause of the loop of the node that was asked, and the longest
- * that its `/livez` took meanwhile; medians of some rounds.
+ * Measures how long HTTP requests near the size limits block the event loop, on the leader and on a
+ * follower of three nodes. Prints medians of the longest pause and the slowest `/livez` response.
  *
  *     npm run build && node bench/large-requests.mjs [--rounds 5] [--only TEXT] [--json]
  */
@@ -12,8 +11,8 @@ import { startThree } from './three-nodes.mjs';
 const rounds = Number(argument('--rounds') ?? 5);
 const only = argument('--only') ?? '';
 const agent = new Agent({ keepAlive: true });
-/** Pause between two looks at `/livez`. */
-const LOOK_MS = 1;
+/** Delay between `/livez` probes. */
+const PROBE_MS = 1;
 
 const list = (count, make) => Array.from({ length: count }, (_, i) => make(i));
 const insertRows = (count) => `INSERT INTO t (name) VALUES ${list(count, (i) => `('n${i}')`)}`;
@@ -25,7 +24,7 @@ const lists = (make) => ({
   statements: [{ sql: 'INSERT INTO t (name) VALUES (?)', many: list(99_000, make) }],
 });
 
-/** What is sent: a path and a body. Bodies are made once, as bytes. */
+/** The path and body of each request. */
 const LOADS = {
   'a statement of 64,000 rows': ['execute', { sql: insertRows(64_000) }],
   'the same in a batch': ['batch', { sql: insertRows(64_000) }],
@@ -93,7 +92,7 @@ function argument(flag) {
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** Sends and reads to the end without keeping the answer, which would hold up this process; resolves with the status. */
+/** Resolves with the status. Discards the body, because buffering it would stall this process. */
 function send(url, body) {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST';
@@ -107,26 +106,26 @@ function send(url, body) {
   });
 }
 
-/** Sends one request while somebody looks at `/livez`. */
+/** Sends one request while probing `/livez`. */
 async function measure(cluster, id, path, body) {
   const url = cluster.urls[id - 1];
   let isOver = false;
   let livez = 0;
-  async function look() {
+  async function probe() {
     while (!isOver) {
       const begun = performance.now();
       await send(`${url}/livez`);
       livez = Math.max(livez, performance.now() - begun);
-      await sleep(LOOK_MS);
+      await sleep(PROBE_MS);
     }
   }
   await cluster.longestPause(id);
-  const looking = look();
+  const probing = probe();
   const begun = performance.now();
   const status = await send(`${url}/v1/${path}`, body);
   const ms = performance.now() - begun;
   isOver = true;
-  await looking;
+  await probing;
   return { status, ms, livez, loop: await cluster.longestPause(id) };
 }
 
@@ -159,7 +158,7 @@ try {
     const body = Buffer.from(JSON.stringify(value).replace(/"#|#"/g, ''));
     const result = { name };
     for (const [role, id] of Object.entries(asked)) {
-      // Once before: it would count the compiler of JavaScript.
+      // Warm up the JIT compiler.
       const { status } = await measure(cluster, id, path, body);
       const runs = [];
       for (let round = 0; round < rounds; round++)

@@ -1,4 +1,7 @@
-/** A thousand followers for `live.mjs`, in a thread of their own so that they do not hold up its writer. Says how many results they had. */
+/**
+ * Runs 1,000 live query subscribers for `live.mjs`, in a thread so that they do not delay its
+ * writer. Replies to each message with the number of results received.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { connect } from '../dist/node/client.js';
 

@@ -1,6 +1,7 @@
 /**
- * How soon a live query hears of a write, what live queries cost writes, and what the query cache saves. Three processes, and a node in
- * this one. "Hears" counts from the acknowledgement of the write; the exit code is 1 when a median of 20 rows is above 2 ms.
+ * Measures live query latency, the write overhead of live queries, and the query cache, on three
+ * nodes and on an embedded node. Latency counts from the write's acknowledgement. Exits with 1 if
+ * the median for 20 rows exceeds 2 ms.
  *
  *     npm run build && node bench/live.mjs
  */
@@ -16,59 +17,64 @@ const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY, n, text); CREATE TABLE o
   WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) INSERT INTO t SELECT i, 0, hex(randomblob(20)) FROM n`;
 const UPDATE = 'UPDATE t SET n = n + 1 WHERE id = 7';
 
-const say = (what, figures) => process.stdout.write(`${what.padEnd(52)} ${figures}\n`);
-const part = (times, share) => times.toSorted((a, b) => a - b)[Math.floor(times.length * share)];
+const report = (what, figures) => process.stdout.write(`${what.padEnd(52)} ${figures}\n`);
+const percentile = (times, share) =>
+  times.toSorted((a, b) => a - b)[Math.floor(times.length * share)];
 
-async function hears(where, writer, follower, rows = 20, rounds = 600) {
-  const live = follower.live('SELECT * FROM t LIMIT ?', [rows], { key: 'id' });
+async function measureLatency(where, writer, subscriber, rows = 20, rounds = 600) {
+  const live = subscriber.live('SELECT * FROM t LIMIT ?', [rows], { key: 'id' });
   await live.next();
   const [writes, delays] = [[], []];
   for (let round = -rounds / 3; round < rounds; round++) {
-    const heard = live.next().then(() => performance.now());
+    const notified = live.next().then(() => performance.now());
     await sleep(rows > 20 ? 40 : 1);
     const sent = performance.now();
     await writer.execute(UPDATE);
     const written = performance.now();
-    const delay = (await heard) - written;
+    const delay = (await notified) - written;
     if (round < 0) continue;
     writes.push(written - sent);
     delays.push(delay);
   }
   await live.return();
-  const [write, median, p99] = [part(writes, 0.5), part(delays, 0.5), part(delays, 0.99)];
-  say(
-    `hears, ${rows} rows, ${where}`,
+  const [write, median, p99] = [
+    percentile(writes, 0.5),
+    percentile(delays, 0.5),
+    percentile(delays, 0.99),
+  ];
+  report(
+    `latency, ${rows} rows, ${where}`,
     `${median.toFixed(2)} ms, p99 ${p99.toFixed(2)} (the write: ${write.toFixed(2)})`,
   );
   if (rows === 20 && median > GOAL_MS) process.exitCode = 1;
 }
 
-async function rate(run, outstanding) {
+async function rate(run, concurrency) {
   let calls = 0;
   const from = performance.now();
   const work = async () => {
     for (; performance.now() < from + SECONDS * 1000; calls++) await run();
   };
-  await Promise.all(Array.from({ length: outstanding }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
   return Math.round((calls / (performance.now() - from)) * 1000);
 }
 
-/** Writes beside 1,000 followers of so many different queries. */
-async function beside(what, sql, different) {
+/** Measures writes while 1,000 subscribers follow `different` distinct queries. */
+async function measureWrites(what, sql, different) {
   const alone = await rate(() => db.execute(sql), 16);
   const workerData = { url: cluster.urls[leader - 1], different };
-  const followers = new Worker(new URL('live-followers.mjs', import.meta.url), { workerData });
-  await once(followers, 'message');
+  const subscribers = new Worker(new URL('live-followers.mjs', import.meta.url), { workerData });
+  await once(subscribers, 'message');
   await cluster.longestPause(leader);
   const writes = await rate(() => db.execute(sql), 16);
   const pause = await cluster.longestPause(leader);
-  followers.postMessage('count');
-  const [results] = await once(followers, 'message');
-  say(
+  subscribers.postMessage('count');
+  const [results] = await once(subscribers, 'message');
+  report(
     what,
-    `${writes} writes/s, ${(writes / alone).toFixed(2)} of alone; ${results / SECONDS} results/s; longest pause ${Math.round(pause)} ms`,
+    `${writes} writes/s, ${(writes / alone).toFixed(2)} of baseline; ${results / SECONDS} results/s; longest pause ${Math.round(pause)} ms`,
   );
-  await followers.terminate();
+  await subscribers.terminate();
 }
 
 async function cached(what, sql) {
@@ -76,7 +82,7 @@ async function cached(what, sql) {
   for (const options of [{}, { cache: true }, { cache: true, consistency: { maxLagMs: 1000 } }]) {
     rates.push(await rate(() => db.query(sql, [], options), 1));
   }
-  say(`reads/s of ${what}: plain, cached, maxLagMs`, rates.join(', '));
+  report(`reads/s of ${what}: plain, cached, maxLagMs`, rates.join(', '));
 }
 
 function at(id) {
@@ -92,15 +98,15 @@ try {
   const node = await startNode({ storage: 'memory', log: 'error' });
   for (const client of [db, node.client]) await client.batch(SCHEMA);
   ({ leader } = await db.status());
-  await hears('embedded in a single node', node.client, node.client);
+  await measureLatency('embedded in a single node', node.client, node.client);
   await node.shutdown();
-  await hears('remote at the leader', db, at(leader));
-  await hears('remote at a follower', db, at((leader % 3) + 1));
-  await hears('remote at the leader', db, at(leader), 10_000, 30);
+  await measureLatency('remote at the leader', db, at(leader));
+  await measureLatency('remote at a follower', db, at((leader % 3) + 1));
+  await measureLatency('remote at the leader', db, at(leader), 10_000, 30);
   await rate(() => db.execute('INSERT INTO other VALUES (1)'), 16);
-  await beside('1,000 queries of another table', 'INSERT INTO other VALUES (1)', 1000);
-  await beside('1,000 followers of one query that changes', UPDATE, 1);
-  await beside('1,000 queries that all change', UPDATE, 1000);
+  await measureWrites('1,000 queries of another table', 'INSERT INTO other VALUES (1)', 1000);
+  await measureWrites('1,000 subscribers of one query that changes', UPDATE, 1);
+  await measureWrites('1,000 queries that all change', UPDATE, 1000);
   await cached('a report', 'SELECT substr(text, 1, 1), count(*) FROM t GROUP BY 1');
   await cached('one row', 'SELECT * FROM t WHERE id = 7');
 } finally {

@@ -1,6 +1,6 @@
 /**
- * How long it takes until a lock that is released has its next holder, beside an INSERT: three processes, one call after the other,
- * medians. Clients ask the leader. A hand-over follows a pause in which all processes fall asleep, so an INSERT is measured that way, too.
+ * Measures the median lock hand-over latency on three nodes, with sequential calls to the leader. A
+ * hand-over follows an idle period, so the baseline INSERT is also measured after one.
  *
  *     npm run build && node bench/locks.mjs [--rounds 1000]
  */
@@ -10,7 +10,7 @@ import { startThree } from './three-nodes.mjs';
 
 const at = process.argv.indexOf('--rounds');
 const rounds = at < 0 ? 1000 : Number(process.argv[at + 1]);
-/** Until the second client waits in the queue. */
+/** Time for the second client to join the wait queue. */
 const QUEUE_MS = 10;
 
 const cluster = await startThree();

@@ -1,8 +1,8 @@
 /**
- * What long texts cost one node: CPU time of N and of ten times N statements, and of the longest stretch in which the process
- * served nothing else, no timer and no socket. Client and node share the process.
+ * Measures long SQL scripts on one embedded node: CPU time for N and 10 × N statements, and the
+ * longest event-loop pause.
  *
- *     npm run build && node bench/long-texts.mjs [--engine sqljs] [--statements 1000] [--json]
+ *     npm run build && node bench/long-sql.mjs [--engine sqljs] [--statements 1000] [--json]
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,25 +10,25 @@ import { join } from 'node:path';
 import { startNode } from '../dist/node/index.js';
 
 const at = process.argv.indexOf('--statements');
-const few = at < 0 ? 1000 : Number(process.argv[at + 1]);
+const baseCount = at < 0 ? 1000 : Number(process.argv[at + 1]);
 const engine = process.argv.includes('sqljs') ? 'sqljs' : 'sqlite';
 const directory = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
 
 const insert = (i) => `INSERT INTO t (id, name) VALUES (NULL, 'name ${i}')`;
-const texts = (count) => Array.from({ length: count }, (_, i) => insert(i)).join(';\n');
+const script = (count) => Array.from({ length: count }, (_, i) => insert(i)).join(';\n');
 const SLOW = { slow: true };
 let migration = 1;
 
-/** How `count` statements, or rows of one, are sent. */
+/** Ways to send `count` statements or rows. */
 const LOADS = {
-  'batch, atomic': (db, count) => db.batch(texts(count), { ...SLOW }),
-  'batch, each on its own': (db, count) => db.batch(texts(count), { ...SLOW, atomic: false }),
+  'batch, atomic': (db, count) => db.batch(script(count), { ...SLOW }),
+  'batch, each on its own': (db, count) => db.batch(script(count), { ...SLOW, atomic: false }),
   'one statement': (db, count) =>
     db.execute(
       `INSERT INTO t (name) VALUES ${Array.from({ length: count }, (_, i) => `('name ${i}')`)}`,
     ),
   reads: (db, count) => db.batch('SELECT 1;'.repeat(count), { ...SLOW }),
-  migrate: (db, count) => db.migrate([{ id: migration++, name: 'rows', sql: texts(count) }]),
+  migrate: (db, count) => db.migrate([{ id: migration++, name: 'rows', sql: script(count) }]),
   txn: (db, count) =>
     db.txn(
       Array.from({ length: count }, (_, i) => ({ sql: insert(i) })),
@@ -46,25 +46,25 @@ const LOADS = {
     ),
 };
 
-/** CPU time of this process, milliseconds: what else the machine does is not counted. */
+/** CPU time excludes other load on the machine. */
 function cpuMs() {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
 
-/** Runs `work`; its time and the longest time between two turns of the loop, milliseconds. */
+/** Returns the CPU time of `work` and its longest event-loop pause, in ms. */
 async function watched(work) {
   let last = cpuMs();
   let pause = 0;
-  const look = () => {
+  const sample = () => {
     const now = cpuMs();
     pause = Math.max(pause, now - last);
     last = now;
   };
-  const timer = setInterval(look, 1);
+  const timer = setInterval(sample, 1);
   const started = last;
   await work();
-  look();
+  sample();
   clearInterval(timer);
   return { ms: cpuMs() - started, pause };
 }
@@ -75,14 +75,14 @@ async function main() {
   await db.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT NOT NULL)');
   const results = [];
   for (const [name, send] of Object.entries(LOADS)) {
-    // Warm: the first statements would count the compiler of JavaScript.
-    await send(db, 10 * few);
-    const one = await watched(() => send(db, few));
-    const ten = await watched(() => send(db, 10 * few));
+    // Warm up the JIT compiler.
+    await send(db, 10 * baseCount);
+    const one = await watched(() => send(db, baseCount));
+    const ten = await watched(() => send(db, 10 * baseCount));
     results.push({
       name,
-      [`${few}, ms`]: Math.round(one.ms),
-      [`${10 * few}, ms`]: Math.round(ten.ms),
+      [`${baseCount}, ms`]: Math.round(one.ms),
+      [`${10 * baseCount}, ms`]: Math.round(ten.ms),
       ratio: Math.round((10 * ten.ms) / one.ms) / 10,
       'longest pause, ms': Math.round(ten.pause),
     });

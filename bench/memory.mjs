@@ -1,6 +1,6 @@
 /**
- * Whether memory grows under writes that leave the database as large as it is: resident MB of three processes, twice a
- * minute. Linux, which tells it in `/proc`.
+ * Checks for memory growth under writes that do not grow the database. Prints the RSS of three
+ * nodes every 30 s. Requires Linux (`/proc`).
  *
  *     npm run build && node bench/memory.mjs [--minutes 10]
  */
@@ -21,7 +21,7 @@ const many = Array.from({ length: ROWS }, (_, id) => [id, 'x'.repeat(100)]);
 await db.txn([{ sql: 'INSERT INTO t VALUES (?, 0, ?)', many }]);
 
 let writes = 0;
-function tell() {
+function report() {
   const resident = [1, 2, 3].map((id) => {
     const status = readFileSync(`/proc/${cluster.pid(id)}/status`, 'utf8');
     return Math.round(Number(/VmRSS:\s+(\d+)/.exec(status)[1]) / 1024);
@@ -30,7 +30,7 @@ function tell() {
 }
 
 const until = performance.now() + minutes * 60_000;
-const timer = setInterval(tell, EVERY_MS);
+const timer = setInterval(report, EVERY_MS);
 async function write() {
   while (performance.now() < until) {
     const n = writes++;
@@ -40,6 +40,6 @@ async function write() {
 }
 await Promise.all(Array.from({ length: WRITERS }, write));
 clearInterval(timer);
-tell();
+report();
 await db.close();
 await cluster.end();

@@ -1,7 +1,7 @@
 /**
- * What counting requests costs, on one node in memory, where nothing hides it: the same calls uncounted, counted as the embedded
- * client's are, and counted as a door does it. They take turns; a cost is the median of the differences within a round. For scale,
- * what the same request takes through the cheapest door, client included.
+ * Measures the overhead of request metrics on one in-memory node. The same calls run unmetered,
+ * metered by the embedded client, and metered by an endpoint. The cost is the median difference
+ * within a round. A full WebSocket request is timed for scale.
  *
  *     npm run build && node bench/monitoring.mjs [--rounds 100]
  */
@@ -12,7 +12,7 @@ import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
 import { Monitor } from '../dist/src/telemetry/monitor.js';
 import { median } from './closed-loop.mjs';
 
-const OUTSTANDING = 64;
+const CONCURRENCY = 64;
 const CALLS_EACH = 32;
 const WARM_ROUNDS = 10;
 const STALE = { consistency: 'stale' };
@@ -26,8 +26,8 @@ async function nanoseconds(db, load) {
   async function caller() {
     for (let i = 0; i < CALLS_EACH; i++) await load(db);
   }
-  await Promise.all(Array.from({ length: OUTSTANDING }, caller));
-  return ((performance.now() - begun) * 1e6) / (OUTSTANDING * CALLS_EACH);
+  await Promise.all(Array.from({ length: CONCURRENCY }, caller));
+  return ((performance.now() - begun) * 1e6) / (CONCURRENCY * CALLS_EACH);
 }
 
 const { rounds } = parseArgs({ options: { rounds: { type: 'string', default: '100' } } }).values;

@@ -1,9 +1,10 @@
 /**
- * What a page loads that runs a node, and how long it takes until the database has answered: bytes that a static server
- * has sent, compressed, and the clock of a real Chromium from the page's first line to the answer of `SELECT 1`. The first
- * visit finds nothing, the second one the browser's cache and the database. Medians of browsers with fresh profiles.
+ * Measures the load of a web page that runs a node in Chromium: compressed bytes transferred, and
+ * the time to the result of `SELECT 1`. The first visit uses a fresh profile. The second has the
+ * HTTP cache and the database. Prints medians.
  *
- *     npm run build && npm ci --prefix test/runtimes && node bench/page-load.mjs [--rounds 5] [--storage memory()] [--latency 50] [--json]
+ *     npm run build && npm ci --prefix test/runtimes
+ *     node bench/page-load.mjs [--rounds 5] [--storage memory()] [--latency 50] [--json]
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -18,7 +19,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const folder = argument('--folder') ?? join(root, 'dist', 'browser');
 const rounds = Number(argument('--rounds') ?? 5);
 const storage = argument('--storage') ?? "opfs('bench')";
-/** How long the server waits before each answer, milliseconds: what a network adds. */
+/** Simulated network latency per response, in ms. */
 const latency = Number(argument('--latency') ?? 0);
 const KB = 1000;
 const TYPES = { '.js': 'text/javascript', '.wasm': 'application/wasm' };
@@ -31,16 +32,15 @@ const PAGE = `<!doctype html><title>page</title><script type="module">
   const { startNode, opfs, indexedDb, memory } = await import('./quorlite.js');
   const node = await startNode({ storage: ${storage}, log: 'error' });
   await node.client.query('SELECT 1');
-  globalThis.answeredMs = performance.now() - began;
+  globalThis.firstResultMs = performance.now() - began;
 </script>`;
 
-/** What stands behind a flag. */
 function argument(flag) {
   const at = process.argv.indexOf(flag);
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** Serves the bundle in one encoding and notes what it sends. */
+/** Serves the bundle in one encoding and records the files sent. */
 async function serve(encoding) {
   const sent = [];
   const packed = new Map();
@@ -71,12 +71,12 @@ async function serve(encoding) {
   return { url: `http://127.0.0.1:${server.address().port}/`, sent, close: () => server.close() };
 }
 
-/** Milliseconds until the page had its answer. */
+/** Returns the time to the first query result, in ms. */
 async function visit(browser, url) {
   const page = await browser.newPage();
   await page.goto(url);
-  await page.waitForFunction('globalThis.answeredMs !== undefined');
-  const ms = await page.evaluate('answeredMs');
+  await page.waitForFunction('globalThis.firstResultMs !== undefined');
+  const ms = await page.evaluate('firstResultMs');
   await page.close();
   return ms;
 }
@@ -121,7 +121,7 @@ if (process.argv.includes('--json')) {
   const ms = (value) => `${value.toFixed(0)} ms`;
   for (const { encoding, requests, wasm, scripts, all, firstMs, secondMs } of results) {
     process.stdout.write(
-      `${encoding.padEnd(5)} ${kb(all)} in ${requests} files: SQLite ${kb(wasm)}, scripts ${kb(scripts)}; answered after ${ms(firstMs)}, at the second visit ${ms(secondMs)}\n`,
+      `${encoding.padEnd(5)} ${kb(all)} in ${requests} files: SQLite ${kb(wasm)}, scripts ${kb(scripts)}; first result after ${ms(firstMs)}, second visit ${ms(secondMs)}\n`,
     );
   }
 }

@@ -1,9 +1,9 @@
 /**
- * What page memory with a disk behind it costs where everything fits into it: point reads and single-row writes of an embedded
- * node, as times of those of a node that keeps all pages in memory (`pageCacheBytes = 0`). Both run in this process and take
- * turns, so the ratios hold on a busy machine; the times do not.
+ * Measures the overhead of the disk-backed page cache when the database fits in it, relative to a
+ * node with all pages in memory (`pageCacheBytes = 0`). The two nodes alternate in this process, so
+ * the ratios hold on a busy machine even if the times do not.
  *
- *     npm run build && node bench/page-memory.mjs [--rounds 21]
+ *     npm run build && node bench/page-cache.mjs [--rounds 21]
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ const ROWS = 100_000;
 const CALLS = 5000;
 const directory = mkdtempSync(join(tmpdir(), 'quorlite-pages-'));
 
-/** A node with a table that takes some thousand pages. */
+/** Starts a node with a table of a few thousand pages. */
 async function open(name, limits) {
   const dataDir = join(directory, name);
   const node = await startNode({ dataDir, sync: 'os', log: 'error', limits });
@@ -33,7 +33,7 @@ const CALL = {
   write: ({ client }, id) => client.execute('UPDATE t SET n = n + 1 WHERE id = ?', [id]),
 };
 
-/** Processor time of some calls, microseconds for each. */
+/** CPU time per call, in µs. */
 async function measure(node, call, round) {
   const before = process.cpuUsage();
   for (let i = 0; i < CALLS; i++) await call(node, (i * 7919 + round * 104_729) % ROWS);
@@ -55,7 +55,7 @@ try {
     const ratios = times[1].map((time, i) => time / times[0][i]);
     const [memory, cache] = times.map((one) => median(one).toFixed(1));
     process.stdout.write(
-      `${name}: ${median(ratios).toFixed(2)} times (processor time ${cache} µs, all in memory ${memory} µs)\n`,
+      `${name}: ${median(ratios).toFixed(2)} times (CPU time ${cache} µs, all in memory ${memory} µs)\n`,
     );
   }
   for (const node of nodes) await node.shutdown();

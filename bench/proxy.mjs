@@ -1,8 +1,10 @@
 /**
- * What `quorlite proxy` adds to a request: the same calls straight to the leader and through the proxy, in alternating rounds.
- * A process that only copies bytes between two sockets shows what any further hop costs on this machine.
+ * Measures the latency added by `quorlite proxy`, alternating between direct and proxied calls to
+ * the leader. A bare TCP relay shows the cost of any extra hop on this machine.
  *
- *     node bench/proxy.mjs [--ms 4000] [--warm 20000]     for each row and way: milliseconds, and calls before them
+ *     node bench/proxy.mjs [--ms 4000] [--warm 20000]
+ *
+ * `--ms` is the duration and `--warm` the number of warm-up calls, per workload and route.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -37,24 +39,24 @@ async function post(url, body) {
   const headers = { 'content-type': 'application/json' };
   const sent = request(url, { method: 'POST', agent, headers }).end(JSON.stringify(body));
   const [response] = await once(sent, 'response');
-  if (response.statusCode !== 200) throw new Error(`${url} answers ${response.statusCode}`);
+  if (response.statusCode !== 200) throw new Error(`${url} returned ${response.statusCode}`);
   await once(response.resume(), 'end');
 }
 
-/** Code that is not optimized yet takes three times as long, and reads through the proxy meet more processes. */
+/** Unoptimized code takes three times as long, and proxied reads pass through more processes. */
 function warmUp(call) {
   let left = Number(values.warm);
   return closedLoop(32, call, () => left-- > 0);
 }
 
-/** For each way the median of its rounds. */
-async function compare(ways, call, outstanding, figure) {
+/** Returns the median for each route. */
+async function compare(ways, call, concurrency, figure) {
   const seen = ways.map(() => []);
   for (let round = 0; round < ROUNDS; round++) {
     for (const [i, way] of ways.entries()) {
       const end = performance.now() + Number(values.ms) / ROUNDS;
       const result = await closedLoop(
-        outstanding,
+        concurrency,
         () => call(way),
         (now) => now < end,
       );
@@ -88,7 +90,7 @@ try {
       Math.round(ms * 1000),
     );
     const added = `${through - direct} µs added (goal: under ${GOAL_US}; bare TCP relay: ${relayed - direct})`;
-    const busy = `64 outstanding: ${rates.join(' → ')} a second`;
+    const busy = `concurrency 64: ${rates.join(' → ')} per second`;
     process.stdout.write(`${name.padEnd(22)} ${direct} → ${through} µs, ${added}; ${busy}\n`);
   }
   await Promise.all(ways.map((way) => way.db.close()));

@@ -1,6 +1,6 @@
-/** The tables and queries by which reads are compared. */
+/** Tables and queries for the read benchmarks. */
 
-/** Statements that make `rows` sales of a quarter as many users. */
+/** Returns statements that create `rows` sales and a quarter as many users. */
 export function tablesOf(rows) {
   const users = rows / 4;
   const upTo = (last) =>
@@ -15,7 +15,7 @@ export function tablesOf(rows) {
   ];
 }
 
-/** Each is asked `count` times in a round, with `params` of the turn and the number of users. */
+/** Each query runs `count` times per round. `params` takes the iteration and the user count. */
 export const LOOKUPS = [
   {
     name: 'point read',
@@ -37,7 +37,6 @@ export const LOOKUPS = [
   },
 ];
 
-/** These read whole tables. */
 export const SCANS = [
   {
     name: 'count with LIKE',
@@ -54,7 +53,9 @@ export const SCANS = [
   { name: 'first 10 by name', count: 6, sql: 'SELECT id FROM user ORDER BY name LIMIT 10' },
 ];
 
-/** Milliseconds that `run` takes for each of `sides`, which take turns: medians of `rounds`, after one that warms up. */
+/**
+ * Returns the median duration of `run` per side, in ms. Sides alternate, after one warm-up round.
+ */
 export async function inTurns(sides, rounds, run) {
   const times = sides.map(() => []);
   for (let round = -1; round < rounds; round++) {

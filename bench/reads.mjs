@@ -1,9 +1,9 @@
 /**
- * Reads of an embedded node beside native SQLite in the same process: the same rows, the same SQL, in turns. Fails when a query
- * stays below the goal.
+ * Compares reads on an embedded node with native SQLite in the same process, on identical data.
+ * Fails if a query is below the goal.
  *
- *     npm run build && npm install --prefix FOLDER better-sqlite3    # on Node.js 20: better-sqlite3@12
- *     node bench/reads.mjs --native FOLDER [--rows 200000] [--rounds 5] [--against OTHER_CHECKOUT] [--json]
+ *     npm run build && npm install --prefix FOLDER better-sqlite3  # Node.js 20: better-sqlite3@12
+ *     node bench/reads.mjs --native FOLDER [--rows 200000] [--rounds 5] [--against OTHER] [--json]
  */
 import { deepStrictEqual } from 'node:assert';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -45,7 +45,7 @@ try {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Also lets the runtime compile what the query needs. */
+/** Also warms up the JIT compiler for the query. */
 async function compareRows(query) {
   const [native, ...nodes] = sides;
   const expected = native.ask(query);

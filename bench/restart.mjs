@@ -1,13 +1,15 @@
 /**
- * How long a node with a large database takes to stop and to start again: `quorlite serve` on one folder. Until the port
- * answers `/livez`, the longest that it is silent then, until `/readyz` says yes, until a row was read, and the processor
- * time until then (Linux). After a clean stop,
- * and after a kill, each in the midst of statements that change much with few bytes of log. `--against FOLDER`: the same folder under
- * another checkout that is built, by turns, so that the ratio holds on a busy machine.
+ * Measures the shutdown and restart of `quorlite serve` with a large database. The node is stopped
+ * or killed during statements that change many pages but add little to the log. Reports the time to
+ * `/livez`, its slowest response, the time to `/readyz` and to the first read, and CPU time
+ * (Linux).
  *
- *     npm run build && node bench/restart.mjs [--gib 1] [--data FOLDER] [--rounds 3] [--seconds 10] [--rows 200000] [--against ../other]
+ *     npm run build && node bench/restart.mjs [--gib 1] [--data FOLDER] [--rounds 3]
+ *       [--seconds 10] [--rows 200000] [--against ../other]
  *
- * `--data` keeps the folder, and takes it as it is when it is there. The disk needs about three times the size of the database.
+ * `--against` alternates with another built checkout on the same data, so that the ratio holds on a
+ * busy machine. `--data` preserves the data directory, and reuses an existing one. Requires disk
+ * space of about three times the database size.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -21,23 +23,22 @@ const gib = Number(argument('--gib') ?? 1);
 const rounds = Number(argument('--rounds') ?? 3);
 const seconds = Number(argument('--seconds') ?? 10);
 const rows = Number(argument('--rows') ?? 200_000);
-const kept = argument('--data');
-const data = kept ?? mkdtempSync(join(tmpdir(), 'quorlite-restart-'));
+const givenDataDir = argument('--data');
+const data = givenDataDir ?? mkdtempSync(join(tmpdir(), 'quorlite-restart-'));
 const checkouts = [root, argument('--against')].filter((folder) => folder !== undefined);
 const VALUE_BYTES = 2_000_000;
 const GIB = 1024 ** 3;
 const POLL_MS = 5;
-/** Values that one statement inserts. */
+/** Values inserted per statement. */
 const VALUES = 50;
 const ROWS = 50_000;
 
-/** What stands behind a flag. */
 function argument(flag) {
   const at = process.argv.indexOf(flag);
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** Starts a node of a checkout on the folder; resolves when it is ready. */
+/** Starts a node from the checkout in `folder`. Resolves when it is ready. */
 async function start(folder) {
   const listen = `127.0.0.1:${await freePort()}`;
   const url = `http://${listen}`;
@@ -55,21 +56,21 @@ async function start(folder) {
   });
   const since = () => performance.now() - began;
   let live = 0;
-  let silent = 0;
+  let slowestProbe = 0;
   let ready = 0;
   while (ready === 0) {
-    if (!running) throw new Error('the node ended');
+    if (!running) throw new Error('the node exited');
     const from = since();
     const isLive = (await fetch(`${url}/livez`).catch(() => null))?.ok === true;
     if (isLive && live === 0) live = since();
-    else if (isLive) silent = Math.max(silent, since() - from);
+    else if (isLive) slowestProbe = Math.max(slowestProbe, since() - from);
     if (isLive && (await fetch(`${url}/readyz`)).ok) ready = since();
     else await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return {
-    times: { live, silent, ready },
+    times: { live, slowestProbe, ready },
     since,
-    processor: () => processorMs(child.pid),
+    cpu: () => cpuMs(child.pid),
     send: (path, body) => send(`${url}${path}`, body),
     async stop(signal) {
       const from = performance.now();
@@ -80,8 +81,8 @@ async function start(folder) {
   };
 }
 
-/** Processor time that a process has taken, milliseconds; 0 where nobody tells. */
-function processorMs(pid) {
+/** Returns 0 without `/proc`. */
+function cpuMs(pid) {
   const stat = `/proc/${pid}/stat`;
   if (!existsSync(stat)) return 0;
   const fields = readFileSync(stat, 'utf8').split(') ')[1].split(' ');
@@ -98,7 +99,7 @@ async function send(url, body) {
   return response.json();
 }
 
-/** Large values, of which little is in the log, and many small rows. */
+/** Creates many small rows, and large values that take little space in the log. */
 async function build() {
   const node = await start(root);
   await node.send('/v1/execute', { sql: 'CREATE TABLE large (id INTEGER PRIMARY KEY, v BLOB)' });
@@ -126,29 +127,29 @@ function change(node, sql) {
   return node.send('/v1/execute', { sql, slow: true, timeoutMs: 600_000 });
 }
 
-/** One start, a read, changes for some seconds when `isBusy`, and an end in their midst. */
+/** Starts the node, reads a row and stops the node. With `isBusy`, stops it under write load. */
 async function measure(folder, signal, isBusy) {
   const node = await start(folder);
   await node.send('/v1/query', { sql: 'SELECT length(v) FROM large WHERE id = 1' });
   const read = node.since();
-  const processor = node.processor();
+  const cpu = node.cpu();
   const until = read + (isBusy ? seconds * 1000 : 0);
   while (node.since() < until) await change(node, 'UPDATE small SET n = n + 1');
   const last = isBusy ? change(node, 'UPDATE small SET n = n + 1').catch(() => {}) : null;
   const stop = await node.stop(signal);
   await last;
-  return { ...node.times, read, processor, stop };
+  return { ...node.times, read, cpu, stop };
 }
 
 function median(values) {
   return values.sort((a, b) => a - b)[values.length >> 1];
 }
 
-function tell(what, folder, runs) {
+function report(what, folder, runs) {
   const of = (name) => `${name} ${(median(runs.map((run) => run[name])) / 1000).toFixed(2)} s`;
-  const where = folder === root ? 'here' : folder;
+  const where = folder === root ? 'this checkout' : folder;
   process.stdout.write(
-    `${what}, ${where}: ${['live', 'silent', 'ready', 'read', 'processor', 'stop'].map(of).join(', ')}\n`,
+    `${what}, ${where}: ${['live', 'slowestProbe', 'ready', 'read', 'cpu', 'stop'].map(of).join(', ')}\n`,
   );
 }
 
@@ -162,13 +163,13 @@ try {
     const runs = new Map(checkouts.map((folder) => [folder, []]));
     for (let round = 0; round < rounds; round++) {
       for (const folder of checkouts) {
-        // What is measured is the start behind the changes, and how long the end before it took.
+        // Report the stop under load, and the start that follows it.
         const { stop } = await measure(folder, signal, true);
         runs.get(folder).push({ ...(await measure(folder, 'SIGTERM', false)), stop });
       }
     }
-    for (const [folder, measured] of runs) tell(what, folder, measured);
+    for (const [folder, measured] of runs) report(what, folder, measured);
   }
 } finally {
-  if (kept === undefined) rmSync(data, { recursive: true, force: true });
+  if (givenDataDir === undefined) rmSync(data, { recursive: true, force: true });
 }

@@ -1,10 +1,11 @@
 /**
- * How long a restore takes from a folder, so without the download: into an empty folder until a node answers on it, a verification, and
- * into a running node after a small loss, and into an empty one. The floor is unpacking the same objects into one synced file.
+ * Measures restores from a local directory, so without download time: into a new data directory,
+ * into a running node after a small data loss, and into an empty running node. Also times
+ * verification. The baseline unpacks the same objects into one synced file.
  *
  *     npm run build && node bench/restore.mjs [--mib 1024] [--writes 2000] [--encrypt]
  *
- * The disk needs about seven times the size of the database.
+ * Requires disk space of about seven times the database size.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -43,7 +44,7 @@ const { values } = parseArgs({
 const folder = mkdtempSync(join(tmpdir(), 'quorlite-restore-'));
 const [backups, keyFile] = [join(folder, 'backups'), join(folder, 'key')];
 
-/** The lines that a command prints, and last its peak memory in KiB. */
+/** Returns the command's output lines. The last line is its peak memory in KiB. */
 function command(...words) {
   return execFileSync(process.execPath, ['--import', PEAK, MAIN, ...words], {
     encoding: 'utf8',
@@ -97,7 +98,7 @@ function unpack() {
   closeSync(file);
 }
 
-/** Restores while a client asks every few milliseconds whether writes pause. */
+/** Restores while polling the metrics to measure how long writes are paused. */
 async function restoreLive(db, request) {
   let [isDone, pausedMs, slowestMs] = [false, 0, 0];
   const restoring = db.backups.restore(request).finally(() => (isDone = true));
@@ -110,7 +111,7 @@ async function restoreLive(db, request) {
       pausedMs += performance.now() - from;
   }
   await restoring;
-  return `writes paused ${pausedMs.toFixed(0)} ms, slowest answer ${slowestMs.toFixed(0)} ms`;
+  return `writes paused ${pausedMs.toFixed(0)} ms, slowest response ${slowestMs.toFixed(0)} ms`;
 }
 
 async function measure(db) {

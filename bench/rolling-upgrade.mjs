@@ -1,11 +1,10 @@
 /**
- * What clients notice while the nodes of a cluster are exchanged one by one: the longest that a write took, beside the
- * longest under the same load while every node runs on. Both in one run, on three processes of this machine.
+ * Compares the slowest write during a rolling upgrade of three nodes with the slowest write under
+ * the same load without restarts.
  *
  *     npm run build && node bench/rolling-upgrade.mjs [--from FOLDER]
  *
- * `--from`: the built checkout of an earlier release, from which the nodes are upgraded; without it the same release is
- * started again.
+ * `--from` is the built checkout of the release to upgrade from. The default is this checkout.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -35,7 +34,7 @@ function start(release, id) {
   children[id] = child;
   return new Promise((resolve, reject) => {
     child.stdout.setEncoding('utf8').on('data', (text) => text.includes('ready ') && resolve());
-    child.once('exit', (code) => reject(new Error(`node ${id} ended with ${code}`)));
+    child.once('exit', (code) => reject(new Error(`node ${id} exited with ${code}`)));
   });
 }
 
@@ -49,7 +48,7 @@ function pause(ms) {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** The longest write, milliseconds, and how many there were, while `during` runs. */
+/** Returns the slowest write (ms) and the write count while `during` runs. */
 async function measure(during) {
   let stopped = false;
   let longest = 0;
@@ -76,7 +75,7 @@ try {
   await db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, at REAL)');
   await measure(() => pause(BETWEEN_MS));
   const quiet = await measure(() => pause(QUIET_MS));
-  // The leader last, as docs/guides/upgrade.md says.
+  // Upgrade the leader last, as docs/guides/upgrade.md recommends.
   const { leader } = await db.cluster.status();
   await db.close();
   const rolling = await measure(async () => {

@@ -1,9 +1,10 @@
 /**
- * The same loops on every runtime: rows per second in one instance of the engine, and durable writes per second of one node
- * and of three, by the client inside the leader. Processes on Node.js, Deno and Bun; objects of one Worker on workerd; workers
- * of one page in Chromium. The runtimes are those of `test/runtimes`.
+ * Measures engine inserts, and durable writes on one and three nodes, on each runtime in
+ * `test/runtimes`. Nodes are processes on Node.js, Deno and Bun, Durable Objects on workerd, and
+ * web workers in Chromium. The client is embedded in the leader.
  *
- *     npm run build && npm ci --prefix test/runtimes && node bench/runtimes.mjs [--smoke] [--json] [--only Deno]
+ *     npm run build && npm ci --prefix test/runtimes
+ *     node bench/runtimes.mjs [--smoke] [--json] [--only Deno]
  */
 import { measureObjects } from './runtimes/objects.mjs';
 import { measurePages } from './runtimes/pages.mjs';

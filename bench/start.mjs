@@ -1,7 +1,7 @@
 /**
- * What it takes to start a node on Node.js: clock and processor time of a fresh process until its first write was accepted,
- * embedded in a program and as `quorlite serve`. Medians; the kinds take turns. `--against FOLDER`: the same for another
- * checkout that is built. Linux, which counts by thread.
+ * Measures startup on Node.js: wall and CPU time from process start to the first acknowledged
+ * write, embedded and as `quorlite serve`. Prints medians of alternating rounds. `--against` adds
+ * another built checkout. Requires Linux (per-thread CPU time).
  *
  *     npm run build && node bench/start.mjs [--rounds 9] [--against ../other]
  */
@@ -20,13 +20,11 @@ const SECRETS = {
   QUORLITE_SECRET_RAFT: 'another secret for the test',
 };
 
-/** What stands behind a flag. */
 function argument(flag) {
   const at = process.argv.indexOf(flag);
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** What the package of a checkout leads to: its library and its command. */
 function entriesOf(folder) {
   const { bin, exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   return {
@@ -35,7 +33,7 @@ function entriesOf(folder) {
   };
 }
 
-/** A program with a node in it; it says a line when the write was accepted. */
+/** A program with an embedded node. It prints a line when the write is acknowledged. */
 function embedded({ library }, data) {
   const program = `const { startNode } = await import(${JSON.stringify(pathToFileURL(library).href)});
     const node = await startNode({ dataDir: ${JSON.stringify(data)}, log: 'error' });
@@ -44,7 +42,7 @@ function embedded({ library }, data) {
   return [['--input-type=module', '--eval', program], async () => {}];
 }
 
-/** A server with secrets; it says a line when it is ready, and is then written to. */
+/** A server with secrets. It prints a line when it is ready, and then receives the write. */
 async function served({ command }, data) {
   const listen = `127.0.0.1:${await freePort()}`;
   const write = async () => {
@@ -61,7 +59,7 @@ async function served({ command }, data) {
   return [[command, 'serve', '--data-dir', data, '--listen', listen, '--log', 'error'], write];
 }
 
-/** Starts one process and gives its times until the write was accepted. */
+/** Returns the wall and CPU time until the write is acknowledged. */
 async function start(kind, entries) {
   const data = mkdtempSync(join(tmpdir(), 'quorlite-start-'));
   const [args, write] = await kind(entries, data);
@@ -73,7 +71,7 @@ async function start(kind, entries) {
   try {
     await new Promise((resolve, reject) => {
       child.stdout.once('data', resolve);
-      child.once('exit', (code) => reject(new Error(`the process ended with code ${code}`)));
+      child.once('exit', (code) => reject(new Error(`the process exited with code ${code}`)));
     });
     await write();
     return { clock: performance.now() - began, cpu: cpuMs(child.pid) };
@@ -85,7 +83,7 @@ async function start(kind, entries) {
   }
 }
 
-/** Processor time of all threads of a process, milliseconds. */
+/** CPU time of all threads of a process. */
 function cpuMs(pid) {
   let nanos = 0;
   for (const task of readdirSync(`/proc/${pid}/task`)) {
@@ -110,8 +108,8 @@ for (let round = 0; round < rounds; round++) {
   }
 }
 for (const { folder, kind, clock, cpu } of runs) {
-  const what = `${kind.name}, ${folder === root ? 'here' : folder}`;
+  const what = `${kind.name}, ${folder === root ? 'this checkout' : folder}`;
   process.stdout.write(
-    `${what.padEnd(40)} written after ${median(clock).toFixed(0)} ms, processor time ${median(cpu).toFixed(0)} ms\n`,
+    `${what.padEnd(40)} first write after ${median(clock).toFixed(0)} ms, CPU time ${median(cpu).toFixed(0)} ms\n`,
   );
 }

@@ -1,8 +1,8 @@
 /**
- * How soon there is a leader on what 0.1 stored: from the start of the processes until one of them answers a read that asks a
- * majority, seconds; medians.
+ * Measures startup on data directories written by release 0.1: the median time from process start
+ * to the first linearizable read.
  *
- *     npm run build && node bench/stored-start.mjs [rounds]
+ *     npm run build && node bench/upgrade-start.mjs [rounds]
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
@@ -16,10 +16,10 @@ const ARCHIVE = join(import.meta.dirname, '..', 'test', 'upgrade', 'stored', '2b
 const STORED = {
   'one node, with a checkpoint': ['single'],
   'one node that was killed': ['killed'],
-  'three nodes, with a slow command behind everything': ['cluster/1', 'cluster/2', 'cluster/3'],
+  'three nodes, with a slow command last in the log': ['cluster/1', 'cluster/2', 'cluster/3'],
 };
 
-async function isAnswered(url) {
+async function canRead(url) {
   const headers = { 'content-type': 'application/json' };
   const body = JSON.stringify({ sql: 'SELECT 1', timeoutMs: 1000 });
   const response = await fetch(`${url}/v1/query`, { method: 'POST', headers, body }).catch(
@@ -42,7 +42,7 @@ try {
         { prepare },
       );
       try {
-        while (!(await isAnswered(nodes.urls[0]))) await sleep(20);
+        while (!(await canRead(nodes.urls[0]))) await sleep(20);
         seconds.push((performance.now() - begun) / 1000);
       } finally {
         await nodes.end();

@@ -1,4 +1,4 @@
-/** `quorlite serve` processes with a folder of their own, for programs that measure what a cluster of them does. */
+/** Starts a local cluster of `quorlite serve` processes in a temporary directory. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -9,12 +9,15 @@ import { freePort } from './free-port.mjs';
 
 const MAIN = join(dirname(fileURLToPath(import.meta.url)), '..', 'dist', 'node', 'quorlite.js');
 
-/** Starts three. Nodes are numbered from 1. `watched`: `longestPause` tells of their loops. */
+/** Node ids start at 1. `watched` enables `longestPause`. */
 export function startThree(watched = false) {
   return startNodes([1, 2, 3], { watched });
 }
 
-/** Starts these, but for the `embedded` one, which is left to the caller; `prepare` gets the data folder of each before. `more`: flags. */
+/**
+ * Starts all `ids` except `embedded`, which the caller starts. `prepare` receives each data
+ * directory first. `more` adds command-line flags.
+ */
 export async function startNodes(
   ids,
   { watched = false, prepare = () => {}, embedded, more = [], scheme = 'http' } = {},
@@ -36,7 +39,7 @@ export async function startNodes(
     processes.set(id, spawn(process.execPath, args, { stdio }));
   }
 
-  /** Since it was asked last, milliseconds. */
+  /** Returns the longest event-loop pause since the previous call, in ms. */
   async function longestPause(id) {
     const child = processes.get(id);
     child.send('pause');

@@ -1,8 +1,9 @@
 /**
- * What TLS between nodes costs: writes a second with 64 outstanding, on a plain and an encrypted cluster of three processes
- * in turns. The client is a plain one of the leader in both, and then an encrypted one too.
+ * Measures the write throughput cost of TLS, alternating between a plaintext and an encrypted
+ * three-node cluster. The encrypted cluster is measured with a plaintext client and with a TLS
+ * client.
  *
- *     node bench/tls.mjs [--rounds 9] [--seconds 2] [--sync durable] [--outstanding 64]
+ *     node bench/tls.mjs [--rounds 9] [--seconds 2] [--sync durable] [--concurrency 64]
  */
 import { randomBytes } from 'node:crypto';
 import { parseArgs } from 'node:util';
@@ -15,7 +16,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '9' },
     seconds: { type: 'string', default: '2' },
     sync: { type: 'string', default: 'durable' },
-    outstanding: { type: 'string', default: '64' },
+    concurrency: { type: 'string', default: '64' },
   },
 });
 const WARM_ROUNDS = 3;
@@ -23,7 +24,7 @@ const secret = randomBytes(24).toString('hex');
 const tls = { auto: true, secret };
 const more = ['--secret-raft', secret, '--sync', values.sync];
 
-/** Makes the table, and gives the leader's URL. */
+/** Creates the table and returns the leader's URL. */
 async function prepare({ urls }, options) {
   const db = connect(urls, { timeoutMs: 60_000, ...options });
   await db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, n INTEGER)');
@@ -35,7 +36,7 @@ async function prepare({ urls }, options) {
 async function rateOf(db) {
   const end = performance.now() + values.seconds * 1000;
   const write = () => db.execute('INSERT INTO t (name, n) VALUES (?, ?)', ['some name', 7]);
-  return (await closedLoop(Number(values.outstanding), write, (now) => now < end)).rate;
+  return (await closedLoop(Number(values.concurrency), write, (now) => now < end)).rate;
 }
 
 const plain = await startNodes([1, 2, 3], { more });

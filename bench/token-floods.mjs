@@ -1,6 +1,7 @@
 /**
- * Disturbs a server that `tokens.mjs` has started, with wrong tokens, writes or reads, from the message `start` until `stop`. Each message is
- * answered with the rate since the last; `stop` when nothing is outstanding.
+ * Child process of `tokens.mjs`. Floods its server with invalid tokens, writes or reads between the
+ * messages `start` and `stop`. Replies to each message with the rate since the previous one. The
+ * reply to `stop` waits for all pending requests.
  */
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
@@ -8,12 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
 
 const { url, token, wrongPerSecond, sockets, reads } = JSON.parse(process.argv[2]);
-/** What was not sent in time is made up for, up to so many requests at once. */
+/** Maximum number of overdue requests sent in one burst. */
 const BURST = 200;
-const OUTSTANDING = 3000;
-let [answers, since, isOn] = [0, performance.now(), false];
+const CONCURRENCY = 3000;
+let [responses, since, isOn] = [0, performance.now(), false];
 
-/** They have the form of tokens, so the node has to look for them. */
+/** The tokens are well-formed, so the node must look them up. */
 async function wrongTokens() {
   const { hostname, port, host } = new URL(url);
   const request = `GET /v1/cluster HTTP/1.1\r\nHost: ${host}\r\nAuthorization: Bearer qlt_${'0'.repeat(44)}\r\n\r\n`;
@@ -21,12 +22,12 @@ async function wrongTokens() {
   while (idle.length < sockets) {
     const socket = createConnection(Number(port), hostname);
     await once(socket, 'connect');
-    // A node closes a connection that never asks.
+    // A node closes connections that send no request.
     socket.write(`GET /livez HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
     await once(socket, 'data');
     socket.on('data', (bytes) => {
       if (!bytes.includes('HTTP/1.1 4')) return;
-      answers++;
+      responses++;
       idle.push(socket);
     });
     idle.push(socket);
@@ -43,13 +44,13 @@ async function wrongTokens() {
 
 function requests() {
   const clients = Array.from({ length: 4 }, () => connect(url, { token }));
-  const ask = reads
+  const send = reads
     ? (db) => db.query('SELECT a FROM t WHERE rowid = 1', [], { consistency: 'stale' })
     : (db) => db.execute('INSERT INTO t VALUES (?)', [2]);
-  async function askWhileOn(_, n) {
-    for (; isOn; answers++) await ask(clients[n % clients.length]);
+  async function sendWhileOn(_, n) {
+    for (; isOn; responses++) await send(clients[n % clients.length]);
   }
-  return () => Promise.all(Array.from({ length: OUTSTANDING }, askWhileOn));
+  return () => Promise.all(Array.from({ length: CONCURRENCY }, sendWhileOn));
 }
 
 const disturb = wrongPerSecond ? await wrongTokens() : token && requests();
@@ -58,8 +59,8 @@ process.on('message', async (message) => {
   isOn = message !== 'stop';
   if (message === 'start') disturbing = disturb?.();
   if (message === 'stop') await disturbing;
-  process.send(Math.round((1000 * answers) / (performance.now() - since)));
-  [answers, since] = [0, performance.now()];
+  process.send(Math.round((1000 * responses) / (performance.now() - since)));
+  [responses, since] = [0, performance.now()];
 });
 process.on('disconnect', () => process.exit());
 process.send('ready');

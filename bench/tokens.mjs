@@ -1,9 +1,11 @@
 /**
- * What tokens cost: a check after the first, reads and writes beside those of the API secret, and what a modest client notices of
- * wrong tokens and of a flood. One node; whoever disturbs it is a process of its own. Each load also goes "elsewhere", to a bare
- * server or a second node: what the client notices then comes from sharing the machine.
+ * Measures tokens on one node: the cost of a cached check, throughput compared with the API secret,
+ * and the latency of a light client during floods. Each flood runs in its own process. As a control
+ * for CPU contention, floods also go "elsewhere": to a bare server or a second node.
  *
- *     npm run build && node bench/tokens.mjs [--seconds 3] [--only TEXT] 2>/dev/null     TEXT: a pattern for the disturbances
+ *     npm run build && node bench/tokens.mjs [--seconds 3] [--only PATTERN] 2>/dev/null
+ *
+ * `--only` selects floods by name.
  */
 import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -29,13 +31,13 @@ const BARE = `const server = http.createServer({ keepAliveTimeout: 600_000 }, (_
 const read = (db) => db.query('SELECT a FROM t WHERE rowid = ?', [1]);
 const write = (db) => db.execute('INSERT INTO t VALUES (?)', [1]);
 
-function say(what, figures) {
+function report(what, figures) {
   process.stdout.write(`${what.padEnd(50)} ${figures}\n`);
 }
 
-function loop(outstanding, call, parts = 1) {
+function loop(concurrency, call, parts = 1) {
   const until = performance.now() + (1000 * Number(values.seconds)) / parts;
-  return closedLoop(outstanding, call, (now) => now < until);
+  return closedLoop(concurrency, call, (now) => now < until);
 }
 
 async function checks() {
@@ -51,13 +53,13 @@ async function checks() {
     const times = [];
     for (let round = 0; round < 5; round++) {
       await gate.admit(given);
-      // Each request brings a string of its own.
+      // Each real request has its own string instance.
       const copies = JSON.parse(JSON.stringify(Array(CHECKS).fill(given)));
       const from = performance.now();
       for (const copy of copies) gate.admit(copy).needs('read');
       times.push(((performance.now() - from) * 1000) / CHECKS);
     }
-    say(`check of a ${what}`, `${median(times).toFixed(2)} µs`);
+    report(`check of a ${what}`, `${median(times).toFixed(2)} µs`);
   }
   await node.shutdown();
 }
@@ -66,21 +68,21 @@ async function rates(urls, tokens) {
   for (const [what, token] of Object.entries(tokens)) {
     const db = connect(urls, { token });
     const [reads, writes] = [await loop(64, () => read(db)), await loop(64, () => write(db))];
-    say(
-      `${what}, 64 outstanding`,
+    report(
+      `${what}, concurrency 64`,
       `${reads.rate.toFixed(0)} reads/s, ${writes.rate.toFixed(0)} writes/s`,
     );
     await db.close();
   }
 }
 
-async function tell(child, message) {
+async function command(child, message) {
   child.send(message);
   return (await once(child, 'message'))[0];
 }
 
-/** The disturbances take turns; of each figure the median of the rounds. */
-async function beside(db, jobs) {
+/** Alternates between the floods and prints the medians. */
+async function measureFloods(db, jobs) {
   const cases = [];
   for (const [what, job] of Object.entries(jobs)) {
     if (!new RegExp(values.only ?? '').test(what)) continue;
@@ -90,22 +92,22 @@ async function beside(db, jobs) {
   }
   for (let round = 0; round < ROUNDS; round++) {
     for (const { child, rounds } of cases) {
-      await tell(child, 'start');
+      await command(child, 'start');
       await sleep(SETTLE_MS);
-      await tell(child, 'count');
+      await command(child, 'count');
       const { p50, p99 } = await loop(1, () => write(db), ROUNDS);
-      rounds.push({ p50, p99, those: await tell(child, 'count') });
-      await tell(child, 'stop');
+      rounds.push({ p50, p99, floodRate: await command(child, 'count') });
+      await command(child, 'stop');
     }
   }
   for (const { what, child, rounds } of cases) {
     child.kill();
-    const [p50, p99, those] = ['p50', 'p99', 'those'].map((figure) =>
+    const [p50, p99, floodRate] = ['p50', 'p99', 'floodRate'].map((figure) =>
       median(rounds.map((round) => round[figure])),
     );
-    say(
-      `a write beside ${what}`,
-      `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(1)} ms; those: ${those}/s`,
+    report(
+      `write during: ${what}`,
+      `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(1)} ms; flood: ${floodRate}/s`,
     );
   }
 }
@@ -130,8 +132,8 @@ try {
   if (values.only === undefined) await rates(url, { secret: SECRET, token, narrowed });
   const modest = connect(url, { token: narrowed });
   const wrong = { wrongPerSecond: 10_000, sockets: 200 };
-  await beside(modest, {
-    nothing: {},
+  await measureFloods(modest, {
+    'no flood': {},
     'wrong tokens': { ...wrong, url },
     'wrong tokens on 4,000 sockets': { ...wrong, url, sockets: 4000 },
     'wrong tokens elsewhere': { ...wrong, url: bareUrl },

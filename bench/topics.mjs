@@ -1,7 +1,7 @@
 /**
- * What topics cost, and how fast they are: writes per second beside 1,000 listeners of another topic, and events that 1,000 listeners get
- * per second, each over a WebSocket of its own; how soon all of them go on after the leader's death; events that a group handles.
- * Three processes; clients ask the leader.
+ * Measures topics on three nodes: write throughput with 1,000 idle listeners, fan-out to 1,000
+ * listeners with one WebSocket each, their recovery time after failover, and consumer group
+ * throughput.
  *
  *     npm run build && node bench/topics.mjs [--seconds 4]
  */
@@ -12,14 +12,14 @@ import { startThree } from './three-nodes.mjs';
 const at = process.argv.indexOf('--seconds');
 const seconds = at < 0 ? 4 : Number(process.argv[at + 1]);
 const LISTENERS = 1000;
-const OUTSTANDING = 16;
+const CONCURRENCY = 16;
 
 const cluster = await startThree();
 const client = connect(cluster.urls, { timeoutMs: 60_000 });
 await client.execute('CREATE TABLE t (a)');
 
-/** How often per second `count` grows while `run` is called, so many times at once. */
-async function rate(what, run, outstanding = OUTSTANDING, count = undefined) {
+/** Prints calls of `run` per second, or the growth of `count` per second if it is given. */
+async function rate(what, run, concurrency = CONCURRENCY, count = undefined) {
   let calls = 0;
   const before = count?.() ?? 0;
   const from = performance.now();
@@ -27,7 +27,7 @@ async function rate(what, run, outstanding = OUTSTANDING, count = undefined) {
   const work = async (_, worker) => {
     for (; performance.now() < until; calls++) await run(worker);
   };
-  await Promise.all(Array.from({ length: outstanding }, work));
+  await Promise.all(Array.from({ length: concurrency }, work));
   const done = count === undefined ? calls : count() - before;
   const perSecond = Math.round((done / (performance.now() - from)) * 1000);
   process.stdout.write(`${what.padEnd(40)} ${perSecond.toLocaleString('en')}/s\n`);
@@ -36,7 +36,7 @@ async function rate(what, run, outstanding = OUTSTANDING, count = undefined) {
 const insert = () => client.execute('INSERT INTO t VALUES (1)');
 const notify = (topic) => () => client.notify(topic, { id: 7 });
 
-/** Listens with clients of its own until they are closed. */
+/** Starts the listeners, and returns a function that closes them. */
 async function listen(topic, heard) {
   const clients = Array.from({ length: LISTENERS }, () => connect(cluster.urls));
   await Promise.all(clients.map((one) => one.ready({ timeoutMs: 60_000 })));
@@ -44,7 +44,7 @@ async function listen(topic, heard) {
     const loop = async () => {
       for await (const { value } of one.listen(topic)) heard(value);
     };
-    // It ends with its client.
+    // The loop rejects when its client closes.
     loop().catch(() => {});
   }
   await sleep(2000);
@@ -55,18 +55,18 @@ try {
   await rate('warm up', insert);
   await rate('INSERT', insert);
   await rate('notify', notify('busy'));
-  const members = Array.from({ length: OUTSTANDING }, () => client.consume('busy', 'group'));
-  await rate(`events to a group of ${OUTSTANDING}`, (worker) => members[worker].next());
+  const members = Array.from({ length: CONCURRENCY }, () => client.consume('busy', 'group'));
+  await rate(`events to a group of ${CONCURRENCY}`, (worker) => members[worker].next());
   await Promise.all(members.map((member) => member.return()));
   let end = await listen('quiet', () => {});
-  await rate(`INSERT beside ${LISTENERS} listeners`, insert);
-  await rate(`notify beside ${LISTENERS} listeners`, notify('busy'));
+  await rate(`INSERT with ${LISTENERS} listeners`, insert);
+  await rate(`notify with ${LISTENERS} listeners`, notify('busy'));
   await end();
   let heard = 0;
-  let wentOn = 0;
-  end = await listen('heard', (value) => (value === 'after' ? wentOn++ : heard++));
+  let resumed = 0;
+  end = await listen('heard', (value) => (value === 'after' ? resumed++ : heard++));
   await rate(
-    'one event at a time to all of them',
+    'sequential events to all listeners',
     async () => {
       const all = heard + LISTENERS;
       await notify('heard')();
@@ -79,9 +79,9 @@ try {
   await cluster.kill((await client.status()).leader);
   const killedAt = performance.now();
   await client.notify('heard', 'after');
-  while (wentOn < LISTENERS) await sleep(10);
+  while (resumed < LISTENERS) await sleep(10);
   const ms = Math.round(performance.now() - killedAt);
-  process.stdout.write(`${"all go on after the leader's death".padEnd(40)} ${ms} ms\n`);
+  process.stdout.write(`${'all listeners resume after failover'.padEnd(40)} ${ms} ms\n`);
   await end();
 } finally {
   await client.close();

@@ -1,6 +1,7 @@
 /**
- * Interactive transactions of four statements and a commit, beside an INSERT: three durable nodes, one of them in this process. Embedded
- * on the leader, one at a time, a transaction should take at most twice as long as the INSERT. Medians of rounds that take turns.
+ * Compares interactive transactions (four statements and a commit) with an INSERT, on three durable
+ * nodes. The goal is at most twice the INSERT's latency, embedded in the leader at concurrency 1.
+ * Prints medians of alternating rounds.
  *
  *     npm run build && node bench/transactions.mjs [--ms 1000] [--rounds 5] [--warm 5000]
  */
@@ -34,7 +35,7 @@ async function order(db, mode) {
   await tx.commit();
 }
 
-/** The first few thousand of each load run before V8 has optimised them. */
+/** V8 optimizes each load only after a few thousand calls. */
 async function warmUp(db) {
   for (const load of Object.values(LOADS)) {
     let left = Number(values.warm);
@@ -46,13 +47,13 @@ async function warmUp(db) {
   }
 }
 
-async function compare(where, db, outstanding) {
+async function compare(where, db, concurrency) {
   const seen = { insert: [], immediate: [], deferred: [] };
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const [name, load] of Object.entries(LOADS)) {
       const until = performance.now() + Number(values.ms);
       const result = await closedLoop(
-        outstanding,
+        concurrency,
         () => load(db),
         (now) => now < until,
       );
@@ -64,12 +65,12 @@ async function compare(where, db, outstanding) {
     const ratio = (of(name, 'p50') / of('insert', 'p50')).toFixed(2);
     const figures = `${of(name, 'rate').toFixed(0).padStart(6)}/s  p50 ${of(name, 'p50').toFixed(2)} ms`;
     process.stdout.write(
-      `${`${where} c=${outstanding} ${name}`.padEnd(28)}${figures}  ${ratio}×\n`,
+      `${`${where} c=${concurrency} ${name}`.padEnd(28)}${figures}  ${ratio}×\n`,
     );
   }
 }
 
-/** The longest pause of the leader's loop while statements of about a second run and are committed. */
+/** Prints the leader's longest event-loop pause during statements that take about a second. */
 async function longStatements(db, leader) {
   const rows = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000000)';
   await cluster.longestPause(leader);
@@ -98,10 +99,10 @@ try {
     CREATE TABLE items (order_id, product)`);
   await node.client.cluster.transfer(1);
   await warmUp(node.client);
-  for (const outstanding of [16, 1]) await compare('embedded', node.client, outstanding);
+  for (const concurrency of [16, 1]) await compare('embedded', node.client, concurrency);
   await node.client.cluster.transfer(2);
   await warmUp(remote);
-  for (const outstanding of [16, 1]) await compare('remote', remote, outstanding);
+  for (const concurrency of [16, 1]) await compare('remote', remote, concurrency);
   await longStatements(remote, 2);
 } finally {
   await remote.close();

@@ -1,7 +1,7 @@
 /**
- * Preloaded into a process that was started with an IPC channel (`--import`): answers each message with the longest time between
- * two turns of its loop since the last one, milliseconds. That is no more than the processor time of the process, and on Linux
- * without the time in which the loop could have run but other threads had all cores.
+ * Event-loop monitor, preloaded with `--import`. Replies to each IPC message with the longest pause
+ * since the previous message, in ms. A pause is capped at the CPU time that the process used, and
+ * on Linux excludes time spent waiting for a core.
  */
 import { existsSync, openSync, readSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
@@ -11,32 +11,31 @@ const scheduler = isMainThread && existsSync(SCHEDULER) ? openSync(SCHEDULER, 'r
 const line = Buffer.alloc(128);
 
 let clock = clockMs();
-let processor = processorMs();
+let cpu = cpuMs();
 let pause = 0;
 
-/** A clock that stands still while this thread waits for a core, milliseconds. */
+/** A clock that excludes the time this thread waits for a core. */
 function clockMs() {
   if (scheduler === null) return performance.now();
   const length = readSync(scheduler, line, 0, line.length, 0);
   return performance.now() - line.toString('latin1', 0, length).split(' ')[1] / 1e6;
 }
 
-/** Processor time of this process, milliseconds. */
-function processorMs() {
+function cpuMs() {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
 
-function look() {
-  const [now, used] = [clockMs(), processorMs()];
-  pause = Math.max(pause, Math.min(now - clock, used - processor));
+function sample() {
+  const [now, used] = [clockMs(), cpuMs()];
+  pause = Math.max(pause, Math.min(now - clock, used - cpu));
   clock = now;
-  processor = used;
+  cpu = used;
 }
 
-// Threads of the process load it, too.
+// Worker threads also preload this module.
 if (isMainThread) {
-  setInterval(look, 1).unref();
+  setInterval(sample, 1).unref();
   process.on('message', () => {
     process.send(pause);
     pause = 0;

@@ -1,10 +1,12 @@
 /**
- * What it costs a Worker to start: processor time of the workerd process until a database in a fresh object has given its
- * first answer, less that of a Worker that only says hello. Medians; the kinds take turns. Linux, which counts by thread.
+ * Measures Worker cold starts: workerd's CPU time until the first response from a new Durable
+ * Object, minus that of an empty Worker. Prints medians of alternating rounds. Requires Linux
+ * (per-thread CPU time).
  *
- *     npm run build && npm ci --prefix test/runtimes && node bench/worker-start.mjs [--rounds 9] [--json]
+ *     npm run build && npm ci --prefix test/runtimes
+ *     node bench/worker-start.mjs [--rounds 9] [--json]
  *
- * `--against OTHER` takes turns with another checkout instead, whose databases come second, and leaves the parts out.
+ * `--against OTHER` alternates with another checkout, and measures only the database cases.
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -27,7 +29,7 @@ export default {
 
 const READ = { path: '/v1/query', sql: 'SELECT 1' };
 
-/** What is started. Each says which request is its first. */
+/** The Workers to start, each with its first request. */
 const KINDS = [
   { name: 'a Worker that says hello', code: HELLO, path: '/' },
   {
@@ -48,7 +50,7 @@ const KINDS = [
   { name: 'a database, first start, a write', path: '/v1/execute', sql: 'CREATE TABLE t (a)' },
 ];
 
-/** A Worker without objects has nothing of theirs in its configuration. */
+/** Removes Durable Object settings from the configuration of a Worker that has no objects. */
 function withoutObjects(config, { code, script }) {
   if (!code?.endsWith(HELLO)) return config;
   const ours = '(name = "quorlite.js", esModule = embed "quorlite.js"),';
@@ -60,7 +62,7 @@ function withoutObjects(config, { code, script }) {
     .replace(code === HELLO ? /\(name = "[^"]*\.wasm"[^\n]*/g : '', '');
 }
 
-/** Processor time of all threads of a process, milliseconds. */
+/** CPU time of all threads of a process. */
 function cpuMs(pid) {
   let nanos = 0;
   for (const task of readdirSync(`/proc/${pid}/task`)) {
@@ -69,7 +71,7 @@ function cpuMs(pid) {
   return nanos / NANOS_PER_MS;
 }
 
-/** Starts `kind` in `folder`, asks once, and gives processor and wall time until it had answered. */
+/** Starts `kind` in `folder`, and returns the CPU and wall time until its first response. */
 async function start(folder, kind) {
   const port = await freePort();
   const variables = kind.token ? { QUORLITE_SECRET_API: kind.token } : {};
@@ -77,10 +79,10 @@ async function start(folder, kind) {
   const began = performance.now();
   const worker = here.startWorker(folder);
   try {
-    const text = await firstAnswer(`http://127.0.0.1:${port}${kind.path}`, kind);
+    const text = await firstResponse(`http://127.0.0.1:${port}${kind.path}`, kind);
     const wallMs = performance.now() - began;
     const used = cpuMs(worker.pid);
-    // What the answer did not wait for: the platform's threads compile what ran often once more.
+    // Also measure the background recompilation of hot code that follows the response.
     await sleep(SETTLE_MS);
     return { cpuMs: used, laterMs: cpuMs(worker.pid) - used, wallMs, text };
   } finally {
@@ -88,7 +90,7 @@ async function start(folder, kind) {
   }
 }
 
-async function firstAnswer(url, { sql, token }) {
+async function firstResponse(url, { sql, token }) {
   for (;;) {
     const init = sql && {
       method: 'POST',
@@ -101,7 +103,7 @@ async function firstAnswer(url, { sql, token }) {
     const response = await fetch(url, init).catch(() => null);
     if (response?.ok) return await response.text();
     if (response !== null)
-      throw new Error(`${url} gave ${response.status}: ${await response.text()}`);
+      throw new Error(`${url} returned ${response.status}: ${await response.text()}`);
     await sleep(2);
   }
 }
@@ -119,18 +121,17 @@ function flag(name) {
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** What takes turns. */
 async function kinds() {
   const other = flag('--against');
   if (other === undefined) return KINDS.map((kind) => ({ ...kind, checkout: here }));
-  const there = await import(pathToFileURL(resolve(other, 'bench/workerd.mjs')).href);
+  const otherCheckout = await import(pathToFileURL(resolve(other, 'bench/workerd.mjs')).href);
   const [empty, ...rest] = KINDS;
   const databases = rest.filter(({ sql }) => sql !== undefined);
   return [
     { ...empty, checkout: here },
     ...databases.flatMap((kind) => [
       { ...kind, checkout: here },
-      { ...kind, name: '  the other checkout', checkout: there },
+      { ...kind, name: '  the other checkout', checkout: otherCheckout },
     ]),
   ];
 }
@@ -174,7 +175,7 @@ if (process.argv.includes('--json')) {
 } else {
   const ms = (value) => `${value.toFixed(1)} ms`.padStart(10);
   process.stdout.write(
-    `${'processor time until the first answer'.padEnd(42)}${'all'.padStart(10)}${'over empty'.padStart(12)}${'after it'.padStart(12)}${'clock'.padStart(12)}${'× empty'.padStart(9)}\n`,
+    `${'CPU time to the first response'.padEnd(42)}${'all'.padStart(10)}${'over empty'.padStart(12)}${'afterwards'.padStart(12)}${'wall time'.padStart(12)}${'× empty'.padStart(9)}\n`,
   );
   for (const { name, cpuMs, overEmptyMs, ratio, laterMs, wallMs } of results) {
     process.stdout.write(

@@ -1,4 +1,4 @@
-/** The Worker of this repository on the real runtime, for the programs of this folder: bundled, configured, started. */
+/** Bundles, configures and starts a Worker on workerd. */
 import { spawn } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -24,7 +24,7 @@ const wasmAsModules = {
   },
 };
 
-/** A folder with everything that workerd runs: `script` as it is, or what `entry` imports; the repository's own Worker by default. */
+/** Creates a directory for workerd with `script`, or with the bundle of `entry`. */
 export async function prepareWorker({ script, entry = join(ROOT, 'worker/index.js') } = {}) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-workerd-'));
   for (const path of WASM) copyFileSync(path, join(folder, basename(path)));
@@ -47,7 +47,7 @@ export async function prepareWorker({ script, entry = join(ROOT, 'worker/index.j
   return folder;
 }
 
-/** The repository's configuration, on `port` and with these text variables; `edit` may change it. */
+/** Writes the repository's configuration with this port and these text bindings. */
 export function configureWorker(folder, port, variables, edit = (config) => config) {
   const bindings = Object.entries({ QUORLITE_LOG: 'silent', ...variables })
     .map(([name, text]) => `(name = "${name}", text = "${text}"),`)

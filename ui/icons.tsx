@@ -1,4 +1,4 @@
-/** Stroke icons on a grid of 16; each beside a word or with a name for screen readers. */
+/** Stroke icons on a 16 × 16 grid. */
 import type { JSX } from 'preact';
 
 const PATHS = {
@@ -37,10 +37,9 @@ const PATHS = {
   waves: 'M3 3a10 10 0 0 1 10 10M3 7.500A5.500 5.500 0 0 1 8.500 13M3.500 12.500v.01',
 } as const;
 
-/** Names of icons. */
 export type IconName = keyof typeof PATHS;
 
-/** A drawing; whoever uses it says in words what it means. */
+/** Hidden from screen readers. The caller must provide a label. */
 export function Icon({ name }: { readonly name: IconName }): JSX.Element {
   return (
     <svg class="icon-drawing" viewBox="0 0 16 16" aria-hidden="true">

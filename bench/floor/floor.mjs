@@ -1,7 +1,8 @@
 /**
- * The floor: how fast the write path could be on this machine without consensus, sessions, recovery or limits. Three
- * processes; one gathers INSERTs into batches, sends them to two others over WebSockets, writes and syncs them itself,
- * waits until one other has synced, applies the batch to SQLite, answers. What Quorlite reaches is judged as a part of it.
+ * The floor: a minimal write path without elections, sessions, recovery or limits, used as the
+ * baseline for Quorlite on this machine. One process batches INSERTs, sends each batch to two
+ * others over WebSockets and syncs it locally. When a majority has synced the batch, the process
+ * applies it to SQLite and responds.
  *
  *     npm run build && node bench/floor/floor.mjs [--no-sync] [--json]
  */
@@ -20,7 +21,7 @@ const SYNCS = !process.argv.includes('--no-sync');
 const IN_FLIGHT = 4;
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
 
-/** SQLite in memory, applying batches of parameter lists as one transaction each. */
+/** Returns a function that applies a batch of rows to in-memory SQLite in one transaction. */
 function openDatabase() {
   const host = {
     wallMs: () => 0,
@@ -57,7 +58,7 @@ function openLog(directory, name) {
 
 const encode = (index, commit, rows) => Buffer.from(JSON.stringify([index, commit, INSERT, rows]));
 
-/** Keeps what the first process sends, answers when it is synced, applies it when it is told to. */
+/** Syncs and acknowledges each batch from the leader, and applies it once it is committed. */
 function follow(directory, name) {
   const append = openLog(directory, name);
   const apply = openDatabase();
@@ -93,10 +94,10 @@ async function lead(directory, ports) {
   function advance() {
     const quorum = [synced, ...peers.map((peer) => peer.match)].sort((a, b) => b - a)[1];
     while (commit < quorum) {
-      const { rows, answers } = inFlight.get(++commit);
+      const { rows, answers: resolvers } = inFlight.get(++commit);
       inFlight.delete(commit);
       apply(rows);
-      for (const answer of answers) answer();
+      for (const resolve of resolvers) resolve();
     }
     schedule();
   }
@@ -110,14 +111,14 @@ async function lead(directory, ports) {
       queue = [];
       propose(
         batch.map(([row]) => row),
-        batch.map(([, answer]) => answer),
+        batch.map(([, resolve]) => resolve),
       );
     });
   }
 
-  function propose(rows, answers) {
+  function propose(rows, resolvers) {
     const bytes = encode(++last, commit, rows);
-    inFlight.set(last, { rows, answers });
+    inFlight.set(last, { rows, answers: resolvers });
     for (const { socket } of peers) socket.send(bytes);
     append(bytes);
     synced = last;
@@ -140,7 +141,7 @@ async function lead(directory, ports) {
   };
 }
 
-/** Starts the two other processes, and leads them: `insert(row)`, `insertAll(rows)` as one batch, `end()`. */
+/** Starts two follower processes and leads them. `insertAll(rows)` writes a single batch. */
 export async function startFloor(directory) {
   const children = ['one', 'two'].map((name) =>
     fork(import.meta.filename, ['--follow', directory, name, ...process.argv.slice(2)]),

@@ -1,4 +1,7 @@
-/** A `node:http` server that takes a body and answers prepared bytes, by path: no parsing, no access check, no database. */
+/**
+ * A `node:http` server that returns a canned response per path, without parsing, authentication or
+ * a database.
+ */
 import { createServer } from 'node:http';
 
 const { port, answers } = JSON.parse(process.argv[2]);

@@ -1,6 +1,7 @@
 /**
- * How a process with a client in it is told to measure. It prints `{}` when it is ready, then answers each line
- * `LOAD OUTSTANDING MILLISECONDS` with `{"rate", "p50", "p99"}`: calls per second and their latencies in milliseconds.
+ * Line protocol that controls a client process. The process prints `{}` when it is ready. For each
+ * line `LOAD CONCURRENCY MILLISECONDS` it prints `{"rate", "p50", "p99"}`: calls per second, and
+ * latencies in ms.
  */
 import { createInterface } from 'node:readline';
 import { closedLoop } from '../closed-loop.mjs';
@@ -8,18 +9,18 @@ import { launch } from './processes.mjs';
 
 const SILENCE_MS = 120_000;
 
-/** Runs `loads` as it is told, until its input ends. */
+/** Runs the requested `loads` until stdin closes. */
 export async function takeOrders(loads) {
   process.stdout.write('{}\n');
   for await (const line of createInterface(process.stdin)) {
-    const [load, outstanding, ms] = line.split(' ');
+    const [load, concurrency, ms] = line.split(' ');
     const until = performance.now() + Number(ms);
-    const result = await closedLoop(Number(outstanding), loads[load], (now) => now < until);
+    const result = await closedLoop(Number(concurrency), loads[load], (now) => now < until);
     process.stdout.write(`${JSON.stringify(result)}\n`);
   }
 }
 
-/** Starts such a process; returns `measure(load, outstanding, ms)`. */
+/** Starts a client process. Returns `measure(load, concurrency, ms)`. */
 export async function giveOrders(program, args) {
   const child = launch(program, args);
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
@@ -27,8 +28,7 @@ export async function giveOrders(program, args) {
     const timer = setTimeout(() => child.kill('SIGKILL'), SILENCE_MS);
     const { done, value } = await lines.next();
     clearTimeout(timer);
-    if (done)
-      throw new Error(`${program} ${args[0]} has ended, or was silent for ${SILENCE_MS} ms`);
+    if (done) throw new Error(`${program} ${args[0]} exited, or sent nothing for ${SILENCE_MS} ms`);
     return JSON.parse(value);
   }
   await next();

@@ -1,4 +1,7 @@
-/** Starts what Quorlite is compared with, on loopback. Each returns `measure(load, outstanding, ms)`, or throws `Missing`. */
+/**
+ * Starts the systems that Quorlite is compared with, on loopback. Each function returns
+ * `measure(load, concurrency, ms)`, or throws `Missing`.
+ */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { giveOrders } from './orders.mjs';
@@ -12,7 +15,7 @@ export function prototype() {
   return giveOrders(process.execPath, [join(HERE, 'prototype-client.mjs'), newFolder()]);
 }
 
-/** `sync`: 'synced' before each answer, or 'unsynced', which is every 200 ms. */
+/** `sync` is 'synced' (before each response) or 'unsynced' (synced every 200 ms). */
 export async function hiqlite(sync) {
   const program = process.env.HIQLITE_NODE ?? buildHiqlite();
   const ports = await freePorts(6);
@@ -31,7 +34,7 @@ function buildHiqlite() {
   return join(cwd, 'target/release/hiqlite-node');
 }
 
-/** Node 1 founds the cluster and leads it. */
+/** Node 1 bootstraps the cluster and leads it. */
 export async function rqlite() {
   requireWrk();
   requireProgram('rqlited', "put rqlite's server on the PATH");
@@ -50,7 +53,7 @@ export async function rqlite() {
   return wrk(requests);
 }
 
-/** The loads in rqlite's API, for a server of either kind. */
+/** The loads as rqlite API requests, for rqlite or Quorlite. */
 export function rqliteRequests(url, password) {
   const to = (route, { sql, params = [] }) => ({
     url: `${url}/db/${route}`,
@@ -64,7 +67,7 @@ export function rqliteRequests(url, password) {
   };
 }
 
-/** Gets the `requests` of another server, and answers what that one did. */
+/** Records another server's responses to `requests`, and replays them. */
 export async function bareServer({ requests }) {
   const [port] = await freePorts(1);
   const [answers, own] = [{}, {}];

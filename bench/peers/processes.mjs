@@ -1,4 +1,4 @@
-/** The processes, ports and folders of a comparison; none of them outlives it. */
+/** Tracks the processes and temporary directories of a comparison, and removes them on exit. */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ const START_MS = 30_000;
 const children = [];
 const folders = [];
 
-/** A side that this machine has no tools for: the table says so. */
+/** A required tool is not installed. The system is reported as not measured. */
 export class Missing extends Error {}
 
 /** Throws `Missing` unless `program` can be started. */
@@ -44,7 +44,7 @@ export async function untilOk(url) {
   }
 }
 
-/** Ends all that was launched, and deletes the folders. */
+/** Kills all launched processes and deletes the directories. */
 export function endAll() {
   for (const child of children.splice(0)) child.kill('SIGKILL');
   for (const folder of folders.splice(0)) {

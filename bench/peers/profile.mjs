@@ -1,4 +1,4 @@
-/** Where the processor time of one call goes, in each process that is busy with it: samples of Linux's `perf`, sorted into layers. */
+/** Attributes the CPU time per call to layers, for each busy process, from Linux `perf` samples. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -6,23 +6,26 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { newFolder, requireProgram } from './processes.mjs';
 
 const HERTZ = 2000;
-/** `perf` needs so long to attach, milliseconds. */
+/** Time for `perf` to attach. */
 const ATTACH_MS = 700;
-/** A process with less of all samples is idle. */
+/** A process with a smaller share of the samples counts as idle. */
 const LEAST_SHARE = 0.03;
 const OWN_CODE = /\/(dist|bench)\//;
 
-/** "JavaScript" is that of the side itself, with what V8 does for it; "runtime" is `node:http`, streams, `ws` and libuv. */
+/**
+ * "JavaScript" is the measured system's own code, including V8 builtins that it calls. "runtime" is
+ * `node:http`, streams, `ws` and libuv.
+ */
 export const LAYERS = ['JavaScript', 'WebAssembly', 'GC, compiler', 'runtime', 'kernel'];
 
-/** Has the processes that start from now on name their functions. They leave logs in the current folder. */
+/** Makes new processes emit function names for `perf`. They write logs to the working directory. */
 export function prepareProfiles() {
   requireProgram('perf', 'install linux-perf');
   process.env.NODE_OPTIONS = '--perf-basic-prof';
   process.chdir(newFolder());
 }
 
-/** Runs `measure` for `ms`. For each busy process, busiest first, its microseconds per call in each of `LAYERS`. */
+/** Runs `measure` for `ms`. Returns µs per call and layer for each busy process, busiest first. */
 export async function profile(measure, ms) {
   const what = ['-e', 'cpu-clock', '-F', HERTZ, '-p', descendantsOf(process.pid).join()];
   const perf = spawn('perf', ['record', '-qg', ...what, '-o', 'perf.data']);

@@ -1,4 +1,4 @@
-/** Takes orders as the first process of the prototype (`../floor/floor.mjs`), in the folder that it is given. */
+/** Client process that leads the prototype (`../floor/floor.mjs`). Its argument is a directory. */
 import { startFloor } from '../floor/floor.mjs';
 import { takeOrders } from './orders.mjs';
 import { nextRow, nextTransaction } from './workload.mjs';

@@ -1,4 +1,4 @@
-/** Takes orders with the client of a checkout: embedded in the node of `config`, or over a WebSocket to `url`. */
+/** Client process for a checkout: embedded in a node (`config`), or over a WebSocket (`url`). */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { takeOrders } from './orders.mjs';

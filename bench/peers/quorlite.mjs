@@ -1,4 +1,7 @@
-/** Three Quorlite processes of the checkout at `root`, durable and with secrets, of which node 1 leads; and ways to them. */
+/**
+ * Starts a durable, authenticated three-node cluster from the checkout at `root`, with node 1 as
+ * leader, and clients for it.
+ */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -11,7 +14,7 @@ import { post, requireWrk, wrk } from './wrk.mjs';
 
 export const token = randomUUID();
 
-/** The client inside the leader. */
+/** A client embedded in the leader. */
 export async function embedded(root) {
   const { nodes, configOf } = await serve(root, [2, 3]);
   const measure = await client({ root, config: configOf(1) });
@@ -19,21 +22,21 @@ export async function embedded(root) {
   return measure;
 }
 
-/** The client inside a single node with these `limits`, and 400,000 rows. */
+/** A client embedded in a single node with 400,000 rows. */
 export async function alone(root, limits) {
   const measure = await client({ root, config: { dataDir: newFolder(), limits, log: 'error' } });
   for (let i = 0; i < 4; i++) await measure('transaction', 4, 0);
   return measure;
 }
 
-/** The client in a process of its own, which stays with node `id`. */
+/** A client in its own process, pinned to node `id`. */
 export async function overWebSocket(root, id) {
   const { nodes } = await serve(root, [1, 2, 3]);
   await letFirstLead(nodes);
   return client({ root, url: nodes[id], token });
 }
 
-/** Plain HTTP to node `id`. The function that measures has the `requests` that it sends. */
+/** HTTP to node `id`. The returned function exposes its `requests`. */
 export async function overHttp(root, id) {
   requireWrk();
   const { nodes } = await serve(root, [1, 2, 3]);
@@ -49,14 +52,16 @@ export async function overHttp(root, id) {
   return Object.assign(wrk(requests), { requests });
 }
 
-/** rqlite's API at the leader, with Basic auth. `own` measures our own API on the same nodes. */
+/**
+ * The rqlite API on the leader, with Basic auth. `own` measures the native API on the same nodes.
+ */
 export async function overRqliteApi(root) {
   const own = await overHttp(root, 1);
   const { origin } = new URL(own.requests.insert.url);
   return Object.assign(wrk(rqliteRequests(origin, token)), { own });
 }
 
-/** Starts these of the three. `restart(id, signal)` resolves when that node is ready again. */
+/** Starts the nodes in `ids`. `restart(id, signal)` resolves when that node is ready again. */
 export async function serve(root, ids) {
   const folder = newFolder();
   const ports = await freePorts(3);

@@ -1,10 +1,14 @@
 /**
- * Quorlite beside its prototype, hiqlite, rqlite and a bare HTTP server, in alternating rounds: one table of medians.
+ * Compares Quorlite with its prototype, hiqlite, rqlite and a bare HTTP server, in alternating
+ * rounds. Prints a table of medians. `README.md` describes the requirements and the method.
  *
- *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--warm-ms 6000] [--against OTHER]… [--profile]
+ *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500]
+ *       [--warm-ms 6000] [--against OTHER]… [--profile]
  *
- * Sections: inserts, transactions, cache, http, rqlite, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
- * checkout, built, is one more side. `--profile`: processor time by layer instead. `README.md` beside this file says what is needed and what is measured.
+ * - Sections: inserts, transactions, cache, http, rqlite, websocket, follower, cores.
+ * - `--ms`: the duration of one side's run in a round.
+ * - `--against`: adds another built checkout as a side.
+ * - `--profile`: prints CPU time by layer instead.
  */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,13 +19,13 @@ import { LAYERS, prepareProfiles, profile, sum } from './profile.mjs';
 import { SECTIONS } from './sections.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../..');
-/** Unmeasured, with few outstanding: code that runs once for each log entry is optimized only after thousands of them. */
-const WARM_UP_OUTSTANDING = 4;
-/** Between two sides: followers apply what is left. */
+/** Low, to produce many log entries: per-entry code is optimized only after thousands of them. */
+const WARM_UP_CONCURRENCY = 4;
+/** Delay between two sides, so that followers can finish applying. */
 const SETTLE_MS = 100;
 const COLUMNS = [
   'load',
-  'outstanding',
+  'concurrency',
   'Quorlite, per s',
   'p50 / p99, ms',
   'against',
@@ -29,7 +33,7 @@ const COLUMNS = [
   'p50 / p99, ms',
   'ratio (range)',
 ];
-const PROFILE_COLUMNS = ['load', 'outstanding', 'side', 'per s', 'µs per call', ...LAYERS];
+const PROFILE_COLUMNS = ['load', 'concurrency', 'side', 'per s', 'µs per call', ...LAYERS];
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -47,7 +51,7 @@ const missing = new Set();
 async function main() {
   const known = Object.keys(SECTIONS);
   const unknown = positionals.find((name) => !known.includes(name));
-  if (unknown) throw new Error(`there is no section ${unknown}; known: ${known.join(', ')}`);
+  if (unknown) throw new Error(`unknown section ${unknown}; known: ${known.join(', ')}`);
   for (const name of ['rounds', 'ms', 'warm-ms']) {
     if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} takes a whole number from 1`);
   }
@@ -89,35 +93,35 @@ async function start(name, begin) {
   }
 }
 
-/** Each load, also as its last line has it. */
+/** Warms up each load at low concurrency, then at the concurrency of its last line. */
 async function warmUp(lines, measure) {
-  for (const [load, { outstanding, ms }] of new Map(lines.map((line) => [line.load, line]))) {
-    await measure(load, WARM_UP_OUTSTANDING, ms ?? Number(flags['warm-ms']));
-    await measure(load, outstanding, ms ?? Number(flags.ms));
+  for (const [load, { concurrency, ms }] of new Map(lines.map((line) => [line.load, line]))) {
+    await measure(load, WARM_UP_CONCURRENCY, ms ?? Number(flags['warm-ms']));
+    await measure(load, concurrency, ms ?? Number(flags.ms));
   }
 }
 
-/** Each round begins with another side. */
-async function measureInTurns({ load, outstanding, ms = Number(flags.ms) }, sides) {
+/** Rotates the side that starts each round. */
+async function measureInTurns({ load, concurrency, ms = Number(flags.ms) }, sides) {
   const measured = sides.map((side) => ({ ...side, rounds: [] }));
   for (let round = 0; round < Number(flags.rounds); round++) {
     for (let turn = 0; turn < sides.length; turn++) {
       const { measure, rounds } = measured[(round + turn) % sides.length];
       await sleep(SETTLE_MS);
-      rounds.push(await measure(load, outstanding, ms));
+      rounds.push(await measure(load, concurrency, ms));
     }
   }
   return measured;
 }
 
-function printLine({ what, outstanding, perCall = 1 }, [ours, ...others]) {
+function printLine({ what, concurrency, perCall = 1 }, [ours, ...others]) {
   function cells({ rounds }) {
     const [rate, p50, p99] = ['rate', 'p50', 'p99'].map((key) =>
       median(rounds.map((round) => round[key])),
     );
     return [short(rate * perCall, 3), `${short(p50, 2)} / ${short(p99, 2)}`];
   }
-  const own = [what, outstanding, ...cells(ours)];
+  const own = [what, concurrency, ...cells(ours)];
   if (others.length === 0) printRow([...own, '', '', '', '']);
   for (const other of others) {
     const ratios = ours.rounds.map(({ rate }, round) => rate / other.rounds[round].rate);
@@ -126,14 +130,14 @@ function printLine({ what, outstanding, perCall = 1 }, [ours, ...others]) {
   }
 }
 
-/** A row for each busy process. Lines of single calls have none. */
-async function printProfiles({ what, load, outstanding, ms = Number(flags.ms) }, sides) {
+/** Prints a row per busy process. Skips lines that make single calls. */
+async function printProfiles({ what, load, concurrency, ms = Number(flags.ms) }, sides) {
   if (ms === 0) return;
   for (const { name, measure } of sides) {
-    const { rate, processes } = await profile((ms) => measure(load, outstanding, ms), ms);
+    const { rate, processes } = await profile((ms) => measure(load, concurrency, ms), ms);
     for (const layers of processes) {
       const times = [sum(layers), ...layers].map((us) => us.toFixed(1));
-      printRow([what, outstanding, name, short(rate, 3), ...times]);
+      printRow([what, concurrency, name, short(rate, 3), ...times]);
     }
   }
 }

@@ -1,13 +1,16 @@
-/** What is compared with what. Writes are synced on a majority of three processes, unless a name says otherwise. */
+/** The comparisons. Writes are synced on a majority of three nodes unless labelled otherwise. */
 import { bareServer, hiqlite, prototype, rqlite } from './peers.mjs';
 import { alone, embedded, overHttp, overRqliteApi, overWebSocket } from './quorlite.mjs';
 import { TRANSACTION_ROWS } from './workload.mjs';
 
 function lines(what, load, counts, rest) {
-  return counts.map((outstanding) => ({ what, load, outstanding, ...rest }));
+  return counts.map((concurrency) => ({ what, load, concurrency, ...rest }));
 }
 
-/** `ours(root)` starts our side, each of `others(root, ours)` another. A line with `ms: 0` has one call for each caller. */
+/**
+ * `ours(root)` starts Quorlite, and each of `others(root, ours)` starts a competitor. A line with
+ * `ms: 0` makes one call per caller.
+ */
 export const SECTIONS = {
   inserts: {
     ours: embedded,

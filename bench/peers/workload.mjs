@@ -1,13 +1,13 @@
-/** What every system is asked; `hiqlite/src/main.rs` says the same in Rust. */
+/** The workload for all systems. `hiqlite/src/main.rs` mirrors it in Rust. */
 export const CREATE =
   'CREATE TABLE _bench (id INTEGER PRIMARY KEY, ts INTEGER NOT NULL, name TEXT NOT NULL)';
 export const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
 export const SCAN = 'SELECT sum(length(name)) FROM _bench WHERE id < ?';
 export const TRANSACTION_ROWS = 25_000;
-/** Puts go round so many keys: a faster cache does not get a larger map for it. */
+/** Puts cycle through a fixed key set, so that a faster cache does not end up with a larger map. */
 export const CACHE_KEYS = 100_000;
 
-/** Over HTTP each request has the same bytes. */
+/** All HTTP requests of a load are identical. */
 export const HTTP_INSERT = {
   sql: 'INSERT INTO _bench (ts, name) VALUES (?, ?)',
   params: [1_700_000_000, 'Name 1'],

@@ -1,4 +1,4 @@
-/** What every runtime is measured by: rows of the engine alone, and writes of one node and of three. */
+/** Workloads shared by all runtimes: engine-only inserts, and writes to one and three nodes. */
 import { DEFAULT_ENGINE_LIMITS } from '../../dist/wasm/limits.js';
 import { createMemoryPageStore } from '../../dist/wasm/page-store/memory.js';
 
@@ -11,22 +11,21 @@ const HOST = {
   monotonicMs: () => 0,
 };
 const ENGINE_ROWS = 20_000;
-/** Outstanding calls, and the calls of a loop. */
+/** Pairs of concurrency and call count. */
 const WRITES = [
   [1, 2000],
   [64, 50_000],
 ];
 
-/** Makes `calls` calls, `outstanding` at a time. */
-async function repeat(outstanding, calls, call) {
+async function repeat(concurrency, calls, call) {
   let left = calls;
   async function worker() {
     while (left-- > 0) await call();
   }
-  await Promise.all(Array.from({ length: outstanding }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-/** One instance of an engine. What it gives inserts that many rows, each in a transaction of its own. */
+/** Opens a writer. The returned function inserts `rows` rows, one per transaction. */
 export function openRows(engine) {
   const store = createMemoryPageStore({ maxBytes: 512 * 1024 * 1024 });
   const writer = engine.openWriter(store, HOST, DEFAULT_ENGINE_LIMITS);
@@ -47,7 +46,7 @@ export function openRows(engine) {
   };
 }
 
-/** Makes node 1 the leader of a new cluster. What it gives writes that many rows, some at a time. */
+/** Makes node 1 the leader and creates the table. Returns a function that runs a write loop. */
 export async function openWrites(db) {
   await db.ready();
   const { members } = await db.cluster.status();
@@ -55,10 +54,10 @@ export async function openWrites(db) {
   await db.execute(TABLE);
   let id = 0;
   const insert = () => db.execute(INSERT, [id, 1_700_000_000, `Name ${id++}`]);
-  return (outstanding, calls) => repeat(outstanding, calls, insert);
+  return (concurrency, calls) => repeat(concurrency, calls, insert);
 }
 
-/** Runs `loop` twice and gives the second one's rate per second. */
+/** Runs `loop` twice, and returns the rate per second of the second run. */
 async function rateOf(count, loop) {
   await loop(count);
   const started = performance.now();
@@ -67,20 +66,20 @@ async function rateOf(count, loop) {
 }
 
 /**
- * All figures of a runtime, by the clock of who calls: `place.rows(count)` is a loop of the engine there, and
- * `place.cluster(size)` gives a loop of writes.
+ * Measures one runtime by the caller's clock. `target.rows(count)` runs the engine loop on it, and
+ * `target.cluster(size)` returns a write loop.
  */
-export async function figuresOf(place, smoke) {
+export async function figuresOf(target, smoke) {
   const share = smoke ? 20 : 1;
-  const figures = { 'engine, rows': await rateOf(ENGINE_ROWS / share, place.rows) };
+  const figures = { 'engine, rows': await rateOf(ENGINE_ROWS / share, target.rows) };
   for (const [name, size] of [
     ['one node', 1],
     ['three nodes', 3],
   ]) {
-    const write = await place.cluster(size);
-    for (const [outstanding, calls] of WRITES) {
-      const loop = (count) => write(outstanding, count);
-      figures[`${name}, ${outstanding} outstanding`] = await rateOf(calls / share, loop);
+    const write = await target.cluster(size);
+    for (const [concurrency, calls] of WRITES) {
+      const loop = (count) => write(concurrency, count);
+      figures[`${name}, concurrency ${concurrency}`] = await rateOf(calls / share, loop);
     }
   }
   return figures;

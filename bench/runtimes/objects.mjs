@@ -1,4 +1,4 @@
-/** workerd: Durable Objects of one Worker, their storage on this disk. */
+/** The workerd benchmark: Durable Objects of one Worker, stored on the local disk. */
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,7 @@ import { figuresOf } from './loops.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
 
-/** Starts the Worker and measures from outside, since its clock stands still while it works. */
+/** Measures from outside the Worker, because its clock does not advance during execution. */
 export async function measureObjects(smoke) {
   const folder = await prepareWorker({ entry: join(HERE, 'worker.js') });
   const port = await freePort();
@@ -17,31 +17,31 @@ export async function measureObjects(smoke) {
   const worker = startWorker(folder);
   const url = `http://127.0.0.1:${port}`;
   try {
-    await answered(`${url}/rows?count=1`);
-    const place = {
-      rows: (count) => ask(`${url}/rows?count=${count}`),
+    await untilListening(`${url}/rows?count=1`);
+    const target = {
+      rows: (count) => get(`${url}/rows?count=${count}`),
       cluster: async (size) => {
         const path = size === 1 ? 'alone' : 'nodes/1';
-        // The others start when they are asked for the first time.
+        // A Durable Object starts on its first request.
         if (size > 1) await Promise.all([2, 3].map((id) => fetch(`${url}/nodes/${id}/livez`)));
-        return (outstanding, calls) =>
-          ask(`${url}/${path}?outstanding=${outstanding}&calls=${calls}`);
+        return (concurrency, calls) =>
+          get(`${url}/${path}?concurrency=${concurrency}&calls=${calls}`);
       },
     };
-    return await figuresOf(place, smoke);
+    return await figuresOf(target, smoke);
   } finally {
     await worker.end();
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-async function ask(url) {
+async function get(url) {
   const response = await fetch(url);
   const text = await response.text();
-  if (!response.ok) throw new Error(`${url} gave ${response.status}: ${text}`);
+  if (!response.ok) throw new Error(`${url} returned ${response.status}: ${text}`);
 }
 
-async function answered(url) {
+async function untilListening(url) {
   while (!(await fetch(url).catch(() => null))) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

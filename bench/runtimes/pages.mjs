@@ -1,4 +1,4 @@
-/** Chromium: nodes in workers of a page, their storage in private files (OPFS). */
+/** The Chromium benchmark: nodes in web workers, stored in OPFS. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -33,15 +33,15 @@ export async function measurePages(smoke) {
     await page.goto(`http://127.0.0.1:${server.address().port}/`);
     const call = (worker, name, ...args) =>
       page.evaluate(`call(${[worker, name, ...args].map((arg) => JSON.stringify(arg)).join()})`);
-    const place = {
+    const target = {
       rows: (count) => call('rows', 'rows', count),
       cluster: async (size) => {
         const ids = size === 1 ? [null] : [1, 2, 3];
         await Promise.all(ids.map((id) => call(`node ${id}`, 'start', id)));
-        return (outstanding, calls) => call(`node ${ids[0]}`, 'write', outstanding, calls);
+        return (concurrency, calls) => call(`node ${ids[0]}`, 'write', concurrency, calls);
       },
     };
-    return await figuresOf(place, smoke);
+    return await figuresOf(target, smoke);
   } finally {
     await browser.close();
     server.close();
@@ -49,7 +49,7 @@ export async function measurePages(smoke) {
   }
 }
 
-/** The package's bundle for browsers, and the script of the workers. */
+/** Serves the browser bundle and the worker script. */
 async function serve() {
   const { outputFiles } = await build({
     entryPoints: [join(HERE, 'page.js')],

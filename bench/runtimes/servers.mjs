@@ -1,4 +1,4 @@
-/** Node.js, Deno and Bun: processes with files, those of `test/runtimes`. The first one measures, the others follow it. */
+/** The Node.js, Deno and Bun benchmark: one process per node. Node 1 measures. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ const RUNTIMES = [
   { name: 'Bun', bin: join(BIN, 'bun'), entry: 'bun' },
 ];
 
-/** Those that are installed, by name. */
+/** The installed runtimes, by name. */
 export const servers = Object.fromEntries(
   RUNTIMES.filter(({ bin }) => existsSync(bin)).map((runtime) => [
     runtime.name,
@@ -42,11 +42,11 @@ async function measure({ bin, args = [], entry }, smoke) {
   const code = await new Promise((resolve) => first.once('close', resolve));
   for (const child of children.slice(0, 2)) child.kill('SIGKILL');
   rmSync(directory, { recursive: true, force: true });
-  if (code !== 0) throw new Error(`${bin} ended with ${code}`);
+  if (code !== 0) throw new Error(`${bin} exited with ${code}`);
   return JSON.parse(text.trim().split('\n').at(-1));
 }
 
-/** What runs on the runtime that is measured. */
+/** Runs in a child process, on the measured runtime. */
 async function member({ id, nodes, entry, directory, smoke }) {
   const { startNode } = await import(`../../dist/node/${entry}.js`);
   const start = (config) => startNode({ log: 'warn', ...config });
@@ -56,14 +56,14 @@ async function member({ id, nodes, entry, directory, smoke }) {
     return;
   }
   const { loadSqliteEngine } = await import('../../dist/wasm/load/node.js');
-  const place = {
+  const target = {
     rows: openRows(loadSqliteEngine()),
     cluster: async (size) => {
       const node = await start(size === 1 ? { dataDir: join(directory, 'one') } : config);
       return await openWrites(node.client);
     },
   };
-  process.stdout.write(`${JSON.stringify(await figuresOf(place, smoke))}\n`);
+  process.stdout.write(`${JSON.stringify(await figuresOf(target, smoke))}\n`);
   process.exit(0);
 }
 

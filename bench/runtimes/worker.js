@@ -1,4 +1,6 @@
-/** The Worker that `objects.mjs` measures: nodes in objects, driven by the client inside the first one. */
+/**
+ * The Worker for `objects.mjs`: one node per Durable Object, driven by node 1's embedded client.
+ */
 import { durableObject, startNode } from '../../dist/src/exports/worker.js';
 import { loadModuleEngine } from '../../dist/wasm/load/worker.js';
 import { openRows, openWrites } from './loops.mjs';
@@ -6,7 +8,7 @@ import { openRows, openWrites } from './loops.mjs';
 const SECRET = 'secret of the nodes';
 let rows;
 
-/** `/alone/…` is a database on its own, `/nodes/ID/…` a member of a cluster. */
+/** `/alone/…` is a single node, and `/nodes/ID/…` a cluster member. */
 export class QuorliteNode {
   constructor(ctx, env) {
     this.ctx = ctx;
@@ -21,7 +23,7 @@ export class QuorliteNode {
     if (!url.searchParams.has('calls')) return await node.fetch(request);
     this.write ??= openWrites(node.client);
     const write = await this.write;
-    await write(Number(url.searchParams.get('outstanding')), Number(url.searchParams.get('calls')));
+    await write(Number(url.searchParams.get('concurrency')), Number(url.searchParams.get('calls')));
     return new Response('written');
   }
 

@@ -1,4 +1,4 @@
-/** How the demo opens without a network: keeps the page's files. The build puts their names and version in. */
+/** Service worker that caches the demo for offline use. The build defines `FILES` and `VERSION`. */
 declare const FILES: readonly string[];
 declare const VERSION: string;
 
@@ -7,7 +7,7 @@ interface Lifecycle extends Event {
 }
 interface Fetching extends Lifecycle {
   readonly request: Request;
-  respondWith(answer: Promise<Response>): void;
+  respondWith(response: Promise<Response>): void;
 }
 
 const name = `quorlite-demo-${VERSION}`;
@@ -28,9 +28,9 @@ self.addEventListener('activate', (event) => {
 self.addEventListener('fetch', (event) => {
   const { request } = event as Fetching;
   if (request.method !== 'GET') return;
-  const answer = async (): Promise<Response> => {
+  const response = async (): Promise<Response> => {
     const cache = await caches.open(name);
     return (await cache.match(request, { ignoreSearch: true })) ?? fetch(request);
   };
-  (event as Fetching).respondWith(answer());
+  (event as Fetching).respondWith(response());
 });

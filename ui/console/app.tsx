@@ -1,4 +1,4 @@
-/** The frame of the console: who is asked, how the cluster is, and the views. */
+/** The console's layout: header, navigation and the current view. */
 
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -36,7 +36,6 @@ const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] 
   tokens: ['Tokens', 'key'],
 };
 
-/** Everything. */
 export function App(): JSX.Element {
   if (!signedIn.value) return <SignIn />;
   return (
@@ -45,13 +44,13 @@ export function App(): JSX.Element {
       <nav class="nav" aria-label="Views">
         {VIEWS.filter(isOffered).map((view) => {
           const [name, icon] = NAMES[view];
-          const here = route.value.view === view;
+          const isCurrent = route.value.view === view;
           return (
             <a
               key={view}
               class="nav-link"
               href={linkTo(view)}
-              aria-current={here ? 'page' : undefined}
+              aria-current={isCurrent ? 'page' : undefined}
             >
               <Icon name={icon} />
               {name}
@@ -70,7 +69,7 @@ function Main(): JSX.Element {
   const first = useRef(true);
   useEffect(() => {
     document.title = `${NAMES[view][0]} · Quorlite`;
-    // Who goes to another view by keyboard goes on in it.
+    // Move the keyboard focus into the new view.
     if (!first.current) box.current?.focus({ preventScroll: true });
     first.current = false;
     box.current?.scrollTo(0, 0);
@@ -79,7 +78,7 @@ function Main(): JSX.Element {
   }, [view, holder.value]);
   return (
     <main ref={box} class="main" tabIndex={-1} aria-label={NAMES[view][0]}>
-      {!answering.value && <Away view={view} />}
+      {!answering.value && <NodeUnreachable view={view} />}
       {answering.value && clusterProblem.value && (
         <div class="away">
           <ProblemNote problem={clusterProblem.value} />
@@ -87,7 +86,7 @@ function Main(): JSX.Element {
       )}
       {holder.value &&
         (isOffered(view) ? (
-          <Shown view={view} />
+          <CurrentView view={view} />
         ) : (
           <p class="view soft">Your token has no access to this view.</p>
         ))}
@@ -95,7 +94,7 @@ function Main(): JSX.Element {
   );
 }
 
-function Shown({ view }: { readonly view: View }): JSX.Element {
+function CurrentView({ view }: { readonly view: View }): JSX.Element {
   return (
     <>
       {view === 'cluster' && <ClusterView />}
@@ -115,8 +114,8 @@ function Shown({ view }: { readonly view: View }): JSX.Element {
   );
 }
 
-/** The node that serves this page is gone; the others may be there. */
-function Away({ view }: { readonly view: View }): JSX.Element {
+/** Shown when the node that serves the console is unreachable. Links to the other nodes. */
+function NodeUnreachable({ view }: { readonly view: View }): JSX.Element {
   const others = (cluster.value?.members ?? []).filter(
     ({ id, url, reachable }) => reachable && url !== '' && id !== self.value,
   );
@@ -167,7 +166,6 @@ function Head(): JSX.Element {
   );
 }
 
-/** One line about the cluster. */
 function Summary(): JSX.Element {
   const status = cluster.value;
   if (status === null) return <p class="soft summary">loading…</p>;

@@ -1,4 +1,4 @@
-/** Starts the console. */
+/** Entry point of the console. */
 import { render } from 'preact';
 import { startTheme } from '../kit/theme.ts';
 import { App } from './app.tsx';

@@ -1,17 +1,15 @@
-/**
- * Windows in front of a page, and what closes them: the browser's own, which keep the focus inside and close on Escape.
- */
+/** A modal dialog. The native element traps the focus and closes on Escape. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../icons.tsx';
 
-/** Shown as long as it is rendered; `close` is asked for by Escape, by the cross and by a click beside it. */
+/** Open while it is rendered. Escape, the close button and a backdrop click call `close`. */
 export function Dialog(props: {
   readonly title: string;
   readonly close: () => void;
   readonly children: ComponentChildren;
   readonly wide?: boolean;
-  /** A stray click beside it would lose something, and does not close it. */
+  /** The dialog has unsaved work, so backdrop clicks are ignored. */
   readonly holdsWork?: boolean;
 }): JSX.Element {
   const { title, close, children, wide = false } = props;

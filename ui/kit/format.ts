@@ -1,4 +1,4 @@
-/** How console and demo write numbers, bytes, durations and times of day. */
+/** Formats numbers, sizes, durations and times. */
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
@@ -9,7 +9,7 @@ export function count(value: number): string {
     .replace(/\B(?=(\d{3})+(?!\d))/g, ',');
 }
 
-/** `1.5 MiB`: three digits at most. */
+/** `1.5 MiB`, with at most three digits. */
 export function bytes(value: number): string {
   let unit = 0;
   let amount = value;
@@ -27,7 +27,7 @@ export function duration(ms: number): string {
   return ms < 3_600_000 ? `${digits(ms / 60_000)} min` : `${digits(ms / 3_600_000)} h`;
 }
 
-/** Whole from ten on, one decimal below. */
+/** One decimal below 10, and none from 10 up. */
 export function digits(value: number): string {
   if (value !== 0 && Math.abs(value) < 0.1) return value < 0 ? '-<0.1' : '<0.1';
   const text = Math.abs(value) >= 10 ? value.toFixed(0) : value.toFixed(1);
@@ -39,7 +39,7 @@ export function plural(amount: number, one: string, many: string = `${one}s`): s
   return `${count(amount)} ${amount === 1 ? one : many}`;
 }
 
-/** The time of day in the viewer's zone, with milliseconds. */
+/** Local time, with milliseconds. */
 export function timeOfDay(wallMs: number): string {
   const date = new Date(wallMs);
   const parts = [date.getHours(), date.getMinutes(), date.getSeconds()];

@@ -1,6 +1,6 @@
-/** What an operation of the log does, in a line for people: its SQL, or a few words. */
+/** One-line descriptions of log operations. */
 
-/** An operation as the log has it, or as the API shows it. */
+/** An operation decoded from the log or returned by the API. */
 export interface ShownOperation {
   readonly op: string;
   readonly sql?: string | undefined;
@@ -15,7 +15,7 @@ const WITHOUT_TEXT: { readonly [op: string]: string } = {
   tick: 'expiry tick',
 };
 
-/** See the file's comment. Modules' operations have their names as `sql`. */
+/** A module's operation has its name in `sql`. */
 export function operationWords(operation: ShownOperation): string {
   const { op, sql, statements, migrations, patch } = operation;
   if (sql !== undefined) return oneLine(sql);
@@ -28,7 +28,7 @@ export function operationWords(operation: ShownOperation): string {
   return `settings: ${set.join(', ')}`;
 }
 
-/** Without line ends, and blanks that stand beside others. */
+/** Collapses whitespace. */
 export function oneLine(text: string): string {
   return text.replace(/\s+/g, ' ').trim();
 }

@@ -1,29 +1,24 @@
-/**
- * How rows look in the tables of console and demo: how many are drawn at first, numbers to the right, long values cut
- * to a line, NULL told from texts.
- */
+/** The result table of the console and the demo. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { cellText, type JsonValue, kindOf } from './values.ts';
 
-/** Rows drawn at first, and more each time somebody asks. */
+/** Rows rendered initially. */
 const ROWS = 200;
 
-/** What is shown. */
 export interface RowsTableProps {
-  /** Name for screen readers. */
+  /** The accessible name. */
   readonly label: string;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly JsonValue[])[];
-  /** What stands in the head of a column, if not its name. */
+  /** Renders a column header. Defaults to the column name. */
   readonly head?: (column: string, position: number) => ComponentChildren;
-  /** How a column is sorted, for screen readers. */
+  /** The column's `aria-sort` value. */
   readonly sorted?: (column: string) => 'ascending' | 'descending' | undefined;
-  /** Somebody wants to see a row whole. */
+  /** Called when the user opens a row. */
   readonly open?: (row: number) => void;
 }
 
-/** The table. */
 export function RowsTable(props: RowsTableProps): JSX.Element {
   const { label, columns, rows, head, sorted, open } = props;
   const [drawn, setDrawn] = useState(ROWS);
@@ -97,7 +92,7 @@ function Cell(props: { readonly value: JsonValue; readonly numeric: boolean }): 
   );
 }
 
-/** Whether a column holds numbers and nothing else, judged by its first rows. */
+/** Judged by the first 100 rows. */
 function isNumeric(rows: readonly (readonly JsonValue[])[], column: number): boolean {
   let found = false;
   for (const row of rows.slice(0, 100)) {

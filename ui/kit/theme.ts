@@ -1,7 +1,6 @@
-/** Dark or light: the system's choice until somebody makes another, which this browser keeps. */
+/** The colour theme. It follows the system unless the user has chosen one. */
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 
-/** The two themes. */
 export type Theme = 'dark' | 'light';
 
 const KEY = 'quorlite-theme';
@@ -9,22 +8,20 @@ const system = matchMedia('(prefers-color-scheme: dark)');
 
 const shown: Signal<Theme> = signal(chosen() ?? (system.matches ? 'dark' : 'light'));
 
-/** The theme in force. */
 export const theme: ReadonlySignal<Theme> = shown;
 
 function chosen(): Theme | null {
   try {
-    const kept = localStorage.getItem(KEY);
-    return kept === 'dark' || kept === 'light' ? kept : null;
+    const stored = localStorage.getItem(KEY);
+    return stored === 'dark' || stored === 'light' ? stored : null;
   } catch {
     return null;
   }
 }
 
-/** Shows what was chosen before, and follows the system where nothing was. */
 export function startTheme(): void {
-  const kept = chosen();
-  if (kept !== null) document.documentElement.dataset['theme'] = kept;
+  const stored = chosen();
+  if (stored !== null) document.documentElement.dataset['theme'] = stored;
   system.addEventListener('change', () => {
     if (document.documentElement.dataset['theme'] === undefined) {
       shown.value = system.matches ? 'dark' : 'light';
@@ -32,7 +29,6 @@ export function startTheme(): void {
   });
 }
 
-/** Changes to the other one. */
 export function switchTheme(): void {
   const next = shown.peek() === 'dark' ? 'light' : 'dark';
   document.documentElement.dataset['theme'] = next;
@@ -40,6 +36,6 @@ export function switchTheme(): void {
   try {
     localStorage.setItem(KEY, next);
   } catch {
-    // It lasts until the page is left.
+    // Storage is disabled, so the choice lasts until the page is left.
   }
 }

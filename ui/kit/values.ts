@@ -1,7 +1,9 @@
-/** How console and demo show SQL values, how much of a long one stands in a cell, and how rows are written as CSV. */
+/** Formats SQL values for display and as CSV. */
 import { csvField, withoutFormulas } from '../../src/wire/csv.ts';
 
-/** A value as it came: JSON, with objects of one tag for what JSON does not have. */
+/**
+ * A SQL value in the API's JSON encoding. Tagged objects hold values that JSON cannot represent.
+ */
 export type JsonValue =
   | null
   | number
@@ -10,10 +12,10 @@ export type JsonValue =
   | { readonly $real: string }
   | { readonly $blob: string };
 
-/** What kind of value it is, in SQLite's words. */
+/** SQLite's storage classes. */
 export type ValueKind = 'null' | 'integer' | 'real' | 'text' | 'blob';
 
-/** The kind of a value; JSON does not tell 1.0 from 1, so a whole REAL counts as an integer. */
+/** JSON does not distinguish 1.0 from 1, so an integral REAL counts as an integer. */
 export function kindOf(value: JsonValue): ValueKind {
   if (value === null) return 'null';
   if (typeof value === 'string') return 'text';
@@ -22,12 +24,12 @@ export function kindOf(value: JsonValue): ValueKind {
   return '$real' in value ? 'real' : 'blob';
 }
 
-/** Longest text in a cell of a table, UTF-16 units. */
+/** In UTF-16 code units. */
 export const CELL_CHARS = 200;
-/** Bytes of a blob that a cell shows. */
+/** Bytes of a blob shown in a cell. */
 const CELL_BYTES = 16;
 
-/** One line for a cell; `cut` when there is more. */
+/** `cut` is true if the value was truncated. */
 export function cellText(value: JsonValue): { readonly text: string; readonly cut: boolean } {
   if (value !== null && typeof value === 'object' && '$blob' in value) {
     const bytes = blobBytes(value.$blob);
@@ -43,7 +45,7 @@ export function cellText(value: JsonValue): { readonly text: string; readonly cu
   return { text: `${whole.slice(0, CELL_CHARS)}…`, cut: true };
 }
 
-/** The whole value as text; a blob as an SQL literal. */
+/** The untruncated value, with blobs as SQL literals. */
 export function fullText(value: JsonValue): string {
   if (value === null) return 'NULL';
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0.0' : String(value);
@@ -61,8 +63,8 @@ function hex(bytes: Uint8Array): string {
 }
 
 /**
- * Rows as CSV (RFC 4180); NULL is nothing and an empty text `""`, a text that a spreadsheet would take for a formula gets an
- * apostrophe.
+ * RFC 4180 CSV. NULL is an empty field and the empty string is `""`. Strings that a spreadsheet
+ * would treat as formulas are prefixed with an apostrophe.
  */
 export function toCsv(columns: readonly string[], rows: readonly (readonly JsonValue[])[]): string {
   const lines = [columns.map(csvValue), ...rows.map((row) => row.map(csvValue))];

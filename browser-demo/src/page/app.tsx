@@ -1,4 +1,4 @@
-/** What the keys of the demo do (space, arrows, digits, k, p), and how its page is put together. */
+/** Page layout and keyboard shortcuts of the demo. */
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { BillingPanel } from './billing-panel.tsx';
@@ -39,20 +39,19 @@ const TABS: readonly { readonly tab: Tab; readonly name: string }[] = [
   { tab: 'events', name: 'Events' },
 ];
 
-/** How far an arrow key moves in time, milliseconds. */
+/** Timeline step of an arrow key. */
 const ARROW_MS = 100;
 
-/** Everything. */
 export function App(): JSX.Element {
   useEffect(() => {
-    document.addEventListener('keydown', keys);
-    return () => document.removeEventListener('keydown', keys);
+    document.addEventListener('keydown', onKeyDown);
+    return () => document.removeEventListener('keydown', onKeyDown);
   }, []);
   const tabs = hasBilling.value ? TABS : TABS.slice(1);
   const shown = tabs.some((one) => one.tab === tab.value) ? tab.value : 'log';
   return (
     <main
-      class={`page tab-${shown} ${toldBy()}`}
+      class={`page tab-${shown} ${cardClasses()}`}
       onDragOver={(event) => event.preventDefault()}
       onDrop={(event) => {
         event.preventDefault();
@@ -116,8 +115,8 @@ export function App(): JSX.Element {
   );
 }
 
-/** Whether a card tells what to watch: the tour's, or that of a scenario. */
-function toldBy(): string {
+/** CSS classes for when a tour or scenario card is visible. */
+function cardClasses(): string {
   if (touring.value > 0) return 'told touring';
   return scenario.value === null ? '' : 'told';
 }
@@ -131,9 +130,9 @@ function KeysHint(): JSX.Element {
   );
 }
 
-function keys(event: KeyboardEvent): void {
+function onKeyDown(event: KeyboardEvent): void {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
-  // The editor's own element lies in a shadow root: the event's target is its host.
+  // The editor is in a shadow root, so `event.target` would be its host.
   const target = event.composedPath()[0] as HTMLElement;
   if (/^(TEXTAREA|INPUT|SELECT)$/.test(target.tagName) || target.isContentEditable) return;
   const onButton = target.tagName === 'BUTTON';

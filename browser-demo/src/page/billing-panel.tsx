@@ -1,4 +1,4 @@
-/** How the demo shows a lock with those who want it, and the rows of a live query. */
+/** The panel with the lock, its contenders and the rows of a live query. */
 import { computed, type ReadonlySignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import {
@@ -12,16 +12,15 @@ import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
 import { act, at, moment } from './store.ts';
 
-/** A row is marked for so long after its change, virtual milliseconds. */
+/** Duration of a changed row's highlight, in virtual ms. */
 const MARK_MS = 600;
 
-/** The node that holds the lock at the moment shown, 0 when none does. */
+/** The node that holds the lock at the displayed time, or 0. */
 export const holder: ReadonlySignal<number> = computed(() => {
   const billing = moment.value?.billing;
   return billing?.billers.find(({ token }) => token > 0 && token === billing.token)?.node ?? 0;
 });
 
-/** The panel. */
 export function BillingPanel(): JSX.Element {
   const billing = moment.value?.billing;
   return (
@@ -43,7 +42,6 @@ export function BillingPanel(): JSX.Element {
   );
 }
 
-/** A padlock. */
 export function LockIcon(): JSX.Element {
   return (
     <svg class="icon-drawing" viewBox="0 0 16 16" aria-hidden="true">

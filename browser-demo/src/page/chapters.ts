@@ -1,14 +1,12 @@
-/** The demo's tour: texts and steps of its eight chapters, each of which ends with something to do. */
+/** The chapters of the guided tour. Each has a task for the visitor. */
 import type { Input } from '../sim/protocol.ts';
 
-/** What a chapter may look at. */
 export interface TourState {
   readonly leader: number;
-  /** A node that does not lead. */
   readonly follower: number;
-  /** Texts of events since the chapter began. */
+  /** Event descriptions since the chapter began. */
   readonly told: readonly string[];
-  /** Whether a statement was answered since then, and how. */
+  /** Statements completed since the chapter began. */
   readonly answers: readonly {
     readonly node: number;
     readonly sql: string;
@@ -17,25 +15,24 @@ export interface TourState {
   }[];
 }
 
-/** Something that a visitor may have done for him. */
+/** An action that the tour can perform for the visitor. */
 export interface Step {
   readonly name: string;
   input(state: TourState): Input;
-  /** Whether it would come too early to see what the chapter is about. */
+  /** True while running the step would hide the effect that the chapter demonstrates. */
   waits?(state: TourState): boolean;
 }
 
-/** A chapter. */
 export interface Chapter {
   readonly title: string;
   readonly text: string;
-  /** What the visitor does. */
+  /** The visitor's task. */
   readonly now: string;
-  /** What that has shown. */
+  /** The conclusion, shown when the task is done. */
   readonly seen: string;
-  /** How fast time passes, where that matters. */
+  /** Playback speed. */
   readonly rate?: number;
-  /** The same, done for the visitor, in a few steps. */
+  /** Steps that perform the task automatically. */
   readonly show: readonly Step[];
   done(state: TourState): boolean;
 }
@@ -44,11 +41,10 @@ function sql(node: number, text: string, level: 'linearizable' | 'stale' = 'line
   return { type: 'sql', node, sql: text, level };
 }
 
-function said(state: TourState, pattern: RegExp): boolean {
+function hasEvent(state: TourState, pattern: RegExp): boolean {
   return state.told.some((text) => pattern.test(text));
 }
 
-/** All chapters, in order. */
 export const CHAPTERS: readonly Chapter[] = [
   {
     title: 'Log replication',
@@ -76,7 +72,7 @@ export const CHAPTERS: readonly Chapter[] = [
         input: ({ follower }) => ({ type: 'transfer', node: follower }),
       },
     ],
-    done: (state) => said(state, /elected leader/),
+    done: (state) => hasEvent(state, /elected leader/),
   },
   {
     title: 'Failover',
@@ -95,8 +91,8 @@ export const CHAPTERS: readonly Chapter[] = [
       },
     ],
     done: (state) =>
-      said(state, /was killed|lost power/) &&
-      said(state, /elected leader/) &&
+      hasEvent(state, /was killed|lost power/) &&
+      hasEvent(state, /elected leader/) &&
       state.answers.some(({ sql: text, error }) => /select/i.test(text) && !error),
   },
   {
@@ -127,7 +123,7 @@ export const CHAPTERS: readonly Chapter[] = [
       },
     ],
     done: (state) =>
-      said(state, /network partition/) && state.answers.some(({ error }) => error !== ''),
+      hasEvent(state, /network partition/) && state.answers.some(({ error }) => error !== ''),
   },
   {
     title: 'Read consistency',
@@ -183,7 +179,7 @@ export const CHAPTERS: readonly Chapter[] = [
       { name: 'Cut its power', input: ({ follower }) => ({ type: 'crash', node: follower }) },
       { name: 'Start it', input: ({ follower }) => ({ type: 'restart', node: follower }) },
     ],
-    done: (state) => said(state, /lost power/) && said(state, / starts$/),
+    done: (state) => hasEvent(state, /lost power/) && hasEvent(state, / starts$/),
   },
   {
     title: 'Replacing a lost disk',
@@ -201,7 +197,7 @@ export const CHAPTERS: readonly Chapter[] = [
       { name: 'Wipe its disk', input: ({ follower }) => ({ type: 'wipe', node: follower }) },
       { name: 'Start it', input: ({ follower }) => ({ type: 'restart', node: follower }) },
     ],
-    done: (state) => said(state, /empty disk/) && said(state, /membership at/),
+    done: (state) => hasEvent(state, /empty disk/) && hasEvent(state, /membership at/),
   },
   {
     title: 'Membership changes',
@@ -213,6 +209,6 @@ export const CHAPTERS: readonly Chapter[] = [
       { name: 'Add node 6', input: () => ({ type: 'add', node: 6 }) },
       { name: 'Promote it', input: () => ({ type: 'promote', node: 6 }) },
     ],
-    done: (state) => said(state, /membership at \d+: 6 voters/),
+    done: (state) => hasEvent(state, /membership at \d+: 6 voters/),
   },
 ];

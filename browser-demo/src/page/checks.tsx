@@ -1,11 +1,10 @@
-/** How the demo shows the rules that it checks, each with its state. */
 import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
 import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
 import { checks } from './store.ts';
 
-/** One line of rules. */
+/** The status line of the invariant checks. */
 export function Checks(): JSX.Element {
   return (
     <section class="checks" aria-label="Invariants, checked at every step">

@@ -1,6 +1,5 @@
-/** Which colours the demo's canvases draw with in each theme, and which colour a term has. */
+/** Canvas helpers: theme colours, term colours and sizing. */
 
-/** What canvases draw with. */
 export interface Colours {
   readonly back: string;
   readonly raised: string;
@@ -17,7 +16,6 @@ export interface Colours {
 
 let colours: Colours | null = null;
 
-/** The colours of the theme in force. */
 export function currentColours(): Colours {
   if (colours !== null) return colours;
   const style = getComputedStyle(document.documentElement);
@@ -38,18 +36,18 @@ export function currentColours(): Colours {
   return colours;
 }
 
-/** The theme changed. */
+/** Call when the theme changes. */
 export function forgetColours(): void {
   colours = null;
 }
 
-/** The colour of a term; terms without one are grey. */
+/** Term 0 and unknown terms are grey. */
 export function termColour(term: number): string {
   const { terms, strongLine } = currentColours();
   return term <= 0 ? strongLine : terms[(term - 1) % terms.length]!;
 }
 
-/** Fits a canvas to its place and the screen's pixels; its context draws in CSS pixels. */
+/** Matches the canvas resolution to its size on screen. The context draws in CSS pixels. */
 export function fitCanvas(canvas: HTMLCanvasElement): {
   readonly context: CanvasRenderingContext2D;
   readonly width: number;

@@ -1,7 +1,4 @@
-/**
- * What happened in the demo, in words, newest first: how many events are listed, and where a click on one jumps. It
- * stands still while somebody reads it.
- */
+/** The event list, newest first. It stops updating while the visitor reads it. */
 import { computed, type ReadonlySignal, type Signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
@@ -10,31 +7,31 @@ import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
 import { at, events, live, nodeIds, scrub, seconds } from './store.ts';
 
-const MOST = 200;
-/** Pictures lie so far apart, milliseconds: what an event did is seen in the next one. */
+const MAX_EVENTS = 200;
+/** Interval between frames. An event's effect is visible in the next frame. */
 const FRAME_MS = 20;
-/** So many events behind the moment that is shown are still offered. */
-const LATER = 2;
-/** Of the keyboard: a click leaves the focus behind, too. */
+/** Number of events listed after the displayed time. */
+const FUTURE_EVENTS = 2;
+/** Keyboard focus only, because a click also leaves focus on the element. */
 const WITH_FOCUS = ':has(:focus-visible)';
 
-/** Who is refused tries again and again, and all sides say so each time: the first time is news. */
-const news: ReadonlySignal<readonly EventView[]> = computed(() => {
-  const told = new Set<string>();
+/** A rejected node retries, and every peer reports each rejection. Show each reason once. */
+const distinctEvents: ReadonlySignal<readonly EventView[]> = computed(() => {
+  const seenReasons = new Set<string>();
   return events.value.filter(({ text }) => {
     const [, reason] = text.split(': connection refused: ');
     if (reason === undefined) return true;
-    const isNew = !told.has(reason);
-    told.add(reason);
+    const isNew = !seenReasons.has(reason);
+    seenReasons.add(reason);
     return isNew;
   });
 });
 
-/** How many events there were when somebody began to read; null while nobody does. */
+/** The event count at which the list was frozen, or null if it is not frozen. */
 type Held = Signal<number | null>;
 
-/** Up and down move over the lines, of which only the first is a stop for the tabulator. */
-function walk(event: KeyboardEvent): void {
+/** Arrow keys move between lines. Only the first line is a tab stop. */
+function moveFocus(event: KeyboardEvent): void {
   const line = (event.target as HTMLElement).closest('li');
   const next = { ArrowDown: line?.nextElementSibling, ArrowUp: line?.previousElementSibling }[
     event.key
@@ -44,20 +41,19 @@ function walk(event: KeyboardEvent): void {
   next.querySelector('button')?.focus();
 }
 
-/** The list. */
 export function EventList(): JSX.Element {
   const only = useSignal(0);
   const held: Held = useSignal(null);
   const list = useRef<HTMLOListElement>(null);
   const pointed = useRef(false);
-  const all = news.value.filter(({ node }) => only.value === 0 || node === only.value);
+  const all = distinctEvents.value.filter(({ node }) => only.value === 0 || node === only.value);
   const until = live.value ? Number.POSITIVE_INFINITY : at.value;
   let past = all.length;
   while (past > 0 && all[past - 1]!.at > until) past--;
-  const end = Math.min(all.length, held.value ?? past + LATER);
-  const shown = all.slice(Math.max(0, end - MOST), end).reverse();
+  const end = Math.min(all.length, held.value ?? past + FUTURE_EVENTS);
+  const shown = all.slice(Math.max(0, end - MAX_EVENTS), end).reverse();
 
-  /** Whoever points at the list, has the focus in it or has scrolled down reads it. */
+  /** Freezes the list while it is hovered, focused or scrolled down. */
   function hold(): void {
     const { current } = list;
     if (current === null) return;
@@ -117,7 +113,7 @@ export function EventList(): JSX.Element {
         onFocusIn={hold}
         onFocusOut={() => requestAnimationFrame(hold)}
         onScroll={hold}
-        onKeyDown={walk}
+        onKeyDown={moveFocus}
       >
         {shown.map((event, i) => (
           <Line key={event.id} event={event} later={event.at > until} first={i === 0} />

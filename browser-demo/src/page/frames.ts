@@ -1,13 +1,13 @@
-/** One loop for everything that the demo draws, at the screen's pace. */
+/** The shared animation loop. */
 import { drawTime } from './store.ts';
 
 type Draw = (at: number) => void;
 
 const drawers = new Set<Draw>();
 let running = false;
-const calm = matchMedia('(prefers-reduced-motion: reduce)');
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
-/** Calls `draw` for every frame of the screen with the moment to show; returns how to stop. */
+/** Calls `draw` on every animation frame with the virtual time. Returns an unsubscribe function. */
 export function onFrame(draw: Draw): () => void {
   drawers.add(draw);
   if (!running) {
@@ -17,9 +17,8 @@ export function onFrame(draw: Draw): () => void {
   return () => drawers.delete(draw);
 }
 
-/** Whether the visitor wants no motion. */
 export function still(): boolean {
-  return calm.matches;
+  return reducedMotion.matches;
 }
 
 function loop(realMs: number): void {

@@ -1,4 +1,4 @@
-/** What the demo's page keeps of a run, so that it shows any moment of it without asking again. */
+/** The page's recording of a run, so that it can display any moment without the worker. */
 import type {
   AnswerView,
   ArrivalView,
@@ -11,7 +11,7 @@ import type {
 } from '../sim/protocol.ts';
 import { Syncs } from './syncs.ts';
 
-/** A moment, complete. */
+/** The complete cluster state at one virtual time. */
 export interface Moment {
   readonly at: number;
   readonly nodes: readonly NodeView[];
@@ -20,10 +20,9 @@ export interface Moment {
   readonly billing?: BillingView | undefined;
 }
 
-/** Messages that are held back are looked for in the newest ones. */
-const HELD_BACK = 400;
+/** Number of recent messages searched for those still in flight. */
+const SEARCH_WINDOW = 400;
 
-/** The recorded run. */
 export class History {
   readonly moments: Moment[] = [];
   messages: MessageView[] = [];
@@ -43,8 +42,8 @@ export class History {
     this.syncs.clear();
   }
 
-  add(news: Extract<News, { type: 'news' }>): void {
-    for (const frame of news.frames) {
+  add(update: Extract<News, { type: 'news' }>): void {
+    for (const frame of update.frames) {
       const before = this.moments[this.moments.length - 1];
       const nodes = frame.nodes.map((node, i) => node ?? before!.nodes[i]!);
       const cuts = frame.cuts ?? before?.cuts ?? [];
@@ -59,16 +58,16 @@ export class History {
         billing: frame.billing ?? before?.billing,
       });
     }
-    for (const message of news.messages) this.messages.push(message);
-    for (const arrival of news.arrivals) {
+    for (const message of update.messages) this.messages.push(message);
+    for (const arrival of update.arrivals) {
       if (!this.ends.has(arrival.id)) this.ends.set(arrival.id, arrival);
     }
-    for (const event of news.events) this.events.push(event);
-    for (const entry of news.entries) this.entries.set(`${entry.index}/${entry.term}`, entry);
-    for (const answer of news.answers) this.answers.set(answer.id, answer);
+    for (const event of update.events) this.events.push(event);
+    for (const entry of update.entries) this.entries.set(`${entry.index}/${entry.term}`, entry);
+    for (const answer of update.answers) this.answers.set(answer.id, answer);
   }
 
-  /** Forgets what came behind a moment. */
+  /** Discards everything after `at`. */
   cut(at: number): void {
     this.moments.length = this.#position(this.moments, at, (moment) => moment.at) + 1;
     this.messages = this.messages.filter((message) => message.sent <= at);
@@ -83,7 +82,7 @@ export class History {
     }
   }
 
-  /** The newest moment that is not behind `at`. */
+  /** The latest moment at or before `at`. */
   moment(at: number): Moment | null {
     if (this.moments.length === 0) return null;
     return this.moments[
@@ -94,12 +93,12 @@ export class History {
     ]!;
   }
 
-  /** Messages on their way. */
+  /** Messages in flight at `at`. */
   travelling(at: number): MessageView[] {
     const { messages } = this;
     const to = this.#position(messages, at, (message) => message.sent);
     const found: MessageView[] = [];
-    for (let i = to; i >= 0 && i > to - HELD_BACK; i--) {
+    for (let i = to; i >= 0 && i > to - SEARCH_WINDOW; i--) {
       const message = messages[i]!;
       const end = this.ends.get(message.id);
       if (end === undefined ? at - message.sent < 60_000 : end.at >= at) found.push(message);

@@ -1,24 +1,19 @@
-/**
- * How a run of the demo becomes a link (seed and inputs, deflated, behind the `#` of the address), how long one may be,
- * and how long a run is recorded.
- */
+/** Shareable links: a run's seed and inputs, deflated, in the URL fragment. */
 import type { Run } from '../sim/protocol.ts';
 
-/** Longer links are files instead, characters. */
+/** In characters. A longer run is shared as a file. */
 export const LONGEST_LINK = 16_384;
-/** Longer runs are not recorded, virtual milliseconds. */
+/** Recording limit, in virtual ms. */
 export const LONGEST_RUN_MS = 3_600_000;
-/** What is said of a run that this page cannot play. */
 export const OTHER_VERSION = 'it was created by another version';
 const PREFIX = '#run=';
 
-/** What a link carries. */
 export interface LinkedRun {
   readonly run: Run;
   readonly at: number;
 }
 
-/** The part of an address behind the page's own. */
+/** Returns the URL fragment. */
 export async function writeLink(linked: LinkedRun): Promise<string> {
   const { run, at } = linked;
   const text = JSON.stringify({ v: 1, s: run.seed, i: run.inputs, t: Math.floor(at) });
@@ -29,7 +24,7 @@ export async function writeLink(linked: LinkedRun): Promise<string> {
   return PREFIX + btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
 
-/** Null when the address has no run; throws when it has one that cannot be read. */
+/** Returns null if the fragment has no run. Throws if the run is malformed. */
 export async function readLink(hash: string): Promise<LinkedRun | null> {
   if (!hash.startsWith(PREFIX)) return null;
   const text = hash.slice(PREFIX.length).replaceAll('-', '+').replaceAll('_', '/');
@@ -38,7 +33,7 @@ export async function readLink(hash: string): Promise<LinkedRun | null> {
   return parseRun(await new Response(stream).text());
 }
 
-/** A run as a file carries it. */
+/** Parses the JSON of a run file or link. */
 export function parseRun(text: string): LinkedRun {
   const { v, s, i, t } = JSON.parse(text) as { v: number; s: unknown; i: unknown; t: unknown };
   if (v !== 1 || !Array.isArray(i)) throw new Error(OTHER_VERSION);

@@ -1,4 +1,4 @@
-/** How the demo draws the logs of its nodes, one lane per node, and how many entries of each. */
+/** Draws the nodes' logs, one lane per node. */
 import { type ReadonlySignal, useComputed, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -14,10 +14,9 @@ const CELL = 19;
 const NAME = 34;
 const TOP = 20;
 const DOWN_ALPHA = 0.4;
-/** So many of a log's newest entries are known here. */
-const KNOWN = 64;
+/** Number of recent log entries that a frame describes. */
+const RECENT_ENTRIES = 64;
 
-/** Where lanes and cells are. */
 interface Layout {
   readonly first: number;
   readonly last: number;
@@ -26,7 +25,7 @@ interface Layout {
 
 function layoutOf(nodes: readonly NodeView[], width: number, height: number): Layout {
   const newest = Math.max(1, ...nodes.map((node) => node.last));
-  const columns = Math.min(KNOWN, Math.max(4, Math.floor((width - NAME - 6) / CELL)));
+  const columns = Math.min(RECENT_ENTRIES, Math.max(4, Math.floor((width - NAME - 6) / CELL)));
   const first = Math.max(1, newest - columns + 1);
   const lane = Math.min(30, Math.max(14, (height - TOP - 4) / Math.max(1, nodes.length)));
   return { first, last: first + columns - 1, lane };
@@ -44,7 +43,6 @@ function isDown({ state }: NodeView): boolean {
   return state === 'dead' || state === 'failed';
 }
 
-/** What one node holds at an index, in words. */
 function stateOf(node: NodeView, index: number): string {
   if (index > node.last) return isDown(node) ? 'down' : 'missing';
   if (termOf(node, index) < 0) return 'compacted';
@@ -81,7 +79,7 @@ function draw(canvas: HTMLCanvasElement, shown: Moment, cursor: number): Layout 
       context.fillText('down', NAME, y + layout.lane / 2);
       return;
     }
-    // The log of a node that is down lies on its disk.
+    // A stopped node's log is still on its disk.
     context.globalAlpha = down ? DOWN_ALPHA : 1;
     for (let index = layout.first; index <= Math.min(layout.last, node.last); index++) {
       drawCell(context, node, index, xOf(layout, index), y, layout.lane, back);
@@ -109,7 +107,7 @@ function drawCell(
   const high = Math.min(lane - 4, 18);
   const top = y + (lane - high) / 2;
   if (term < 0) {
-    // The log was dropped here: a snapshot holds what it did.
+    // The entry was compacted into a snapshot.
     context.fillStyle = currentColours().soft;
     context.fillRect(x, y + lane / 2 - 1, CELL, 2);
     return;
@@ -130,13 +128,12 @@ function drawCell(
   context.fill();
 }
 
-/** The logs. */
 export function LogView(): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const cursor = useSignal(0);
   const isDropped = useComputed(() => {
     return (moment.value?.nodes ?? []).some((node) => {
-      return !isDown(node) && (node.terms[0] ?? 1) > Math.max(1, node.last - KNOWN + 1);
+      return !isDown(node) && (node.terms[0] ?? 1) > Math.max(1, node.last - RECENT_ENTRIES + 1);
     });
   });
   const layout = useRef<Layout>({ first: 1, last: 1, lane: 20 });
@@ -153,7 +150,7 @@ export function LogView(): JSX.Element {
       if (shown === null || element.clientWidth === 0) return;
       const key = `${element.clientWidth} ${element.clientHeight} ${currentColours().ink}`;
       const { current } = drawn;
-      // Only what changed is drawn: pictures share the nodes that did not.
+      // Frames share unchanged node objects, so identity shows whether to redraw.
       const same = shown.nodes.every((node, i) => node === current.shown?.nodes[i]);
       if (same && current.cursor === cursor.value && current.key === key) return;
       drawn.current = { shown, cursor: cursor.value, key };
@@ -211,8 +208,8 @@ export function LogView(): JSX.Element {
   );
 }
 
-/** When each node had an entry synced. */
-function syncedWords(nodes: readonly NodeView[], index: number): string {
+/** Describes when each node synced the entry. */
+function describeSyncs(nodes: readonly NodeView[], index: number): string {
   const words: string[] = [];
   for (const { id, state } of nodes) {
     const since = state === 'dead' ? null : history.syncs.since(id, index, at.value);
@@ -236,7 +233,7 @@ function EntryText({ cursor }: { readonly cursor: ReadonlySignal<number> }): JSX
     const who = [...states].map(
       ([state, ids]) => `${state}: ${ids.map((id) => `n${id}`).join(' ')}`,
     );
-    const synced = syncedWords(nodes, index);
+    const synced = describeSyncs(nodes, index);
     if (synced !== '') who.push(`synced: ${synced}`);
     const text =
       holder === undefined

@@ -1,4 +1,4 @@
-/** Starts the page of the demo. */
+/** Entry point of the demo page. */
 import { effect } from '@preact/signals';
 import { render } from 'preact';
 import { startTheme, theme } from '../../../ui/kit/theme.ts';
@@ -14,6 +14,6 @@ effect(() => {
 render(<App />, document.getElementById('app')!);
 void begin();
 if ('serviceWorker' in navigator && location.protocol !== 'file:') {
-  // Without it the page works as long as it is online.
+  // The page still works online if registration fails.
   navigator.serviceWorker.register('./offline.js').catch(() => {});
 }

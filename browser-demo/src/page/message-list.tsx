@@ -1,13 +1,12 @@
 /**
- * Messages that are on their way in the demo while time stands still, as buttons, and how many of them: a dot is small,
- * and no dot can be reached by keyboard.
+ * Lists the messages in flight as buttons while the simulation is paused. The dots on the canvas
+ * are small and not reachable by keyboard.
  */
 import type { JSX } from 'preact';
 import type { MessageKind, MessageView } from '../sim/protocol.ts';
 import { at, history, pick, picked, playing } from './store.ts';
 
-/** So many are shown, those that matter most first. */
-const MOST = 8;
+const MAX_MESSAGES = 8;
 const ORDER: readonly MessageKind[] = [
   'append',
   'vote',
@@ -18,7 +17,6 @@ const ORDER: readonly MessageKind[] = [
   'link',
 ];
 
-/** The list; nothing while time passes. */
 export function MessageList(): JSX.Element | null {
   if (playing.value) return null;
   const messages = history.travelling(at.value);
@@ -26,10 +24,12 @@ export function MessageList(): JSX.Element | null {
   return (
     <div class="row messages" role="group" aria-label="Messages in flight">
       <span class="soft">{messages.length === 0 ? 'No messages in flight.' : 'In flight:'}</span>
-      {messages.slice(0, MOST).map((message) => (
+      {messages.slice(0, MAX_MESSAGES).map((message) => (
         <MessageButton key={message.id} message={message} />
       ))}
-      {messages.length > MOST && <span class="soft">and {messages.length - MOST} more</span>}
+      {messages.length > MAX_MESSAGES && (
+        <span class="soft">and {messages.length - MAX_MESSAGES} more</span>
+      )}
     </div>
   );
 }

@@ -1,7 +1,4 @@
-/**
- * The buttons for a node of the demo, or for the cluster when none is selected; how slow a slow disk is, and how many
- * nodes there may be.
- */
+/** The actions for the selected node, or for the cluster if no node is selected. */
 import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
 import type { Input, NodeView } from '../sim/protocol.ts';
@@ -23,12 +20,10 @@ import {
 } from './store.ts';
 import { toured, touring } from './tour.tsx';
 
-/** What a slow disk takes for a sync, milliseconds. */
+/** Sync time of a slow disk. */
 const SLOW_DISK_MS = 250;
-/** The newest node that can be added. */
-const MOST = 7;
+const MAX_NODES = 7;
 
-/** The menu. */
 export function NodeMenu(): JSX.Element {
   const nodes = moment.value?.nodes ?? [];
   const node = nodes.find(({ id }) => id === selected.value);
@@ -43,12 +38,12 @@ export function NodeMenu(): JSX.Element {
 }
 
 function Cluster({ count }: { readonly count: number }): JSX.Element {
-  // The card above says what goes on.
-  const isTold = touring.value > 0 || scenario.value !== null;
+  // The tour or scenario card already describes the situation.
+  const hasCard = touring.value > 0 || scenario.value !== null;
   return (
     <>
       <div class="menu-first">
-        {playing.value ? !isTold && count > 0 && <SituationText /> : <Stopped />}
+        {playing.value ? !hasCard && count > 0 && <SituationText /> : <Stopped />}
       </div>
       <div class="row">
         <Action
@@ -76,7 +71,7 @@ function Cluster({ count }: { readonly count: number }): JSX.Element {
             <Icon name="tour" /> Take the tour
           </button>
         )}
-        {count < MOST && (
+        {count < MAX_NODES && (
           <Action
             name={`Add node ${count + 1}`}
             off={count === 0}
@@ -89,7 +84,7 @@ function Cluster({ count }: { readonly count: number }): JSX.Element {
   );
 }
 
-/** Time stands still: why, how it goes on, and what can be taken into the hands meanwhile. */
+/** Shown while the simulation is paused. */
 function Stopped(): JSX.Element {
   return (
     <>
@@ -127,7 +122,7 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
   const alive = state === 'running' || state === 'paused';
   const running = state === 'running';
   const refused = isRefused(node);
-  const isSpoilt = refused || state === 'failed';
+  const needsWipe = refused || state === 'failed';
   return (
     <>
       <div class="menu-head">
@@ -140,7 +135,7 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
               {syncMs > FAST_DISK_MS && ` · disk ${syncMs} ms`}
             </span>
           )}
-          {!isSpoilt && why !== '' && ` · ${why}`}
+          {!needsWipe && why !== '' && ` · ${why}`}
         </span>
         <SourceBadge path={SOURCES.faults} of="process faults" />
         <button
@@ -153,7 +148,7 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
           Close
         </button>
       </div>
-      {isSpoilt && (
+      {needsWipe && (
         <p>
           {refused
             ? 'The other nodes reject this node because its disk is an old copy. Kill it, wipe'
@@ -285,7 +280,7 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
   );
 }
 
-/** One direction of one link. */
+/** Toggles for the node's outgoing links. */
 function OneWay({ id }: { readonly id: number }): JSX.Element {
   const others = (moment.value?.nodes ?? []).filter((node) => node.id !== id);
   const cuts = new Set(moment.value?.cuts ?? []);

@@ -1,4 +1,7 @@
-/** What a click and a drawn line do in the demo's ring of nodes: pick a node or a message, cut the network. */
+/**
+ * The interactive ring of nodes. A click selects a node or message, and a drawn line partitions the
+ * network.
+ */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -11,22 +14,21 @@ import { SourceBadge } from './source-badge.tsx';
 import { MESSAGE_SOURCES, SOURCES } from './sources.ts';
 import { act, history, moment, pick, picked, progress, selected, setPlaying } from './store.ts';
 
-/** How near to a message a click must be, CSS pixels. */
-const REACH = 14;
-/** About the size of a message's menu, CSS pixels. */
+/** Hit radius around a message, in CSS pixels. */
+const HIT_RADIUS = 14;
+/** Approximate size of the message menu, in CSS pixels. */
 const MENU_WIDTH = 330;
 const MENU_HEIGHT = 130;
-/** More nodes need more room. */
-const FOUNDERS = 5;
+/** A ring with more nodes gets a larger layout. */
+const INITIAL_NODES = 5;
 /** A shorter line is a click. */
 const SHORTEST_LINE = 40;
 
-/** The ring. */
 export function RingView(): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const box = useSignal({ width: 0, height: 0 });
   const line = useRef<[Point, Point] | null>(null);
-  const places = useRef<{ readonly message: MessageView; readonly place: Point }[]>([]);
+  const positions = useRef<{ readonly message: MessageView; readonly place: Point }[]>([]);
 
   useEffect(() => {
     const element = canvas.current!;
@@ -36,7 +38,7 @@ export function RingView(): JSX.Element {
     observer.observe(element);
     const stop = onFrame((at) => {
       if (moment.value === null || element.clientWidth === 0) return;
-      places.current = drawRing(element, {
+      positions.current = drawRing(element, {
         moment: moment.value,
         at,
         history,
@@ -78,8 +80,8 @@ export function RingView(): JSX.Element {
 
   function pickAt(place: Point): void {
     const distance = (other: Point): number => Math.hypot(other.x - place.x, other.y - place.y);
-    const near = places.current
-      .filter(({ place: other }) => distance(other) < REACH)
+    const near = positions.current
+      .filter(({ place: other }) => distance(other) < HIT_RADIUS)
       .sort((a, b) => distance(a.place) - distance(b.place))[0];
     if (near !== undefined) pick(near.message);
   }
@@ -94,10 +96,10 @@ export function RingView(): JSX.Element {
     if (groups[0].length > 0 && groups[1].length > 0) act({ type: 'partition', groups });
   }
 
-  /** Where its menu opens: at the message, but not beyond the ring. */
+  /** Positions the menu at the message, clamped to the ring's box. */
   function placeOfPicked({ id }: MessageView): Point {
     const { width, height } = box.value;
-    const found = places.current.find(({ message }) => message.id === id)?.place;
+    const found = positions.current.find(({ message }) => message.id === id)?.place;
     const { x, y } = found ?? { x: width / 2, y: height / 2 };
     const inside = (value: number, low: number, high: number): number => {
       return Math.max(low, Math.min(high, value));
@@ -111,7 +113,7 @@ export function RingView(): JSX.Element {
   const { width, height } = box.value;
   const nodes = moment.value?.nodes ?? [];
   return (
-    <div class={nodes.length > FOUNDERS ? 'ring many' : 'ring'}>
+    <div class={nodes.length > INITIAL_NODES ? 'ring many' : 'ring'}>
       <canvas
         ref={canvas}
         class="ring-canvas"

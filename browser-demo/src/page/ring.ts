@@ -1,29 +1,28 @@
-/** How the demo draws the ring of its nodes: links, election arcs, messages on their way, cuts. */
+/** Draws the ring: links, election timeout arcs, messages in flight and partitions. */
 import type { MessageKind, MessageView } from '../sim/protocol.ts';
 import { currentColours, fitCanvas, termColour } from './colours.ts';
 import type { History, Moment } from './history.ts';
 
-/** Radius of a node as it stands on the page, CSS pixels. */
+/** In CSS pixels. */
 export const NODE_RADIUS = 38;
 
-/** A place on the canvas. */
 export interface Point {
   readonly x: number;
   readonly y: number;
 }
 
-/** What stands below a node, CSS pixels. */
-const FACTS_HEIGHT = 44;
-/** A ring wider than this, by its height, has ways that are long for nothing. */
-const WIDEST = 1.35;
+/** Height of the labels under a node, in CSS pixels. */
+const LABELS_HEIGHT = 44;
+/** Maximum aspect ratio of the ring. */
+const MAX_ASPECT_RATIO = 1.35;
 
-/** Where a node stands, for a ring of `count` in a box. */
+/** Returns the centre of a node in a ring of `count` nodes. */
 export function placeOf(position: number, count: number, width: number, height: number): Point {
   const angle = -Math.PI / 2 + (position * 2 * Math.PI) / count;
   const margin = NODE_RADIUS + 10;
-  const radiusY = (height - 2 * margin - FACTS_HEIGHT) / 2;
-  const radiusX = Math.min(width / 2 - NODE_RADIUS - 26, (height / 2) * WIDEST);
-  // The lowest nodes of a ring with an odd count stand higher than the circle's end.
+  const radiusY = (height - 2 * margin - LABELS_HEIGHT) / 2;
+  const radiusX = Math.min(width / 2 - NODE_RADIUS - 26, (height / 2) * MAX_ASPECT_RATIO);
+  // With an odd count, no node is at the bottom of the circle. Stretch the ring to fill the box.
   const lowest = count % 2 === 0 ? 1 : Math.cos(Math.PI / count);
   const scale = 2 / (1 + lowest);
   return {
@@ -42,20 +41,19 @@ const SIZES: { readonly [K in MessageKind]: number } = {
   link: 2.5,
 };
 
-/** What is drawn. */
 export interface RingScene {
   readonly moment: Moment;
   readonly at: number;
   readonly history: History;
-  /** A line that the visitor draws. */
+  /** The partition line that the visitor is drawing. */
   readonly line: readonly [Point, Point] | null;
-  /** A message that the visitor has picked. */
+  /** The id of the selected message. */
   readonly picked: number;
-  /** States change without travel. */
+  /** Reduced motion: messages are not drawn. */
   readonly still: boolean;
 }
 
-/** Draws a scene; returns where the messages are, for picking one. */
+/** Returns the message positions, for hit testing. */
 export function drawRing(
   canvas: HTMLCanvasElement,
   scene: RingScene,
@@ -64,25 +62,25 @@ export function drawRing(
   const { moment } = scene;
   context.clearRect(0, 0, width, height);
   const count = moment.nodes.length;
-  const places = new Map(
+  const positions = new Map(
     moment.nodes.map((node, i) => [node.id, placeOf(i, count, width, height)] as const),
   );
-  drawLinks(context, moment, places);
-  const found = scene.still ? [] : drawMessages(context, scene, places);
-  drawArcs(context, moment, places);
+  drawLinks(context, moment, positions);
+  const found = scene.still ? [] : drawMessages(context, scene, positions);
+  drawArcs(context, moment, positions);
   if (scene.line !== null) drawLine(context, scene.line);
   return found;
 }
 
-type Places = ReadonlyMap<number, Point>;
+type Positions = ReadonlyMap<number, Point>;
 
-function drawLinks(context: CanvasRenderingContext2D, moment: Moment, places: Places): void {
+function drawLinks(context: CanvasRenderingContext2D, moment: Moment, positions: Positions): void {
   const { line, doubt } = currentColours();
   const cuts = new Set(moment.cuts);
   for (const { id: a } of moment.nodes) {
     for (const { id: b } of moment.nodes) {
       if (a >= b) continue;
-      const [one, other] = [places.get(a)!, places.get(b)!];
+      const [one, other] = [positions.get(a)!, positions.get(b)!];
       const there = cuts.has(a * 16 + b);
       const back = cuts.has(b * 16 + a);
       context.beginPath();
@@ -113,7 +111,7 @@ function drawCross(context: CanvasRenderingContext2D, { x, y }: Point): void {
   context.stroke();
 }
 
-/** A bar across the direction that is cut, nearer to whom nothing reaches. */
+/** Draws a bar across a link that is cut in one direction, nearer to the receiver. */
 function drawOneWay(context: CanvasRenderingContext2D, from: Point, to: Point): void {
   const { doubt } = currentColours();
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
@@ -131,7 +129,7 @@ function drawOneWay(context: CanvasRenderingContext2D, from: Point, to: Point): 
 function drawMessages(
   context: CanvasRenderingContext2D,
   { at, history, moment, picked }: RingScene,
-  places: Places,
+  positions: Positions,
 ): { readonly message: MessageView; readonly place: Point }[] {
   const { strongLine, ink, doubt } = currentColours();
   const found: { readonly message: MessageView; readonly place: Point }[] = [];
@@ -140,14 +138,14 @@ function drawMessages(
     moment.nodes.filter(({ state }) => state === 'dead' || state === 'failed').map(({ id }) => id),
   );
   for (const message of history.travelling(at)) {
-    const from = places.get(message.from);
-    const to = places.get(message.to);
+    const from = positions.get(message.from);
+    const to = positions.get(message.to);
     if (from === undefined || to === undefined) continue;
     const end = history.ends.get(message.id);
     const due = end !== undefined && !end.lost ? end.at : message.due;
     const cut = cuts.has(message.from * 16 + message.to);
     const way = (at - message.sent) / Math.max(1, due - message.sent);
-    // Nobody is there to take it in, and its sender does not know yet.
+    // The receiver is down, and the sender has not noticed yet.
     if (way > 1 && down.has(message.to)) continue;
     const part = Math.min(cut ? 0.5 : 1, Math.max(0, way));
     const place = along(from, to, part);
@@ -183,7 +181,9 @@ function ringAround(
   context.stroke();
 }
 
-/** A way beside the straight line, so that two directions do not meet, between the rims of the nodes. */
+/**
+ * Interpolates between the rims of two nodes, offset so that opposite directions do not overlap.
+ */
 function along(from: Point, to: Point, part: number): Point {
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
   const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
@@ -192,10 +192,10 @@ function along(from: Point, to: Point, part: number): Point {
   return { x: from.x + dx * way - dy * aside, y: from.y + dy * way + dx * aside };
 }
 
-function drawArcs(context: CanvasRenderingContext2D, moment: Moment, places: Places): void {
+function drawArcs(context: CanvasRenderingContext2D, moment: Moment, positions: Positions): void {
   const { line } = currentColours();
   moment.nodes.forEach((node, i) => {
-    const place = places.get(node.id)!;
+    const place = positions.get(node.id)!;
     const part = (moment.arcs[i] ?? 0) / 255;
     context.lineWidth = 2.5;
     context.strokeStyle = line;
@@ -222,7 +222,7 @@ function drawLine(context: CanvasRenderingContext2D, [from, to]: readonly [Point
   context.setLineDash([]);
 }
 
-/** On which side of a line, drawn on beyond its ends, a place is. */
+/** Returns the side (0 or 1) of the infinite line on which `place` lies. */
 export function sideOf([from, to]: readonly [Point, Point], place: Point): number {
   const cross = (to.x - from.x) * (place.y - from.y) - (to.y - from.y) * (place.x - from.x);
   return cross >= 0 ? 1 : 0;

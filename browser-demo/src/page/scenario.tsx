@@ -1,4 +1,4 @@
-/** The demo's menu of ready-made situations, and the card that says what to watch. */
+/** The scenario menu, and the card that describes the running scenario. */
 import type { JSX } from 'preact';
 import { runOf, SCENARIOS, type Scenario } from '../sim/scenarios.ts';
 import { SourceBadge } from './source-badge.tsx';
@@ -9,14 +9,13 @@ import { touring } from './tour.tsx';
 function play(chosen: Scenario): void {
   touring.value = 0;
   selected.value = 0;
-  // The log, where the run has no such panel.
+  // Falls back to the log if the run has no lock panel.
   tab.value = 'billing';
   restart(runOf(chosen), null);
   scenario.value = chosen;
   setPlaying(true);
 }
 
-/** The menu. */
 export function ScenarioMenu(): JSX.Element {
   return (
     <label class="scenario-menu">
@@ -44,7 +43,6 @@ export function ScenarioMenu(): JSX.Element {
   );
 }
 
-/** What to watch in the scenario that plays; nothing when none does. */
 export function ScenarioCard(): JSX.Element | null {
   const shown = scenario.value;
   if (shown === null) return null;

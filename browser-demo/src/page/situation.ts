@@ -1,10 +1,6 @@
-/**
- * What the demo says that its cluster is going through, such as no leader or no majority, and what a visitor may do
- * next.
- */
+/** Summarizes the cluster's state for the visitor, such as no leader or no majority. */
 import type { NodeView } from '../sim/protocol.ts';
 
-/** A headline and what follows from it. */
 export interface Situation {
   readonly title: string;
   readonly text: string;
@@ -12,21 +8,21 @@ export interface Situation {
 
 const NUMBERS = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven'];
 
-/** Whether the others let it in no more, because somebody put an old copy of its disk back. */
+/** Whether the cluster rejects the node because its disk was restored from an old copy. */
 export function isRefused({ state, why }: NodeView): boolean {
   return state === 'running' && /restored from an old copy/.test(why);
 }
 
-/** Puts a moment into words; `cuts` are the ways that are closed, `leader` is 0 when nobody leads. */
+/** `cuts` are the blocked links. `leader` is 0 if there is no leader. */
 export function situationOf(
   nodes: readonly NodeView[],
   cuts: readonly number[],
   leader: number,
 ): Situation {
-  const silent = nodes.filter(({ state }) => state !== 'running');
+  const unavailable = nodes.filter(({ state }) => state !== 'running');
   if (leader === 0) return leaderless(nodes, cuts);
   if (cuts.length > 0) return cutOff(nodes, cuts);
-  if (silent.length > 0) return silenced(silent, leader);
+  if (unavailable.length > 0) return withNodesDown(unavailable, leader);
   const refused = nodes.find(isRefused);
   if (refused !== undefined) {
     return {
@@ -71,7 +67,7 @@ function cutOff(nodes: readonly NodeView[], cuts: readonly number[]): Situation 
   };
 }
 
-/** How many nodes the first one can talk with, over others too. */
+/** Counts the nodes that the first node can reach, directly or indirectly. */
 function reached(nodes: readonly NodeView[], cuts: readonly number[]): number {
   const closed = new Set(cuts);
   const found = new Set([nodes[0]!.id]);
@@ -83,12 +79,12 @@ function reached(nodes: readonly NodeView[], cuts: readonly number[]): number {
   return found.size;
 }
 
-function silenced(silent: readonly NodeView[], leader: number): Situation {
-  const names = silent.map(({ id }) => `n${id}`).join(' and ');
-  const paused = silent.every(({ state }) => state === 'paused');
+function withNodesDown(unavailable: readonly NodeView[], leader: number): Situation {
+  const names = unavailable.map(({ id }) => `n${id}`).join(' and ');
+  const paused = unavailable.every(({ state }) => state === 'paused');
   const state = paused ? 'paused' : 'down';
   return {
-    title: `${names} ${silent.length === 1 ? 'is' : 'are'} ${state}, n${leader} is the leader`,
+    title: `${names} ${unavailable.length === 1 ? 'is' : 'are'} ${state}, n${leader} is the leader`,
     text: 'Every row is still there: run SQL on another node. A node that returns catches up automatically.',
   };
 }

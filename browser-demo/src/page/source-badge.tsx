@@ -1,14 +1,14 @@
-/** The badge that leads from a part of the demo's page to the source that it runs. */
+/** A badge that links a part of the page to the source file that implements it. */
 import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
 
-/** Where sources can be read, ending in a slash; '' where the build knows no such place. */
+/** Base URL of the sources with a trailing slash, or ''. Defined by the build. */
 declare const SOURCE_URL: string;
 
-/** The badge: a link to the file, or its path alone. */
+/** Shows a plain path if there is no source URL. */
 export function SourceBadge(props: {
   readonly path: string;
-  /** What the file is the source of, for those who cannot see where the badge stands. */
+  /** The feature that the file implements, for screen readers. */
   readonly of: string;
 }): JSX.Element {
   const { path, of } = props;

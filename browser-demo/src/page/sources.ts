@@ -1,7 +1,6 @@
-/** Which source file each moving part of the demo's page runs: paths from the root of the repository. */
+/** The source file of each part of the page, relative to the repository root. */
 import type { MessageKind } from '../sim/protocol.ts';
 
-/** Parts of the page by their names. */
 export const SOURCES = {
   node: 'src/node/node.ts',
   elections: 'src/raft/election.ts',
@@ -21,7 +20,7 @@ export const SOURCES = {
   scenarios: 'browser-demo/src/sim/scenarios.ts',
 } as const;
 
-/** Who makes messages of a kind. */
+/** The file that sends each kind of message. */
 export const MESSAGE_SOURCES: { readonly [K in MessageKind]: string } = {
   append: 'src/raft/replication.ts',
   reply: 'src/raft/follower.ts',

@@ -1,4 +1,4 @@
-/** SQL in the demo, against any node at any consistency: its examples, and how an answer is shown. */
+/** The SQL panel: runs statements on any node at any consistency level. */
 import { computed, type ReadonlySignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { EditorControl } from '../../../ui/kit/editor/contract.ts';
@@ -18,7 +18,7 @@ import {
   sqlText,
 } from './store.ts';
 
-/** The field for SQL, while it is on the page. */
+/** The editor, while it is mounted. */
 export const sqlEditor: { current: EditorControl | null } = { current: null };
 
 const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] = [
@@ -27,7 +27,7 @@ const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] =
   { level: 'stale', means: 'local data, possibly out of date' },
 ];
 
-/** Errors of a node that cannot find, or keep, a leader with a majority behind it. */
+/** Errors of a node that cannot reach a leader with a majority. */
 const NO_MAJORITY = /^(?:NO_QUORUM|NOT_LEADER|LEADER_CHANGED|TIMEOUT)\b/;
 
 const EXAMPLES: readonly { readonly name: string; readonly sql: string }[] = [
@@ -47,7 +47,6 @@ const EXAMPLES: readonly { readonly name: string; readonly sql: string }[] = [
   { name: 'the schema', sql: 'SELECT name, sql FROM sqlite_schema' },
 ];
 
-/** The panel. */
 export function SqlPanel(): JSX.Element {
   return (
     <section class="panel sql" aria-labelledby="sql-title">
@@ -111,7 +110,7 @@ function run(): void {
   runSql();
 }
 
-/** How each node is called in the list; a text, so that the list is drawn anew only when it differs. */
+/** The node labels, joined into a string so that the list renders only when they change. */
 const nodeNames: ReadonlySignal<string> = computed(() => {
   const nodes = moment.value?.nodes ?? [];
   const more = ({ id, state }: NodeView): string => {
@@ -144,7 +143,7 @@ function NodeChoice(): JSX.Element {
 }
 
 function Answer(): JSX.Element {
-  // Answers are kept in a plain map; this number grows with each.
+  // Subscribe to changes, because `history.answers` is a plain map.
   answersVersion.value;
   const answers = [...history.answers.values()];
   const answer = answers[answers.length - 1];
@@ -162,7 +161,7 @@ function Answer(): JSX.Element {
   );
 }
 
-/** The statement, when it is not what stands above. */
+/** Shows the statement if it differs from the editor's content. */
 function AskedText({ answer }: { readonly answer: AnswerView }): JSX.Element | null {
   if (answer.sql === sqlText.value) return null;
   return (

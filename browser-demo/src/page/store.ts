@@ -1,4 +1,4 @@
-/** The state of the demo's page: the recorded run and its worker, the first seed, what is selected and shown. */
+/** The demo page's state, and its messages to and from the simulation worker. */
 
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { skipBlank } from '../../../src/wire/sql-tokenizer.ts';
@@ -17,44 +17,41 @@ import type { Scenario } from '../sim/scenarios.ts';
 import { History, type Moment } from './history.ts';
 import { type LinkedRun, LONGEST_RUN_MS, OTHER_VERSION, readLink } from './link.ts';
 
-/** A run that starts by itself has this seed. */
+/** The seed when the URL has no run. */
 const FIRST_SEED = '4711';
 
-/** What was recorded. */
 export const history: History = new History();
-/** Where the run has got to, virtual milliseconds. */
+/** The simulation's current time, in virtual ms. */
 export const now: Signal<number> = signal(0);
-/** The moment that is shown. */
+/** The displayed time. */
 export const at: Signal<number> = signal(0);
-/** Whether the newest moment is shown. */
+/** Whether the displayed time follows the simulation. */
 export const live: Signal<boolean> = signal(true);
-/** Whether time passes. */
 export const playing: Signal<boolean> = signal(false);
-/** Time was stopped, and the worker has not yet told at which moment. */
+/** A pause was requested, and the worker has not yet confirmed it. */
 export const isStopping: Signal<boolean> = signal(false);
 export const rate: Signal<number> = signal(1);
 export const moment: Signal<Moment | null> = signal(null);
 export const events: Signal<readonly EventView[]> = signal([]);
-/** Grows when an answer came. */
+/** Incremented whenever `history.answers` changes. */
 export const answersVersion: Signal<number> = signal(0);
 export const checks: Signal<readonly CheckView[]> = signal([]);
 export const inputs: Signal<readonly TimedInput[]> = signal([]);
-/** Whether the run has a lock and a live query, now or later. */
+/** Whether the run includes the lock and live query example. */
 export const hasBilling: ReadonlySignal<boolean> = computed(() =>
   inputs.value.some(({ input }) => input.type === 'billing'),
 );
 export const seed: Signal<string> = signal(FIRST_SEED);
 export const load: Signal<number> = signal(0);
 export const chaos: Signal<boolean> = signal(false);
-/** The node whose menu is open; 0 for none. */
+/** The selected node, or 0. */
 export const selected: Signal<number> = signal(0);
-/** The panels beside the ring. */
 export type Tab = 'billing' | 'log' | 'sql' | 'events';
-/** Which of them a narrow screen shows. */
+/** The panel shown on a narrow screen. */
 export const tab: Signal<Tab> = signal('log');
-/** The message whose menu is open; null for none. */
+/** The selected message. */
 export const picked: Signal<MessageView | null> = signal(null);
-/** Numbers of the nodes there are: changes when one is added, not with each moment. */
+/** Changes only when a node is added. */
 export const nodeIds: ReadonlySignal<readonly number[]> = computed(() => {
   const count = moment.value?.nodes.length ?? 0;
   return idsOf(count);
@@ -62,19 +59,18 @@ export const nodeIds: ReadonlySignal<readonly number[]> = computed(() => {
 export const sqlNode: Signal<number> = signal(3);
 export const sqlLevel: Signal<ReadLevel> = signal('linearizable');
 export const sqlText: Signal<string> = signal('SELECT * FROM notes ORDER BY id DESC');
-/** Tables of the newest moment and their columns. */
+/** Column names by table, at the current time. */
 export const schema: Signal<Record<string, string[]>> = signal({});
-/** The scenario that plays, null when none does. */
 export const scenario: Signal<Scenario | null> = signal(null);
-/** A sentence about what the page itself did. */
+/** A status message from the page itself. */
 export const notice: Signal<string> = signal('');
 export const failure: Signal<string> = signal('');
-/** How far a run that is executed again has got, of 1; null when none is. */
+/** Progress of a replay from 0 to 1, or null if none is running. */
 export const progress: Signal<number | null> = signal(null);
 export const bootMs: Signal<number | null> = signal(null);
-/** The last place where the run was forked, null when it never was. */
+/** The time of the last fork. */
 export const forkedAt: Signal<number | null> = signal(null);
-/** The leader at the moment shown, 0 when there is none. */
+/** The leader at the displayed time, or 0. */
 export const leader: ReadonlySignal<number> = computed(() => {
   const leaders = (moment.value?.nodes ?? []).filter(
     (node) => node.role === 'leader' && node.state === 'running',
@@ -84,29 +80,29 @@ export const leader: ReadonlySignal<number> = computed(() => {
 });
 
 let worker: Worker | null = null;
-/** Another run was asked for: what the worker says of the one before is no news. */
-let awaited = false;
-/** What is drawn between two pictures. */
+/** True from a restart until the new run starts. Updates of the old run are ignored meanwhile. */
+let isRestarting = false;
+/** The virtual time being drawn, interpolated between frames. */
 let shownAt = 0;
 let drawnAt = 0;
 
 const idLists = new Map<number, readonly number[]>();
 
-/** The same list for the same count, so that who shows it is not drawn anew. */
+/** Caches one array per count, so that subscribers do not re-render. */
 function idsOf(count: number): readonly number[] {
   const known = idLists.get(count) ?? Array.from({ length: count }, (_, i) => i + 1);
   idLists.set(count, known);
   return known;
 }
 
-function ask(message: Ask): void {
+function send(message: Ask): void {
   worker?.postMessage(message);
 }
 
-/** Loads engine and worker and starts the run, the link's if the address has one. */
+/** Loads the engine and the worker, and starts the URL's run or a new one. */
 export async function begin(): Promise<void> {
   worker = new Worker('./worker.js', { type: 'module' });
-  worker.onmessage = ({ data }: MessageEvent<News>) => hear(data);
+  worker.onmessage = ({ data }: MessageEvent<News>) => onWorkerMessage(data);
   worker.onerror = (event) => {
     failure.value = event.message || 'the worker could not be loaded';
   };
@@ -118,8 +114,8 @@ export async function begin(): Promise<void> {
     ]);
     const run: Run = link?.run ?? { seed: FIRST_SEED, inputs: [] };
     const until = link?.at ?? null;
-    ask({ type: 'start', run, until, sqlite, trampolines });
-    addEventListener('hashchange', () => void follow());
+    send({ type: 'start', run, until, sqlite, trampolines });
+    addEventListener('hashchange', () => void loadPastedLink());
     document.addEventListener('visibilitychange', stopWhenHidden);
   } catch (error) {
     failure.value = `The database could not be loaded: ${(error as Error).message}`;
@@ -128,7 +124,7 @@ export async function begin(): Promise<void> {
 
 let stoppedHidden = false;
 
-/** Time stops while nobody looks: a page left open over night would record all of it. */
+/** Pauses while the tab is hidden, so that the recording does not grow unattended. */
 function stopWhenHidden(): void {
   if (document.hidden && playing.peek()) {
     stoppedHidden = true;
@@ -139,7 +135,7 @@ function stopWhenHidden(): void {
   }
 }
 
-/** The run that the address carries; null when it has none, or none that can be read. */
+/** Returns null if the URL has no valid run. */
 async function linkedRun(): Promise<LinkedRun | null> {
   try {
     const link = await readLink(location.hash);
@@ -154,8 +150,8 @@ async function linkedRun(): Promise<LinkedRun | null> {
   }
 }
 
-/** A link was pasted into the address of the page that is open. */
-async function follow(): Promise<void> {
+/** Loads a link that was pasted into the address bar. */
+async function loadPastedLink(): Promise<void> {
   const link = await linkedRun();
   if (link === null) return;
   const { value } = notice;
@@ -164,57 +160,57 @@ async function follow(): Promise<void> {
 }
 
 async function compile(url: string): Promise<WebAssembly.Module> {
-  const answer = await fetch(url);
-  if (!answer.ok) throw new Error(`${url} returned ${answer.status}`);
-  return WebAssembly.compile(await answer.arrayBuffer());
+  const response = await fetch(url);
+  if (!response.ok) throw new Error(`${url} returned ${response.status}`);
+  return WebAssembly.compile(await response.arrayBuffer());
 }
 
-function hear(news: News): void {
-  progress.value = news.type === 'progress' ? news.at / Math.max(1, news.goal) : null;
-  switch (news.type) {
+function onWorkerMessage(update: News): void {
+  progress.value = update.type === 'progress' ? update.at / Math.max(1, update.goal) : null;
+  switch (update.type) {
     case 'progress':
       break;
     case 'started':
-      awaited = false;
-      seed.value = news.seed;
-      bootMs.value = news.bootMs;
+      isRestarting = false;
+      seed.value = update.seed;
+      bootMs.value = update.bootMs;
       break;
     case 'forked':
-      history.cut(news.at);
-      forkedAt.value = news.at;
-      notice.value = `The run continues from ${seconds(news.at)}; it was replayed in ${Math.round(news.tookMs)} ms.`;
+      history.cut(update.at);
+      forkedAt.value = update.at;
+      notice.value = `The run continues from ${seconds(update.at)}; it was replayed in ${Math.round(update.tookMs)} ms.`;
       break;
     case 'export':
-      download(news.name, new Blob([news.bytes], { type: 'application/vnd.sqlite3' }));
+      download(update.name, new Blob([update.bytes], { type: 'application/vnd.sqlite3' }));
       break;
     case 'failed':
-      failure.value = news.message;
+      failure.value = update.message;
       break;
     case 'news':
-      if (!awaited) take(news);
+      if (!isRestarting) applyUpdate(update);
   }
 }
 
-function take(news: Extract<News, { type: 'news' }>): void {
-  history.add(news);
+function applyUpdate(update: Extract<News, { type: 'news' }>): void {
+  history.add(update);
   batch(() => {
-    now.value = news.now;
-    // News that were sent before the worker heard of the stop change nothing about it.
-    if (!news.playing) isStopping.value = false;
-    playing.value = news.playing && !isStopping.value;
-    load.value = news.load;
-    chaos.value = news.chaos;
-    if (news.events.length > 0 || history.events.length < events.value.length) {
+    now.value = update.now;
+    // An update sent before the worker received the pause must not resume playback.
+    if (!update.playing) isStopping.value = false;
+    playing.value = update.playing && !isStopping.value;
+    load.value = update.load;
+    chaos.value = update.chaos;
+    if (update.events.length > 0 || history.events.length < events.value.length) {
       events.value = history.events.slice();
     }
-    if (news.answers.length > 0) answersVersion.value++;
-    if (news.checks !== null) checks.value = news.checks;
-    if (news.schema !== null) schema.value = news.schema;
-    if (news.inputs !== null) inputs.value = news.inputs;
-    if (live.value && !news.playing) show(news.now);
-    if (moment.value === null) show(news.now);
+    if (update.answers.length > 0) answersVersion.value++;
+    if (update.checks !== null) checks.value = update.checks;
+    if (update.schema !== null) schema.value = update.schema;
+    if (update.inputs !== null) inputs.value = update.inputs;
+    if (live.value && !update.playing) show(update.now);
+    if (moment.value === null) show(update.now);
   });
-  if (news.playing && news.now >= LONGEST_RUN_MS) {
+  if (update.playing && update.now >= LONGEST_RUN_MS) {
     setPlaying(false);
     notice.value =
       'The recording has reached its limit of one hour. Continue from an earlier moment, or start a new run.';
@@ -228,7 +224,7 @@ function show(time: number): void {
   if (next !== moment.value) moment.value = next;
 }
 
-/** What is shown at this very frame of the screen: passes smoothly between the pictures. */
+/** Advances and returns the displayed time for this animation frame. */
 export function drawTime(realMs: number): number {
   const passed = Math.min(100, realMs - drawnAt);
   drawnAt = realMs;
@@ -239,14 +235,14 @@ export function drawTime(realMs: number): number {
   return shownAt;
 }
 
-/** Does something to the cluster, at the moment that is shown. */
+/** Applies an input at the displayed time. */
 export function act(input: Input): void {
   const moment = live.value ? Number.MAX_SAFE_INTEGER : Math.floor(shownAt);
   const past = !live.value;
   notice.value = inputs.value.some((one) => one.at > shownAt && one.at > now.value)
     ? 'You took over: the rest of the scenario is skipped.'
     : '';
-  ask({ type: 'act', at: moment, input });
+  send({ type: 'act', at: moment, input });
   live.value = true;
   if (past) setPlaying(true);
 }
@@ -259,32 +255,32 @@ export function setPlaying(on: boolean): void {
   }
   playing.value = on;
   isStopping.value = !on;
-  ask({ type: 'play', on });
+  send({ type: 'play', on });
 }
 
 export function setRate(value: number): void {
   rate.value = value;
-  ask({ type: 'rate', rate: value });
+  send({ type: 'rate', rate: value });
 }
 
 export function step(): void {
   if (live.value) {
     playing.value = false;
     isStopping.value = true;
-    ask({ type: 'step' });
+    send({ type: 'step' });
     return;
   }
   const next = history.moments.find((one) => one.at > shownAt);
   if (next) scrub(next.at);
 }
 
-/** Shows a moment of the past; time stops. */
+/** Pauses, and displays the given time. */
 export function scrub(time: number): void {
   if (playing.value) {
     isStopping.value = true;
-    ask({ type: 'play', on: false });
+    send({ type: 'play', on: false });
   }
-  ask({ type: 'look', at: time });
+  send({ type: 'look', at: time });
   batch(() => {
     playing.value = false;
     live.value = time >= now.value;
@@ -292,13 +288,12 @@ export function scrub(time: number): void {
   });
 }
 
-/** Stops time at the moment that is shown, and opens the menu of a message. */
+/** Pauses, and opens the menu of a message. */
 export function pick(message: MessageView): void {
   scrub(shownAt);
   picked.value = message;
 }
 
-/** Starts another run. */
 export function restart(run: Run, until: number | null = null): void {
   history.clear();
   batch(() => {
@@ -314,8 +309,8 @@ export function restart(run: Run, until: number | null = null): void {
     notice.value = '';
   });
   shownAt = 0;
-  awaited = true;
-  ask({ type: 'restart', run, until });
+  isRestarting = true;
+  send({ type: 'restart', run, until });
 }
 
 export function runSql(): void {
@@ -328,10 +323,9 @@ export function runSql(): void {
 }
 
 export function exportDatabase(node: number): void {
-  ask({ type: 'export', node });
+  send({ type: 'export', node });
 }
 
-/** Saves a file. */
 export function download(name: string, blob: Blob): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(blob);
@@ -340,7 +334,6 @@ export function download(name: string, blob: Blob): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
 }
 
-/** Virtual time as people read it. */
 export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(2)} s`;
 }

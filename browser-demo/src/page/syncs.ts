@@ -1,12 +1,11 @@
-/** When each node of the demo had which entries synced on its disk, as far as pictures tell. */
+/** Records when each node synced its log entries, at frame resolution. */
 
 interface Step {
   readonly at: number;
-  /** Newest synced entry from then on. */
+  /** The last synced index from this time on. */
   readonly durable: number;
 }
 
-/** The syncs of a recorded run. */
 export class Syncs {
   readonly #steps = new Map<number, Step[]>();
 
@@ -14,21 +13,21 @@ export class Syncs {
     this.#steps.clear();
   }
 
-  /** What a node has synced at a moment; moments come in order. */
+  /** Calls must be in time order. */
   add(node: number, at: number, durable: number): void {
     const steps = this.#steps.get(node) ?? [];
     if (steps.length === 0) this.#steps.set(node, steps);
     if (steps[steps.length - 1]?.durable !== durable) steps.push({ at, durable });
   }
 
-  /** Forgets what came behind a moment. */
+  /** Discards everything after `at`. */
   cut(at: number): void {
     for (const steps of this.#steps.values()) {
       while (steps.length > 0 && steps[steps.length - 1]!.at > at) steps.pop();
     }
   }
 
-  /** Since when a node has an entry synced, seen from a moment; null when it has not. */
+  /** Returns when the node synced entry `index`, or null if the entry is not synced at `at`. */
   since(node: number, index: number, at: number): number | null {
     const steps = this.#steps.get(node) ?? [];
     let i = steps.length - 1;

@@ -1,4 +1,4 @@
-/** The slider that leads to any moment of a run in the demo, with marks for what mattered. */
+/** The timeline slider, with marks for elections, faults and statements. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -18,7 +18,6 @@ import {
   setPlaying,
 } from './store.ts';
 
-/** The timeline. */
 export function Timeline(): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const width = useSignal(0);

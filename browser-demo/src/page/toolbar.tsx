@@ -1,7 +1,4 @@
-/**
- * The demo's buttons for the run as a whole: how fast time passes, the seed, how much clients write, chaos, links and
- * files.
- */
+/** The toolbar: playback, seed, write load, chaos and sharing. */
 import { type Signal, signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
@@ -34,11 +31,10 @@ const RATES: readonly { readonly value: number; readonly name: string }[] = [
   { value: 4, name: '×4' },
 ];
 
-/** Whether a link has just been copied: said where it was asked for. */
+/** Briefly true after a link is copied. */
 const copied: Signal<boolean> = signal(false);
 const COPIED_MS = 2500;
 
-/** Pause, step, and how fast time passes. */
 export function TimeControls(): JSX.Element {
   return (
     <div class="row time-controls">
@@ -88,7 +84,6 @@ export function TimeControls(): JSX.Element {
   );
 }
 
-/** The top line. */
 export function Toolbar(): JSX.Element {
   return (
     <header class="top">
@@ -197,7 +192,7 @@ function Seed(): JSX.Element {
 
 async function copyLink(): Promise<void> {
   const shown = Math.floor(at.value);
-  // What comes behind the moment belongs to the run, too: it happens when time goes on.
+  // Include later inputs too, so that they run when playback continues.
   const run = { seed: seed.value, inputs: inputs.value };
   const hash = await writeLink({ run, at: shown });
   if (hash.length > LONGEST_LINK) {
@@ -220,7 +215,6 @@ async function copyLink(): Promise<void> {
   }
 }
 
-/** Opens a run that was saved as a file. */
 export async function openRun(file: File): Promise<void> {
   try {
     const { run, at: until } = parseRun(await file.text());

@@ -1,4 +1,4 @@
-/** How the demo's tour goes on from chapter to chapter, as a card beside the ring; its texts are in `chapters.ts`. */
+/** The tour card. Its content is in `chapters.ts`. */
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -25,18 +25,18 @@ import {
   tab,
 } from './store.ts';
 
-/** The chapter that is open, from 1; 0 for none. */
+/** The current chapter, from 1. It is 0 outside the tour. */
 export const touring: Signal<number> = signal(0);
-/** Whether it was ever begun. */
+/** Whether the tour was ever started. */
 export const toured: Signal<boolean> = signal(false);
 const begunAt: Signal<number> = signal(0);
-/** The follower that a chapter is about: the same to its end. */
+/** The follower that the current chapter acts on. */
 const subject: Signal<number> = signal(0);
 
 function stateNow(): TourState {
   answersVersion.value;
   return {
-    // While nobody leads, a step goes to a node that is there.
+    // Without a leader, steps go to the follower.
     leader: leader.value || subject.value,
     follower: subject.value,
     told: events.value.filter((event) => event.at >= begunAt.value).map(({ text }) => text),
@@ -46,14 +46,14 @@ function stateNow(): TourState {
   };
 }
 
-/** Each chapter begins with a whole cluster that nobody else writes to. */
-function tidyUp(): void {
+/** Each chapter starts with a healthy, idle cluster. */
+function resetCluster(): void {
   if (load.peek() > 0) act({ type: 'load', perSecond: 0 });
   if (chaos.peek()) act({ type: 'chaos', on: false });
   repair();
 }
 
-/** Lets time pass as fast as a chapter wants it; returns how to go on as before. */
+/** Sets the chapter's playback speed. Returns a function that restores the previous speed. */
 function pace(wanted: number | undefined): (() => void) | undefined {
   if (wanted === undefined) return undefined;
   const before = rate.peek();
@@ -63,15 +63,14 @@ function pace(wanted: number | undefined): (() => void) | undefined {
   };
 }
 
-/** Does a step for the visitor; a narrow screen shows where its outcome is. */
-function take({ input }: Step): void {
+/** Performs a step, and selects the panel that shows its result on a narrow screen. */
+function runStep({ input }: Step): void {
   const done = input(stateNow());
   tab.value = done.type === 'sql' && /^select/i.test(done.sql) ? 'sql' : 'log';
   act(done);
   if (!playing.value) setPlaying(true);
 }
 
-/** The card. */
 export function Tour(): JSX.Element | null {
   const number = touring.value;
   useEffect(() => {
@@ -80,7 +79,7 @@ export function Tour(): JSX.Element | null {
     scenario.value = null;
     selected.value = 0;
     tab.value = 'log';
-    tidyUp();
+    resetCluster();
     if (!playing.peek()) setPlaying(true);
     begunAt.value = now.peek();
     const followers = (moment.peek()?.nodes ?? []).filter(({ role }) => role === 'follower');
@@ -119,7 +118,7 @@ export function Tour(): JSX.Element | null {
             type="button"
             class="button"
             disabled={given.waits?.(state) ?? false}
-            onClick={() => take(given)}
+            onClick={() => runStep(given)}
           >
             {given.name}
           </button>

@@ -1,6 +1,5 @@
 /**
- * What each thing does that a visitor, a scenario or chaos does to the demo's nodes: kill, crash, pause, cut, slow
- * down, wipe, add, remove.
+ * Applies inputs from the visitor, a scenario or chaos mode: faults, SQL and membership changes.
  */
 import type { AdminRequest } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
@@ -14,41 +13,38 @@ import { Statements } from './statements.ts';
 import type { Wires } from './wires.ts';
 import { Workload } from './workload.ts';
 
-/** So many nodes there may be. */
-const MOST = 7;
+const MAX_NODES = 7;
 const ADMIN_MS = 8000;
 
-/** The run that it is done to. */
+/** The simulation that inputs act on. */
 export interface Stage {
   readonly world: VirtualWorld;
   readonly members: readonly Member[];
   readonly wires: Wires;
   readonly checker: Checker;
-  /** Directions that are cut, `from * 16 + to`. */
+  /** Blocked links, as `from * 16 + to`. */
   readonly cuts: Set<number>;
-  /** Does something as a visitor would. */
   act(input: Input): void;
   /** Starts a node that asks to join. */
   join(id: number): void;
-  /** Ends the life of a node. */
+  /** Stops a node's process by calling `how`, then releases its state. */
   die(member: Member, how: () => void): void;
   answered(answer: AnswerView): void;
   billed(view: BillingView): void;
   tell(node: number, kind: EventKind, text: string): void;
 }
 
-/** All that can be done to one run. */
 export class Acts {
   readonly workload: Workload;
-  readonly #stage: Stage;
+  readonly #context: Stage;
   readonly #statements: Statements;
-  readonly #cast: Cast;
+  readonly #aliases: Cast;
   #billing: Billing | null = null;
 
-  constructor(stage: Stage) {
-    const { world, members, checker } = stage;
-    this.#stage = stage;
-    this.#cast = new Cast(() => members);
+  constructor(context: Stage) {
+    const { world, members, checker } = context;
+    this.#context = context;
+    this.#aliases = new Cast(() => members);
     this.#statements = new Statements({
       now: () => world.nowMs,
       checker,
@@ -58,23 +54,23 @@ export class Acts {
       world,
       checker,
       members: () => members,
-      act: (input) => stage.act(input),
-      told: (text) => stage.tell(0, 'check', text),
+      act: (input) => context.act(input),
+      told: (text) => context.tell(0, 'check', text),
     });
   }
 
   #answered(answer: AnswerView): void {
-    this.#stage.answered(answer);
+    this.#context.answered(answer);
     if (answer.answered === null) return;
     const took = Math.round(answer.answered - answer.asked);
     const how = answer.error === '' ? `ok at index ${answer.index}` : answer.error;
     const text = `n${answer.node}: ${short(answer.sql)} — ${how}, ${took} ms`;
-    this.#stage.tell(answer.node, 'sql', text);
+    this.#context.tell(answer.node, 'sql', text);
   }
 
-  /** The visitor, or chaos, does something. What cannot be done now is not done. */
+  /** Ignores an input that is not applicable in the current state. */
   do(given: Input): void {
-    const input = this.#cast.resolve(given);
+    const input = this.#aliases.resolve(given);
     switch (input.type) {
       case 'sql': {
         const member = this.#member(input.node);
@@ -82,14 +78,14 @@ export class Acts {
         break;
       }
       case 'billing':
-        this.#billing ??= new Billing(this.#stage, this.#cast.others());
+        this.#billing ??= new Billing(this.#context, this.#aliases.others());
         break;
       case 'load':
         this.workload.setLoad(input.perSecond);
         break;
       case 'chaos':
         this.workload.setChaos(input.on);
-        this.#stage.tell(
+        this.#context.tell(
           0,
           'fault',
           input.on ? 'chaos started' : 'chaos stopped; the network heals and all nodes run',
@@ -103,9 +99,9 @@ export class Acts {
         this.#cut(input.type, input.from, input.to);
         break;
       case 'healAll':
-        if (this.#stage.cuts.size > 0) this.#stage.tell(0, 'fault', 'the network is healed');
-        this.#stage.cuts.clear();
-        this.#stage.world.network.healAll();
+        if (this.#context.cuts.size > 0) this.#context.tell(0, 'fault', 'the network is healed');
+        this.#context.cuts.clear();
+        this.#context.world.network.healAll();
         break;
       case 'message':
         this.#mark(input.id, input.act);
@@ -119,26 +115,26 @@ export class Acts {
         this.#admin(input.type, input.node);
         break;
       default:
-        this.#trouble(input);
+        this.#injectFault(input);
     }
   }
 
-  #trouble(input: Exclude<Input, { type: 'sql' }> & { node?: number }): void {
+  #injectFault(input: Exclude<Input, { type: 'sql' }> & { node?: number }): void {
     const member = this.#member(input.node ?? 0);
     if (member === undefined) return;
     const { id, process } = member;
     const { alive, paused } = process;
     const disk = process.disk.folder('data') as DiskFolder;
     const did = (kind: EventKind, text: string): void =>
-      this.#stage.tell(id, kind, `n${id} ${text}`);
+      this.#context.tell(id, kind, `n${id} ${text}`);
     if (input.type === 'kill' && alive) {
-      this.#stage.die(member, () => process.kill());
+      this.#context.die(member, () => process.kill());
       did('fault', 'was killed; its disk is intact');
     } else if (input.type === 'crash' && alive) {
-      this.#stage.die(member, () => process.crash());
+      this.#context.die(member, () => process.crash());
       did('fault', 'lost power; unsynced writes may be lost');
     } else if (input.type === 'restart') {
-      if (alive) this.#stage.die(member, () => process.kill());
+      if (alive) this.#context.die(member, () => process.kill());
       member.ended();
       did('fault', 'starts');
       process.restart();
@@ -161,14 +157,14 @@ export class Acts {
       );
     } else if (input.type === 'drift') {
       process.clock.setDrift(input.ppm);
-      did('fault', driftWords(input.ppm));
+      did('fault', describeDrift(input.ppm));
     } else if (input.type === 'copyDisk') {
       member.copy = copyDisk(disk);
       did('disk', 'saved a copy of its disk');
     } else if (input.type === 'oldDisk' && !alive && member.copy !== null) {
       process.wipe();
       restoreDisk(process.disk.folder('data') as DiskFolder, member.copy);
-      // What is on it is known when it is read.
+      // The synced index is unknown until the node reads the restored log.
       member.durable = 0;
       did('disk', 'was restored from the old disk copy');
     } else if (input.type === 'flipBit') {
@@ -188,36 +184,36 @@ export class Acts {
 
   #partition(groups: readonly (readonly number[])[]): void {
     const names = groups.map((group) => group.map((id) => `n${id}`));
-    this.#stage.world.network.partition(...names);
-    this.#stage.cuts.clear();
+    this.#context.world.network.partition(...names);
+    this.#context.cuts.clear();
     const groupOf = (id: number): number => {
       const group = groups.findIndex((members) => members.includes(id));
       return group < 0 ? 100 + id : group;
     };
-    for (const { id: from } of this.#stage.members) {
-      for (const { id: to } of this.#stage.members) {
-        if (groupOf(from) !== groupOf(to)) this.#stage.cuts.add(from * 16 + to);
+    for (const { id: from } of this.#context.members) {
+      for (const { id: to } of this.#context.members) {
+        if (groupOf(from) !== groupOf(to)) this.#context.cuts.add(from * 16 + to);
       }
     }
     const sides = groups.map((group) => group.map((id) => `n${id}`).join(' '));
-    this.#stage.tell(0, 'fault', `network partition: ${sides.join(' | ')}`);
+    this.#context.tell(0, 'fault', `network partition: ${sides.join(' | ')}`);
   }
 
   #cut(type: 'cut' | 'heal', from: number, to: number): void {
     if (!this.#member(from) || !this.#member(to) || from === to) return;
-    this.#stage.world.network[type](`n${from}`, `n${to}`);
-    if (type === 'cut') this.#stage.cuts.add(from * 16 + to);
-    else this.#stage.cuts.delete(from * 16 + to);
+    this.#context.world.network[type](`n${from}`, `n${to}`);
+    if (type === 'cut') this.#context.cuts.add(from * 16 + to);
+    else this.#context.cuts.delete(from * 16 + to);
     const what = type === 'cut' ? 'link blocked' : 'link restored';
-    this.#stage.tell(0, 'fault', `n${from} to n${to}: ${what}`);
+    this.#context.tell(0, 'fault', `n${from} to n${to}: ${what}`);
   }
 
   #mark(id: number, act: 'drop' | 'duplicate' | 'delay'): void {
-    const message = this.#stage.wires.mark(id, act);
+    const message = this.#context.wires.mark(id, act);
     if (message === null) return;
     const done = { drop: 'dropped', duplicate: 'duplicated', delay: 'delayed by 1.5 s' }[act];
     const { from, to, text } = message;
-    this.#stage.tell(
+    this.#context.tell(
       from,
       'fault',
       `a message from n${from} to n${to} is ${done}: “${short(text)}”`,
@@ -225,20 +221,20 @@ export class Acts {
   }
 
   #add(id: number): void {
-    if (id < 1 || id > MOST) return;
+    if (id < 1 || id > MAX_NODES) return;
     if (this.#member(id) !== undefined) {
       this.#admin('add', id);
       return;
     }
-    this.#stage.tell(id, 'member', `n${id} starts and asks to join as a learner`);
-    this.#stage.join(id);
+    this.#context.tell(id, 'member', `n${id} starts and asks to join as a learner`);
+    this.#context.join(id);
   }
 
   #admin(op: 'add' | 'promote' | 'remove' | 'transfer', id: number): void {
-    const asked = this.#stage.members.find(({ serving, inside }) => {
+    const asked = this.#context.members.find(({ serving, inside }) => {
       return serving && inside!.replica.raft.role === 'leader';
     });
-    const member = asked ?? this.#stage.members.find(({ serving }) => serving);
+    const member = asked ?? this.#context.members.find(({ serving }) => serving);
     if (member === undefined) return;
     const request = adminRequest(op, id);
     const what = {
@@ -247,15 +243,15 @@ export class Acts {
       remove: `remove n${id} from the cluster`,
       transfer: `transfer leadership to n${id}`,
     }[op];
-    this.#stage.tell(id, 'member', what);
+    this.#context.tell(id, 'member', what);
     member.service!.admin(request, ADMIN_MS, (error) => {
-      if (error) this.#stage.tell(id, 'member', `${what}: ${error.code}: ${error.message}`);
-      else this.#stage.tell(id, 'member', `${what}: done`);
+      if (error) this.#context.tell(id, 'member', `${what}: ${error.code}: ${error.message}`);
+      else this.#context.tell(id, 'member', `${what}: done`);
     });
   }
 
   #member(id: number): Member | undefined {
-    return this.#stage.members.find((member) => member.id === id);
+    return this.#context.members.find((member) => member.id === id);
   }
 }
 
@@ -272,7 +268,7 @@ function adminRequest(op: 'add' | 'promote' | 'remove' | 'transfer', id: number)
   }
 }
 
-function driftWords(ppm: number): string {
+function describeDrift(ppm: number): string {
   if (ppm === 0) return 'has an accurate clock again';
   if (ppm >= 1_000_000) return `has a clock that runs ${ppm / 1_000_000 + 1} times as fast`;
   return `has a clock that runs ${ppm / 10_000} % fast`;

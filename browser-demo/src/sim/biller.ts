@@ -1,4 +1,7 @@
-/** A program inside a node of the demo: it waits for a lock, and writes an invoice every so often while it believes that it holds it. */
+/**
+ * An example program on a node. It waits for a lock, then writes invoices for as long as it
+ * believes that it holds the lock.
+ */
 import { holding } from '../../../src/modules/locks/held.ts';
 import { ACQUIRE, RENEW, TURN } from '../../../src/modules/locks/operations.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
@@ -7,44 +10,44 @@ import type { CommandOutcome } from '../../../src/wire/result.ts';
 import type { Member } from './member.ts';
 import { type BillerView, LEASE_MS } from './protocol.ts';
 
-/** The key of the lock. */
 export const KEY = 'billing';
 const STEP_MS = 700;
-/** Who was refused stays so for long enough to be seen. */
+/** How long a rejection stays visible before the biller retries. */
 const REFUSED_MS = 4000;
 const TIMEOUT_MS = 10_000;
 const TABLE =
   'CREATE TABLE IF NOT EXISTS invoices (id INTEGER PRIMARY KEY, token INTEGER, node TEXT)';
 
-/** Whom a biller tells. */
 export interface BillerHost {
   now(): number;
   acknowledged(index: number): void;
   refused(view: BillerView): void;
 }
 
-/** One for each life of a node. Its timers are the node's: it is paused with it, and dies with it. */
+/** One per node process. It uses the node's timers, so it pauses and stops with the node. */
 export class Biller {
   view: BillerView;
   readonly service: NodeService;
   readonly #member: Member;
-  readonly #host: BillerHost;
+  readonly #deps: BillerHost;
 
-  constructor(member: Member, host: BillerHost, afterMs: number) {
+  constructor(member: Member, deps: BillerHost, afterMs: number) {
     this.view = { node: member.id, token: 0, state: 'waits', renewed: 0 };
     this.service = member.service!;
     this.#member = member;
-    this.#host = host;
+    this.#deps = deps;
     this.#after(afterMs, () => this.#write({ op: 'execute', sql: TABLE }, () => this.#acquire()));
   }
 
   #acquire(): void {
     const params = [KEY, LEASE_MS, 1, `n${this.view.node}`];
-    this.#write({ op: 'call', code: ACQUIRE.code, params }, (outcome) => this.#placed(outcome));
+    this.#write({ op: 'call', code: ACQUIRE.code, params }, (outcome) =>
+      this.#onLockResult(outcome),
+    );
   }
 
-  /** Goes on from an answer that says where it stands in the line. */
-  #placed(outcome: CommandOutcome): void {
+  /** Handles the result of an acquire or renew: works if it holds the lock, and otherwise waits. */
+  #onLockResult(outcome: CommandOutcome): void {
     if (!outcome.ok || outcome.result.type !== 'statement') {
       this.#after(STEP_MS, () => this.#acquire());
       return;
@@ -54,7 +57,7 @@ export class Biller {
       ...this.view,
       token,
       state: holds ? 'holds' : 'waits',
-      renewed: this.#host.now(),
+      renewed: this.#deps.now(),
     };
     if (holds) this.#work();
     else {
@@ -65,7 +68,7 @@ export class Biller {
         minIndex: outcome.index,
       };
       this.service.query({ ...turn, consistency: 'session', timeoutMs: TIMEOUT_MS }, () =>
-        this.#renew((renewed) => this.#placed(renewed)),
+        this.#renew((renewed) => this.#onLockResult(renewed)),
       );
     }
   }
@@ -81,12 +84,12 @@ export class Biller {
         this.#after(STEP_MS, () => this.#work());
       else {
         this.view = { ...this.view, state: 'refused' };
-        this.#host.refused(this.view);
+        this.#deps.refused(this.view);
         this.#after(REFUSED_MS, () => this.#acquire());
       }
     });
     this.#renew(({ ok }) => {
-      if (ok) this.view = { ...this.view, renewed: this.#host.now() };
+      if (ok) this.view = { ...this.view, renewed: this.#deps.now() };
     });
   }
 
@@ -98,7 +101,7 @@ export class Biller {
     this.service.write(
       { operation: (out) => writeOperation(out, operation), timeoutMs: TIMEOUT_MS },
       (outcome) => {
-        if (outcome.ok) this.#host.acknowledged(outcome.index);
+        if (outcome.ok) this.#deps.acknowledged(outcome.index);
         done(outcome);
       },
     );

@@ -1,4 +1,4 @@
-/** The demo's lock and live query: which nodes run a biller, and what is shown and told of them. */
+/** The lock and live query example: starts the billers and reports their state. */
 import { LIST } from '../../../src/modules/locks/operations.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import { Biller, type BillerHost, KEY } from './biller.ts';
@@ -7,11 +7,10 @@ import { LiveRows } from './live-rows.ts';
 import type { Member } from './member.ts';
 import type { BillingView, EventKind } from './protocol.ts';
 
-const LOOK_MS = 20;
-/** Billers begin one after the other, so that their order in the line is known. */
-const APART_MS = 500;
+const POLL_MS = 20;
+/** Billers start staggered, so that their order in the lock's queue is predictable. */
+const STAGGER_MS = 500;
 
-/** The run that they are in. */
 export interface BillingStage {
   readonly world: VirtualWorld;
   readonly members: readonly Member[];
@@ -20,56 +19,56 @@ export interface BillingStage {
   tell(node: number, kind: EventKind, text: string): void;
 }
 
-/** Runs from its making on. */
+/** Starts on construction. */
 export class Billing {
-  readonly #stage: BillingStage;
-  readonly #host: BillerHost;
+  readonly #context: BillingStage;
+  readonly #billerDeps: BillerHost;
   readonly #members: readonly Member[];
   readonly #billers = new Map<Member, Biller>();
   readonly #live: LiveRows;
-  /** The lock as of the newest entry that any node has applied. */
+  /** The lock's state at the highest index that any node has applied. */
   #lock = { index: 0, token: 0, owner: '' };
   #shown = '';
 
-  /** The last of `nodes` runs the live query, the others a biller each. */
-  constructor(stage: BillingStage, nodes: readonly number[]) {
-    const { world, members, checker } = stage;
-    this.#stage = stage;
+  /** The last of `nodes` runs the live query. The others each run a biller. */
+  constructor(context: BillingStage, nodes: readonly number[]) {
+    const { world, members, checker } = context;
+    this.#context = context;
     this.#members = members.filter(({ id }) => nodes.slice(0, -1).includes(id));
     this.#live = new LiveRows(world, members, nodes.at(-1)!);
-    this.#host = {
+    this.#billerDeps = {
       now: () => world.nowMs,
       acknowledged: (index) => checker.acknowledged(index),
       refused: ({ node, token }) =>
-        stage.tell(
+        context.tell(
           node,
           'fault',
           `n${node} writes with the stale fencing token ${token} and is rejected: LOCK_LOST`,
         ),
     };
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
-    for (const [place, member] of this.#members.entries()) {
+  #poll(): void {
+    for (const [position, member] of this.#members.entries()) {
       if (!member.serving || this.#billers.get(member)?.service === member.service) continue;
-      this.#billers.set(member, new Biller(member, this.#host, place * APART_MS));
+      this.#billers.set(member, new Biller(member, this.#billerDeps, position * STAGGER_MS));
     }
     const billers = Array.from(this.#billers.values(), ({ view }) => view);
-    // With the first token the table is there.
+    // The invoices table exists once the first fencing token is issued.
     if (this.#lock.index > 0 || billers.some(({ token }) => token > 0)) {
       this.#readLock();
       this.#live.look();
     }
     const view = { token: this.#lock.token, billers, live: this.#live.view };
     const shown = JSON.stringify(view);
-    if (shown !== this.#shown) this.#stage.billed(view);
+    if (shown !== this.#shown) this.#context.billed(view);
     this.#shown = shown;
-    this.#stage.world.after(LOOK_MS, () => this.#look());
+    this.#context.world.after(POLL_MS, () => this.#poll());
   }
 
   #readLock(): void {
-    const { members, tell } = this.#stage;
+    const { members, tell } = this.#context;
     for (const { live, inside } of members) {
       const machine = inside?.replica.stateMachine;
       const before = this.#lock;

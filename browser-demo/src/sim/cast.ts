@@ -1,22 +1,20 @@
 /**
- * Which node a scenario of the demo means by the leader, or by the first and second of the others. A scenario names
- * nodes by what they are when it first names them, since a seed decides who that is; from then on a part stays with its
- * node.
+ * Node aliases for scenarios, such as `LEADER` and `FIRST`. The seed decides which node leads, so
+ * aliases are resolved on first use. They then stay bound to their nodes.
  */
 import type { Member } from './member.ts';
 import type { Input } from './protocol.ts';
 
-/** The node that leads when the part is first named. */
+/** The node that leads when an alias is first used. */
 export const LEADER = -1;
-/** The four others, in the order of their numbers. */
+/** The other four nodes, by ascending id. */
 export const FIRST = -2;
 export const SECOND = -3;
 export const THIRD = -4;
 export const FOURTH = -5;
-/** Whoever leads each time that it is named. */
+/** The current leader, resolved on every use. */
 export const WHO_LEADS = -6;
 
-/** The parts of one run. */
 export class Cast {
   #leader = 0;
   readonly #members: () => readonly Member[];
@@ -25,7 +23,7 @@ export class Cast {
     this.#members = members;
   }
 
-  /** An input with numbers of nodes for parts. */
+  /** Replaces the aliases in an input with node ids. */
   resolve(input: Input): Input {
     if ('node' in input) return { ...input, node: this.#node(input.node) };
     if ('from' in input) {
@@ -37,21 +35,20 @@ export class Cast {
     return input;
   }
 
-  /** The numbers of the four others. */
   others(): number[] {
-    return [FIRST, SECOND, THIRD, FOURTH].map((part) => this.#node(part));
+    return [FIRST, SECOND, THIRD, FOURTH].map((alias) => this.#node(alias));
   }
 
-  #node(part: number): number {
-    if (part >= 0) return part;
-    if (part === WHO_LEADS) return this.#leading();
+  #node(alias: number): number {
+    if (alias >= 0) return alias;
+    if (alias === WHO_LEADS) return this.#leading();
     if (this.#leader === 0) this.#leader = this.#leading();
-    if (part === LEADER) return this.#leader;
+    if (alias === LEADER) return this.#leader;
     const others = this.#members().filter(({ id }) => id !== this.#leader);
-    return others[FIRST - part]?.id ?? 0;
+    return others[FIRST - alias]?.id ?? 0;
   }
 
-  /** The leader of the newest term; without any the first node. */
+  /** The leader with the highest term, or node 1 if there is no leader. */
   #leading(): number {
     let found: Member | null = null;
     for (const member of this.#members()) {

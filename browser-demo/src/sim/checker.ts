@@ -1,7 +1,4 @@
-/**
- * How the demo checks the rules of consensus at every step: one leader per term, equal logs and states, nothing
- * acknowledged lost, reads linearizable.
- */
+/** Checks the consensus invariants in `NAMES` at every simulation step. */
 import type { Entry } from '../../../src/wire/entry.ts';
 import type { Member } from './member.ts';
 import type { CheckView } from './protocol.ts';
@@ -24,35 +21,35 @@ function self(member: Member): number {
   return member.inside!.self;
 }
 
-/** Watches a run. */
 export class Checker {
   readonly #broken = ['', '', '', '', ''];
   readonly #leaders = new Map<number, number>();
-  /** Checksum of each entry that anybody wrote, by `index/term`. */
+  /** The checksum of each entry written by any node, by `index/term`. */
   readonly #written = new Map<string, Stored>();
-  /** Terms of what is committed; the position is the index. */
+  /** The term of each committed entry, by index. */
   readonly #committed: number[] = [0];
-  /** How far each replica's commits were looked at. */
+  /** The commit index up to which each replica has been checked. */
   readonly #seen = new Map<number, number>();
   readonly #hashes = new Map<number, { readonly hash: string; readonly node: number }>();
-  /** The index at which each replica's state was compared last. */
-  readonly #lookedAt = new Map<number, number>();
+  /** The index of each replica's last hash comparison. */
+  readonly #comparedAt = new Map<number, number>();
   #acknowledged = 0;
-  /** The newest term in which anybody had led by then: what was acknowledged was committed in it or before. */
+  /**
+   * The highest leader term at that acknowledgement. The entry committed in this term or earlier.
+   */
   #acknowledgedIn = 0;
   #newestTerm = 0;
   #acknowledgedCount = 0;
   #equalAt = 0;
   #reads = 0;
-  /** The newest index that a linearizable answer has shown. */
-  #shown = 0;
+  /** The highest index seen by an acknowledged write or a linearizable read. */
+  #visibleIndex = 0;
 
-  /** A member begins another life: its commits are looked at again. */
+  /** Called when a node starts, so that its commits are checked again. */
   opened(member: Member): void {
     this.#seen.delete(member.id);
   }
 
-  /** Somebody speaks as leader of a term. */
   leads(term: number, node: number): void {
     const other = this.#leaders.get(term) ?? node;
     this.#newestTerm = Math.max(this.#newestTerm, term);
@@ -71,43 +68,42 @@ export class Checker {
     }
   }
 
-  /** A write was answered. */
   acknowledged(index: number): void {
     if (index > this.#acknowledged) {
       this.#acknowledged = index;
       this.#acknowledgedIn = this.#newestTerm;
     }
-    this.#shown = Math.max(this.#shown, index);
+    this.#visibleIndex = Math.max(this.#visibleIndex, index);
     this.#acknowledgedCount++;
   }
 
-  /** What a linearizable read that starts now must show at least. */
+  /** The lowest index that a linearizable read may return if it starts now. */
   get floor(): number {
-    return this.#shown;
+    return this.#visibleIndex;
   }
 
   read(index: number, floor: number, node: number): void {
     this.#reads++;
-    this.#shown = Math.max(this.#shown, index);
+    this.#visibleIndex = Math.max(this.#visibleIndex, index);
     if (index < floor) this.#break(4, `n${node} read at index ${index} after ${floor} was visible`);
   }
 
   look(members: readonly Member[]): void {
-    for (const member of members) if (member.live) this.#lookAt(member);
-    for (const member of members) if (member.live) this.#complete(member);
+    for (const member of members) if (member.live) this.#checkMember(member);
+    for (const member of members) if (member.live) this.#checkCompleteness(member);
   }
 
-  #lookAt(member: Member): void {
+  #checkMember(member: Member): void {
     const { replica, self } = member.inside!;
     const { raft } = replica;
     if (raft.role === 'leader') this.leads(raft.term, member.id);
     const from = Math.max(this.#seen.get(self) ?? 0, raft.firstIndex - 1);
-    if (raft.commit > from) this.#commits(member, from);
+    if (raft.commit > from) this.#checkCommits(member, from);
     this.#seen.set(self, raft.commit);
-    this.#state(member);
+    this.#checkHash(member);
   }
 
-  #commits(member: Member, from: number): void {
+  #checkCommits(member: Member, from: number): void {
     const { raft } = member.inside!.replica;
     for (let index = from + 1; index <= raft.commit; index++) {
       const term = raft.termAt(index);
@@ -120,8 +116,11 @@ export class Checker {
     }
   }
 
-  /** Whoever leads since then holds what was acknowledged; a leader that was cut off before may not know of it. */
-  #complete(member: Member): void {
+  /**
+   * Leader completeness: later leaders must have the acknowledged entry. A partitioned leader of an
+   * earlier term is exempt.
+   */
+  #checkCompleteness(member: Member): void {
     const { raft } = member.inside!.replica;
     const index = this.#acknowledged;
     if (raft.role !== 'leader' || raft.term < this.#acknowledgedIn) return;
@@ -130,10 +129,10 @@ export class Checker {
     this.#break(2, `n${member.id} is the leader but lacks entry ${index}`);
   }
 
-  #state(member: Member): void {
+  #checkHash(member: Member): void {
     const { index } = member.inside!.replica.stateMachine.applied;
-    if (index === 0 || this.#lookedAt.get(self(member)) === index) return;
-    this.#lookedAt.set(self(member), index);
+    if (index === 0 || this.#comparedAt.get(self(member)) === index) return;
+    this.#comparedAt.set(self(member), index);
     const { hash } = member.service!.databaseHash();
     const known = this.#hashes.get(index);
     if (known === undefined) {

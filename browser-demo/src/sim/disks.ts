@@ -1,15 +1,13 @@
-/** What can be done to the disk of a demo's node: put a copy aside, put it back, flip a bit. */
+/** Disk faults: copy a disk, restore the copy, or flip a bit. */
 import type { MemoryFolder } from '../../../src/storage/memory-folder.ts';
 
-/** A folder on a virtual disk. */
 export type DiskFolder = MemoryFolder;
 
-/** The files of a disk. */
 export function copyDisk(folder: DiskFolder): ReadonlyMap<string, Uint8Array> {
   return new Map(folder.list().map((name) => [name, folder.contentOf(name)]));
 }
 
-/** Writes the files to an empty disk. */
+/** The disk must be empty. */
 export function restoreDisk(folder: DiskFolder, files: ReadonlyMap<string, Uint8Array>): void {
   for (const [name, bytes] of files) {
     const file = folder.open(name, { create: true });
@@ -20,7 +18,7 @@ export function restoreDisk(folder: DiskFolder, files: ReadonlyMap<string, Uint8
   folder.syncFolder();
 }
 
-/** Flips a bit in the middle of the log; says where, null without a log. */
+/** Flips a bit in the middle of the log. Returns the position, or null if there is no log. */
 export function flipBit(folder: DiskFolder): string | null {
   for (const name of folder.list().filter((file) => file.endsWith('.seg'))) {
     const content = folder.contentOf(name);
@@ -28,7 +26,7 @@ export function flipBit(folder: DiskFolder): string | null {
     while (end > 0 && content[end - 1] === 0) end--;
     if (end === 0) continue;
     const at = Math.floor(end / 2);
-    // Rot is of what is on the medium.
+    // Sync first, because corruption applies to durable data.
     const file = folder.open(name, { create: false });
     file.sync();
     file.close();

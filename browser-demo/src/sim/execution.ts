@@ -1,14 +1,13 @@
-/** One execution of a run of the demo: a simulated world that has got to some moment of it. */
+/** One execution of a run: a simulation and its position in the run's inputs. */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { TimedInput } from './protocol.ts';
 import { Recorder } from './recorder.ts';
 import { Simulation } from './simulation.ts';
 
-/** A world, and how many of the run's inputs it has seen. */
 export class Execution {
   readonly recorder: Recorder = new Recorder();
   readonly simulation: Simulation;
-  /** Inputs already done. */
+  /** The number of inputs applied. */
   done = 0;
 
   constructor(seed: string, engine: Engine) {
@@ -19,13 +18,13 @@ export class Execution {
     return this.simulation.now;
   }
 
-  /** Lets a millisecond pass, after what was done at its beginning. Returns whether anything happened. */
+  /** Applies the due inputs, then advances 1 ms. Returns whether anything happened. */
   millisecond(inputs: readonly TimedInput[]): boolean {
     this.doDue(inputs);
     return this.simulation.advance();
   }
 
-  /** Does what was done at this moment, or before. */
+  /** Applies the inputs up to and including the current time. */
   doDue(inputs: readonly TimedInput[]): void {
     for (;;) {
       const next = inputs[this.done];

@@ -1,4 +1,4 @@
-/** The demo's live query: where it runs, and when it moves to another node. */
+/** The example's live query. It moves to another node when its node fails. */
 import { Differences } from '../../../src/client/live/differences.ts';
 import type { NodeService, QueryResult } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
@@ -10,16 +10,16 @@ import { LIVE_SQL, type LiveRowView, type LiveView } from './protocol.ts';
 import { valueText } from './statements.ts';
 
 const WAIT_MS = 2000;
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 
-/** A follower outside the nodes. */
+/** A subscriber outside the cluster. */
 export class LiveRows {
   view: LiveView;
   readonly #world: VirtualWorld;
   readonly #members: readonly Member[];
   readonly #differences = new Differences(['token'], badRequest);
-  /** Whose answer is awaited. */
-  #asked: { readonly member: Member; readonly service: NodeService } | null = null;
+  /** The target of the pending request. */
+  #pending: { readonly member: Member; readonly service: NodeService } | null = null;
   #notBefore = 0;
   /** The node to try first. */
   #next: number;
@@ -31,46 +31,46 @@ export class LiveRows {
     this.#next = node;
   }
 
-  /** Asks for news, unless a node that runs is being asked. */
+  /** Polls for changes, unless a request to a running node is pending. */
   look(): void {
-    const asked = this.#asked;
-    if (asked?.member.serving && asked.member.service === asked.service) return;
+    const pending = this.#pending;
+    if (pending?.member.serving && pending.member.service === pending.service) return;
     if (this.#world.nowMs < this.#notBefore) return;
     const serving = this.#members.filter((member) => member.serving);
     const member = serving.find(({ id }) => id >= this.#next) ?? serving[0];
-    if (member) this.#ask(member);
+    if (member) this.#request(member);
     else this.view = { ...this.view, error: 'no node is running' };
   }
 
-  #ask(member: Member): void {
-    const asked = { member, service: member.service! };
-    this.#asked = asked;
+  #request(member: Member): void {
+    const pending = { member, service: member.service! };
+    this.#pending = pending;
     this.#next = member.id;
     const params = [LIVE_SQL, Uint8Array.of(PARAMS_NONE), this.#differences.version, WAIT_MS];
     const fresh = { consistency: { maxLagMs: WAIT_MS }, minIndex: this.view.index };
-    asked.service.query(
+    pending.service.query(
       { sql: LIVE, call: true, params, ...fresh, timeoutMs: 2 * WAIT_MS },
-      (error, answer) => {
-        if (this.#asked !== asked) return;
-        this.#asked = null;
-        if (answer)
+      (error, result) => {
+        if (this.#pending !== pending) return;
+        this.#pending = null;
+        if (result)
           this.view = {
             node: member.id,
-            index: answer.index,
-            rows: this.#rowsAfter(answer),
+            index: result.index,
+            rows: this.#rowsAfter(result),
             error: '',
           };
         else {
           this.view = { ...this.view, error: `n${member.id}: ${error!.message}` };
-          this.#notBefore = this.#world.nowMs + AGAIN_MS;
+          this.#notBefore = this.#world.nowMs + RETRY_MS;
           if (error!.retryable) this.#next++;
         }
       },
     );
   }
 
-  #rowsAfter(answer: QueryResult): readonly LiveRowView[] {
-    const steps = this.#differences.take(answer);
+  #rowsAfter(result: QueryResult): readonly LiveRowView[] {
+    const steps = this.#differences.take(result);
     let step = steps.next();
     while (!step.done) step = steps.next();
     if (step.value === null) return this.view.rows;

@@ -1,7 +1,4 @@
-/**
- * One node of the demo, the product's own on a simulated process: its heartbeats, elections and syncs, which are slower
- * than by default.
- */
+/** A real Quorlite node on a simulated process. */
 import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
@@ -20,76 +17,74 @@ import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeRole, NodeState, NodeView } from './protocol.ts';
 import type { Wires } from './wires.ts';
 
-/** Slower than the product's defaults, as the wires are longer. */
+/** Longer than the product's defaults, to match the demo's network latency. */
 const HEARTBEAT_MS = 300;
 const ELECTION_MS = 1500;
-/** So many entries of a log are shown. */
-const LANE = 64;
+/** The number of recent log entries shown. */
+const RECENT_ENTRIES = 64;
 const SEGMENT_BYTES = 64 * 1024;
 const SYNC_MS: readonly [number, number] = [6, 14];
 
-/** What a member tells of itself. */
 export interface MemberEvents {
   written(member: Member, entries: readonly Entry[]): void;
   logged(member: Member, event: string, fields: { readonly [name: string]: unknown }): void;
   opened(member: Member): void;
 }
 
-/** What all members share. */
 export interface MemberSurroundings {
   readonly engine: Engine;
   readonly wires: Wires;
   readonly events: MemberEvents;
 }
 
-/** A node, dead or alive. */
+/** Outlives restarts of its node. */
 export class Member {
   readonly id: number;
   readonly process: VirtualProcess;
   service: NodeService | null = null;
   inside: NodeInside | null = null;
-  /** Why it could not start, '' when it could. */
+  /** The startup error, or ''. */
   refused = '';
   durable = 0;
-  /** Files of its disk at some moment. */
+  /** A saved copy of the disk. */
   copy: ReadonlyMap<string, Uint8Array> | null = null;
   readonly #configured: readonly number[];
-  readonly #surroundings: MemberSurroundings;
+  readonly #deps: MemberSurroundings;
   #termsKey = '';
   #terms: readonly number[] = [];
   #hash = '';
   #hashAt = -1;
-  /** The log of the life before, as far as it was synced: it lies on the disk. */
-  #left: Pick<NodeView, 'commit' | 'last' | 'terms'> = NO_LOG;
+  /** The log that the previous process left on disk. */
+  #logOnDisk: Pick<NodeView, 'commit' | 'last' | 'terms'> = NO_LOG;
 
   constructor(
     id: number,
     configured: readonly number[],
-    surroundings: MemberSurroundings,
+    deps: MemberSurroundings,
     create: (name: string, main: (runtime: VirtualProcess) => void) => VirtualProcess,
   ) {
     this.id = id;
     this.#configured = configured;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
     this.process = create(`n${id}`, (runtime) => this.#main(runtime));
     this.process.disk.syncMs = SYNC_MS;
   }
 
-  /** Running, with the node of this life. */
+  /** The process is alive and its node has not failed. */
   get live(): boolean {
     return this.process.alive && this.inside !== null && this.inside.failure === null;
   }
 
-  /** The same, and not paused. */
+  /** Live and not paused. */
   get serving(): boolean {
     return this.live && !this.process.paused;
   }
 
-  /** Forgets the node of a life that ended. */
+  /** Releases the node after its process has stopped. */
   ended(): void {
     if (this.inside !== null) {
       const { raft } = this.inside.replica;
-      this.#left = { commit: raft.commit, last: raft.lastIndex, terms: this.#termsOf(raft) };
+      this.#logOnDisk = { commit: raft.commit, last: raft.lastIndex, terms: this.#termsOf(raft) };
     }
     this.service = null;
     this.inside = null;
@@ -100,7 +95,7 @@ export class Member {
 
   #main(runtime: VirtualProcess): void {
     this.ended();
-    const { wires, events, engine } = this.#surroundings;
+    const { wires, events, engine } = this.#deps;
     const { platform } = runtime;
     const folder = runtime.folder('data');
     folder.lock();
@@ -122,13 +117,13 @@ export class Member {
       entropy: platform.entropy,
       segmentBytes: SEGMENT_BYTES,
     });
-    const founder = this.#configured.includes(this.id) && this.id <= 5;
+    const isInitialVoter = this.#configured.includes(this.id) && this.id <= 5;
     const opened = openInspectedNode({
       node: this.id,
       url: urlOf(this.id),
       nodes: new Map(this.#configured.map((id) => [id, urlOf(id)])),
-      role: founder ? 'voter' : 'learner',
-      expectExisting: !founder,
+      role: isInitialVoter ? 'voter' : 'learner',
+      expectExisting: !isInitialVoter,
       foundWith: null,
       heartbeatMs: HEARTBEAT_MS,
       electionMs: ELECTION_MS,
@@ -151,7 +146,7 @@ export class Member {
     events.opened(this);
   }
 
-  /** The log, and what is written and synced in it. */
+  /** Wraps the log store to track written and synced entries. */
   #watched(log: LogStore): LogStore {
     return {
       open: () => log.open(),
@@ -161,7 +156,7 @@ export class Member {
         const first = entries[0]?.index ?? 0;
         if (first > 0) {
           this.durable = Math.min(this.durable, first - 1);
-          this.#surroundings.events.written(this, entries);
+          this.#deps.events.written(this, entries);
         }
         log.append(write, (error) => {
           if (!error && last > 0) this.durable = Math.max(this.durable, last);
@@ -184,7 +179,7 @@ export class Member {
 
   #logger(): Logger {
     const log = (event: string, fields: object = {}): void => {
-      this.#surroundings.events.logged(this, event, fields as { [name: string]: unknown });
+      this.#deps.events.logged(this, event, fields as { [name: string]: unknown });
     };
     return { debug: () => {}, info: log, warn: log, error: log };
   }
@@ -196,7 +191,7 @@ export class Member {
     return this.process.paused ? 'paused' : 'running';
   }
 
-  /** How much of its patience is used up, 0 to 255; a leader has none. */
+  /** The elapsed part of the election timeout, 0 to 255. It is 0 for leaders and non-voters. */
   arc(): number {
     if (!this.live) return 0;
     const { raft } = this.inside!.replica;
@@ -205,14 +200,17 @@ export class Member {
     return Math.round(Math.min(1, Math.max(0, part)) * 255);
   }
 
-  /** Terms of the newest entries; a term writes an index only once, so few numbers tell whether they are the same. */
+  /**
+   * The terms of the recent entries. By log matching, the index range and last term suffice as a
+   * cache key.
+   */
   #termsOf(raft: Raft): readonly number[] {
     const { firstIndex, lastIndex } = raft;
     const lastTerm = raft.termAt(lastIndex) ?? 0;
     const key = `${firstIndex} ${lastIndex} ${lastTerm}`;
     if (key === this.#termsKey) return this.#terms;
     const terms: number[] = [];
-    for (let i = Math.max(firstIndex, lastIndex - LANE + 1); i <= lastIndex; i++) {
+    for (let i = Math.max(firstIndex, lastIndex - RECENT_ENTRIES + 1); i <= lastIndex; i++) {
       const term = raft.termAt(i) ?? 0;
       if (terms[terms.length - 1] !== term) terms.push(i, term);
     }
@@ -240,8 +238,8 @@ export class Member {
     };
     const { inside, service } = this;
     if (inside === null || service === null) {
-      const last = Math.min(this.#left.last, this.durable);
-      return { ...base, ...NOTHING, ...this.#left, last, durable: last, why: this.refused };
+      const last = Math.min(this.#logOnDisk.last, this.durable);
+      return { ...base, ...NOTHING, ...this.#logOnDisk, last, durable: last, why: this.refused };
     }
     const { raft } = inside.replica;
     const { members } = raft.membership;
@@ -281,7 +279,6 @@ function roleOf(inside: NodeInside): NodeRole {
   return raft.role === 'follower' ? 'follower' : 'candidate';
 }
 
-/** Where a node of the demo listens. */
 export function urlOf(id: number): string {
   return `http://n${id}:4001`;
 }

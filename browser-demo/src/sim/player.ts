@@ -1,40 +1,39 @@
-/** Plays a run of the demo: keeps its inputs, lets its time pass, and forks it when somebody acts in its past. */
+/** Plays a run: stores its inputs, advances time, and forks the run on an input in the past. */
 import type { Engine } from '../../../wasm/engine.ts';
 import { Execution } from './execution.ts';
 import type { Input, News, Run, TimedInput } from './protocol.ts';
 import type { Simulation } from './simulation.ts';
 import { Understudies, type Waiting } from './understudies.ts';
 
-/** The first leader must be there by then, virtual milliseconds. */
+/** Time limit for the first election, in virtual ms. */
 const BOOT_MS = 30_000;
-/** A step runs until something happens, at most so long. */
+/** Time limit for a step, which otherwise runs until the next event. */
 const STEP_MS = 1000;
-const NOBODY: Waiting = { most: 0, apart: Number.POSITIVE_INFINITY };
-/** Milliseconds between two words on how far an execution has got. */
-const WORD_MS = 500;
+const NO_STANDBYS: Waiting = { most: 0, apart: Number.POSITIVE_INFINITY };
+/** Interval between progress reports, in virtual ms. */
+const PROGRESS_MS = 500;
 
-/** Called now and then while a run is executed again, with the moment that it has got to. */
+/** Called periodically during a replay, with the virtual time reached. */
 export type Progress = (now: number) => void;
 
-/** A player. */
 export class Player {
   playing = false;
   readonly #seed: string;
   #inputs: TimedInput[];
   #execution: Execution;
-  readonly #understudies: Understudies;
+  readonly #standbys: Understudies;
   #inputsChanged = true;
-  #lookAtChecks = true;
-  /** The page knows the tables as of this index; -1 when it knows none. */
+  #checksChanged = true;
+  /** The index of the schema last sent to the page, or -1. */
   #schemaAt = -1;
 
-  /** @param waiting Whether worlds wait in the past; none by default. */
-  constructor(engine: Engine, run: Run, waiting: Waiting = NOBODY) {
+  /** @param waiting Options for standby executions. There are none by default. */
+  constructor(engine: Engine, run: Run, waiting: Waiting = NO_STANDBYS) {
     this.#seed = run.seed;
     this.#inputs = [...run.inputs];
     const create = (): Execution => new Execution(run.seed, engine);
     this.#execution = create();
-    this.#understudies = new Understudies(create, waiting);
+    this.#standbys = new Understudies(create, waiting);
   }
 
   get now(): number {
@@ -45,16 +44,16 @@ export class Player {
     return { seed: this.#seed, inputs: this.#inputs };
   }
 
-  /** Moments at which worlds wait, in case somebody acts behind them. */
+  /** The times at which standby executions are parked. */
   get waiting(): readonly number[] {
-    return this.#understudies.moments;
+    return this.#standbys.moments;
   }
 
   get simulation(): Simulation {
     return this.#execution.simulation;
   }
 
-  /** Runs until somebody leads, or to a moment. */
+  /** Runs to `until`, or to the first leader if `until` is null. */
   boot(until: number | null, progress: Progress = () => {}): void {
     if (until === null) {
       while (!this.simulation.led && this.now < BOOT_MS) this.#millisecond();
@@ -65,25 +64,25 @@ export class Player {
     this.simulation.picture();
   }
 
-  /** Lets so many milliseconds pass, or as many as `goOn` grants. */
-  forward(ms: number, goOn: () => boolean = () => true): void {
+  /** Advances by `ms`, or until `shouldContinue` returns false. */
+  forward(ms: number, shouldContinue: () => boolean = () => true): void {
     for (let i = 0; i < ms; i++) {
       this.#millisecond();
-      if (i % 4 === 3 && !goOn()) return;
+      if (i % 4 === 3 && !shouldContinue()) return;
     }
   }
 
-  /** Spends idle time on acts in the past that may come. */
-  rehearse(goOn: () => boolean): void {
-    this.#understudies.rehearse(this.#inputs, goOn);
+  /** Uses idle time to advance standby executions. */
+  rehearse(shouldContinue: () => boolean): void {
+    this.#standbys.rehearse(this.#inputs, shouldContinue);
   }
 
-  /** Somebody looks at a moment of the past, and may act there. */
+  /** Hints that the visitor is viewing `at` and may fork the run there. */
   look(at: number): void {
-    this.#understudies.focus(at);
+    this.#standbys.focus(at);
   }
 
-  /** Until the next thing happens. */
+  /** Advances to the next message or event. */
   step(): void {
     let passed = 0;
     do {
@@ -99,18 +98,18 @@ export class Player {
   }
 
   #millisecond(): void {
-    if (this.#execution.millisecond(this.#inputs)) this.#lookAtChecks = true;
-    this.#understudies.watch(this.now, this.simulation.messages);
+    if (this.#execution.millisecond(this.#inputs)) this.#checksChanged = true;
+    this.#standbys.watch(this.now, this.simulation.messages);
   }
 
   #run(until: number, progress: Progress): void {
     while (this.now < until) {
       this.#millisecond();
-      if (this.now % WORD_MS === 0) progress(this.now);
+      if (this.now % PROGRESS_MS === 0) progress(this.now);
     }
   }
 
-  /** Does something at a moment; what was recorded behind it is forgotten. Returns whether it was in the past. */
+  /** Applies an input at `at` and discards later inputs. Returns whether `at` was in the past. */
   act(at: number, input: Input, progress: Progress = () => {}): boolean {
     const moment = Math.max(0, Math.min(Math.floor(at), this.now));
     const past = moment < this.now;
@@ -123,26 +122,26 @@ export class Player {
     return past;
   }
 
-  /** Executes the same run again up to a moment. */
+  /** Replays the run up to `moment`. */
   #rewind(moment: number, progress: Progress): void {
     this.#inputs = this.#inputs.filter((input) => input.at <= moment);
-    this.#execution = this.#understudies.take(moment);
+    this.#execution = this.#standbys.take(moment);
     const { recorder, simulation } = this.#execution;
-    this.#lookAtChecks = true;
+    this.#checksChanged = true;
     this.#schemaAt = -1;
     recorder.off = true;
     this.#run(moment, progress);
-    // What came at this very moment is done before what comes now.
+    // Existing inputs at this exact time precede the new one.
     this.#execution.doDue(this.#inputs);
     recorder.off = false;
     simulation.picture();
   }
 
-  /** What the page does not know yet. */
+  /** Returns the changes since the previous call. */
   news(): News {
-    const checks = this.#lookAtChecks ? this.simulation.checks() : null;
+    const checks = this.#checksChanged ? this.simulation.checks() : null;
     const inputs = this.#inputsChanged ? this.#inputs : null;
-    this.#lookAtChecks = false;
+    this.#checksChanged = false;
     this.#inputsChanged = false;
     return {
       type: 'news',

@@ -1,12 +1,8 @@
-/**
- * What the demo's page and its worker say to each other, what a run is made of, and how many rows of an answer are
- * shown.
- */
+/** The messages between the demo page and its worker, and the types of a run. */
 
-/** How fresh a read in the page may be asked to be. */
 export type ReadLevel = 'linearizable' | 'session' | 'stale';
 
-/** What a visitor does to the cluster. Nodes and messages go by number; nodes also by their part, see `cast.ts`. */
+/** An action on the cluster. A node is given by id or by alias (`node-aliases.ts`). */
 export type Input =
   | { readonly type: 'sql'; readonly node: number; readonly sql: string; readonly level: ReadLevel }
   | {
@@ -29,106 +25,101 @@ export type Input =
   | { readonly type: 'load'; readonly perSecond: number }
   | { readonly type: 'chaos'; readonly on: boolean };
 
-/** An input and when it came, whole virtual milliseconds. */
+/** `at` is in whole virtual ms. */
 export interface TimedInput {
   readonly at: number;
   readonly input: Input;
 }
 
-/** Everything that a run follows from. */
+/** The seed and inputs fully determine a run. */
 export interface Run {
   readonly seed: string;
   readonly inputs: readonly TimedInput[];
 }
 
-/** What a node is at a moment. */
 export type NodeState = 'running' | 'paused' | 'dead' | 'failed';
-/** Its part in consensus. */
 export type NodeRole = 'leader' | 'follower' | 'candidate' | 'learner' | 'joining' | 'removed';
 
-/** A node as it is shown. */
 export interface NodeView {
   readonly id: number;
   readonly state: NodeState;
   readonly role: NodeRole;
   readonly term: number;
-  /** Number of the leader that it follows, 0 when it knows none. */
+  /** The id of the known leader, or 0. */
   readonly leader: number;
   readonly commit: number;
   readonly applied: number;
-  /** Newest entry that is synced on its disk. */
+  /** The last synced index. */
   readonly durable: number;
   readonly last: number;
-  /** Terms of the newest entries, where they begin: index and term in turn, ascending. */
+  /**
+   * The term changes in the recent entries, as flattened (first index, term) pairs in ascending
+   * order.
+   */
   readonly terms: readonly number[];
-  /** Hash of its database, 16 hexadecimal digits, '' when unknown. */
+  /** The database hash as 16 hex digits, or '' if unknown. */
   readonly hash: string;
   readonly syncMs: number;
-  /** Why it does not serve, '' when it does. */
+  /** The reason that the node is not serving, or ''. */
   readonly why: string;
-  /** Whether a copy of its disk lies beside. */
+  /** Whether a copy of its disk has been saved. */
   readonly copied: boolean;
 }
 
-/** Of an answer with more rows only so many come to the page. */
+/** Maximum number of result rows sent to the page. */
 export const ROWS_SHOWN = 200;
 
-/** How long the lease of a biller is, milliseconds. */
 export const LEASE_MS = 3000;
-/** What the live query follows. */
 export const LIVE_SQL =
   'SELECT token, node, count(*) AS sent FROM invoices GROUP BY token ORDER BY token DESC LIMIT 3';
 
-/** A program inside a node that wants the lock, as it sees itself. */
+/** A biller's own view of its state, which may be stale. */
 export interface BillerView {
   readonly node: number;
-  /** 0 before the first. */
+  /** The fencing token, or 0 before the first. */
   readonly token: number;
-  /** `refused`: it wrote without the lock. */
+  /** `refused`: a write was rejected because the lock was lost. */
   readonly state: 'waits' | 'holds' | 'refused';
-  /** When its lease was last renewed. */
+  /** The time of the last lease renewal. */
   readonly renewed: number;
 }
 
-/** A row of the live query, and what happened to it last. */
+/** A live query row with its last change. */
 export interface LiveRowView {
   readonly values: readonly string[];
   readonly how: 'added' | 'changed';
   readonly at: number;
 }
 
-/** A live query as its follower has it. */
 export interface LiveView {
-  /** Where it runs. */
   readonly node: number;
   readonly index: number;
   readonly rows: readonly LiveRowView[];
-  /** Why it is not up to date, '' when it is. */
+  /** The reason that the result is out of date, or ''. */
   readonly error: string;
 }
 
-/** Three billers, their lock, and a live query of what they write. */
 export interface BillingView {
-  /** The token that holds the lock, as the cluster knows it; 0 for none. */
+  /** The holder's fencing token according to the cluster, or 0. */
   readonly token: number;
   readonly billers: readonly BillerView[];
   readonly live: LiveView;
 }
 
-/** A moment. */
+/** The cluster's state at one time, as a delta from the previous frame. */
 export interface Frame {
   readonly at: number;
-  /** By node, ascending; null where nothing but the arc changed since the frame before. */
+  /** By ascending node id. Null for a node that is unchanged. */
   readonly nodes: readonly (NodeView | null)[];
-  /** How much of each node's patience is used up, 0 to 255. */
+  /** The elapsed part of each node's election timeout, 0 to 255. */
   readonly arcs: readonly number[];
-  /** Directions through which nothing gets, `from * 16 + to`; null as before. */
+  /** Blocked links, as `from * 16 + to`. Null if unchanged. */
   readonly cuts: readonly number[] | null;
-  /** Absent as before. */
+  /** Absent if unchanged. */
   readonly billing?: BillingView | undefined;
 }
 
-/** What a message is about, for its colour and size. */
+/** Determines a message's colour and size. */
 export type MessageKind =
   | 'append'
   | 'heartbeat'
@@ -138,32 +129,28 @@ export type MessageKind =
   | 'snapshot'
   | 'link';
 
-/** A message on its way. */
 export interface MessageView {
   readonly id: number;
   readonly from: number;
   readonly to: number;
   readonly kind: MessageKind;
-  /** What it says, in words. */
   readonly text: string;
   readonly term: number;
   readonly bytes: number;
   readonly sent: number;
-  /** When it should arrive. */
+  /** The expected arrival time. */
   readonly due: number;
 }
 
-/** How a message's way ended. */
+/** The delivery or loss of a message. */
 export interface ArrivalView {
   readonly id: number;
   readonly at: number;
   readonly lost: boolean;
 }
 
-/** What an event is about: a filter and a colour. */
 export type EventKind = 'role' | 'vote' | 'fault' | 'sql' | 'member' | 'disk' | 'check';
 
-/** Something that happened, in words. */
 export interface EventView {
   readonly id: number;
   readonly at: number;
@@ -173,7 +160,6 @@ export interface EventView {
   readonly text: string;
 }
 
-/** What an entry of the log is. */
 export interface EntryView {
   readonly index: number;
   readonly term: number;
@@ -181,33 +167,32 @@ export interface EntryView {
   readonly bytes: number;
 }
 
-/** A statement that was run, or still runs. */
+/** A statement and its result. */
 export interface AnswerView {
   readonly id: number;
   readonly node: number;
   readonly sql: string;
   readonly level: ReadLevel;
   readonly asked: number;
-  /** Null while it runs. */
+  /** The completion time, or null while the statement runs. */
   readonly answered: number | null;
   readonly index: number;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly string[])[];
   readonly rowsAffected: number | null;
   readonly error: string;
-  /** Why it took as long as it did. */
+  /** An explanation of the statement's latency. */
   readonly why: string;
 }
 
-/** A rule that is checked at every step. */
+/** The state of an invariant. */
 export interface CheckView {
   readonly name: string;
-  /** '' while it holds, else what broke it. */
+  /** The violation, or ''. */
   readonly broken: string;
   readonly detail: string;
 }
 
-/** News from the worker. */
 export type News =
   | {
       readonly type: 'news';
@@ -221,27 +206,25 @@ export type News =
       readonly answers: readonly AnswerView[];
       readonly checks: readonly CheckView[] | null;
       readonly inputs: readonly TimedInput[] | null;
-      /** Tables and their columns; null as before. */
+      /** Column names by table. Null if unchanged. */
       readonly schema: Record<string, string[]> | null;
       readonly load: number;
       readonly chaos: boolean;
     }
-  /** What came behind `at` has not happened any more. */
+  /** Everything after `at` was discarded. */
   | { readonly type: 'forked'; readonly at: number; readonly tookMs: number }
-  /** A run is executed again and has got to `at` on its way to `goal`. */
+  /** A replay towards `goal` has reached `at`. */
   | { readonly type: 'progress'; readonly at: number; readonly goal: number }
   | { readonly type: 'started'; readonly seed: string; readonly bootMs: number }
   | { readonly type: 'export'; readonly name: string; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: 'failed'; readonly message: string };
 
-/** What the page asks of the worker. */
 export type Ask =
   | {
       readonly type: 'start';
       readonly run: Run;
-      /** Where to stop and show; null plays on from the first leader. */
+      /** The time at which to pause. With null, playback starts at the first leader. */
       readonly until: number | null;
-      /** The hot half. */
       readonly sqlite: WebAssembly.Module;
       readonly trampolines: WebAssembly.Module;
     }
@@ -249,7 +232,7 @@ export type Ask =
   | { readonly type: 'play'; readonly on: boolean }
   | { readonly type: 'rate'; readonly rate: number }
   | { readonly type: 'step' }
-  /** A moment of the past is shown. */
+  /** The page is displaying a past time. */
   | { readonly type: 'look'; readonly at: number }
   | { readonly type: 'act'; readonly at: number; readonly input: Input }
   | { readonly type: 'export'; readonly node: number };

@@ -1,4 +1,4 @@
-/** What happened in the demo, as the page shows it: kept until the page takes it. */
+/** Buffers frames, messages and events until they are sent to the page. */
 import type { Entry } from '../../../src/wire/entry.ts';
 import type { Member } from './member.ts';
 import type {
@@ -15,7 +15,7 @@ import type {
 import type { Travelling } from './wires.ts';
 import { cutShort, entryText, isDefinition } from './words.ts';
 
-/** A run's recorder. While it is `off`, a run that was recorded before is only repeated. */
+/** `off` is set while replaying a part of the run that is already recorded. */
 export class Recorder {
   off = false;
   frames: Frame[] = [];
@@ -24,9 +24,9 @@ export class Recorder {
   events: EventView[] = [];
   entries: EntryView[] = [];
   answers: AnswerView[] = [];
-  /** Newest entry that may have changed tables. */
+  /** The last index that may have changed the schema. */
   definedAt = 0;
-  /** Goes into the next picture. */
+  /** Included in the next frame. */
   billing: BillingView | undefined;
   #views = new Map<number, NodeView>();
   #cuts = '';
@@ -64,7 +64,7 @@ export class Recorder {
     this.entries.push({ index, term, text: cutShort(text), bytes: bytes.length });
   }
 
-  /** Takes a picture, if it differs from the last one. */
+  /** Records a frame if anything changed. With `whole`, always records the complete state. */
   frame(at: number, members: readonly Member[], cuts: readonly number[], whole: boolean): void {
     if (this.off) return;
     const { billing } = this;
@@ -88,7 +88,7 @@ export class Recorder {
     this.frames.push({ at, nodes, arcs, cuts: cut ? cuts : null, billing });
   }
 
-  /** Everything since the last time. */
+  /** Returns and clears the buffers. */
   take(): {
     frames: Frame[];
     messages: MessageView[];

@@ -1,24 +1,19 @@
-/**
- * The demo's ready-made situations (split vote, slow disks, a bit rots): each is a seed and inputs, and so the same run
- * every time.
- */
+/** Scripted scenarios. Each has a fixed seed and inputs, so it always runs the same way. */
 import { FIRST, FOURTH, LEADER, SECOND, THIRD, WHO_LEADS } from './cast.ts';
 import type { Input, Run, TimedInput } from './protocol.ts';
 
-/** A situation to look at. */
 export interface Scenario {
-  /** Also its seed. */
+  /** Also the seed. */
   readonly name: string;
-  /** What to watch, in a sentence or two. */
+  /** The description shown to the visitor. */
   readonly watch: string;
   readonly inputs: readonly TimedInput[];
-  /** By then what it shows has happened, milliseconds. */
+  /** The time at which the scenario is finished, in virtual ms. */
   readonly over: number;
 }
 
 const ALL = [LEADER, FIRST, SECOND, THIRD, FOURTH];
 
-/** At a time in seconds, all of these. */
 function at(seconds: number, ...inputs: readonly Input[]): TimedInput[] {
   return inputs.map((input) => ({ at: Math.round(seconds * 1000), input }));
 }
@@ -40,7 +35,7 @@ function load(perSecond: number): Input {
   return { type: 'load', perSecond };
 }
 
-/** All of them, in the order of the menu. */
+/** In menu order. */
 export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'a lock and a live query',
@@ -198,7 +193,6 @@ export const SCENARIOS: readonly Scenario[] = [
   },
 ];
 
-/** The run that shows a scenario. */
 export function runOf({ name, inputs }: Scenario): Run {
   return { seed: name, inputs };
 }

@@ -1,7 +1,4 @@
-/**
- * How a run of the demo begins: five nodes of the product in a simulated world, their first table; and how often a
- * picture of them is taken.
- */
+/** A five-node cluster in a virtual world, with an initial table and periodic frames. */
 import type { VirtualProcess, VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../../../src/runtime/virtual/world.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
@@ -15,22 +12,21 @@ import type { Recorder } from './recorder.ts';
 import { readSchema } from './schema.ts';
 import { Wires } from './wires.ts';
 
-/** Nodes that found the cluster. */
 export const FOUNDERS: readonly number[] = [1, 2, 3, 4, 5];
-/** A picture is taken so often, milliseconds. */
+/** Interval between frames. */
 const FRAME_MS = 20;
 const ADMIN_MS = 8000;
-/** How long a statement waits for the table that the first leader makes. */
-const FURNISH_MS = 1000;
+/** How long a statement waits for the initial table. */
+const SCHEMA_WAIT_MS = 1000;
 
-/** Clocks begin at midnight: the time of a row is that of the run. */
+/** Clocks start at midnight, so that a row's timestamp equals the run's elapsed time. */
 const WALL_MS = Date.UTC(2000, 0, 1);
 
 const SCHEMA = `CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL,
     at TEXT NOT NULL DEFAULT CURRENT_TIME);
   INSERT INTO notes (text) VALUES ('five nodes, one database'), ('kill the leader: this row stays')`;
 
-/** A run. The same seed and inputs give the same one. */
+/** Deterministic: the same seed and inputs produce the same run. */
 export class Simulation {
   readonly world: VirtualWorld;
   readonly members: Member[] = [];
@@ -40,12 +36,11 @@ export class Simulation {
   readonly #narrator: Narrator;
   readonly #engine: Engine;
   readonly #cuts = new Set<number>();
-  /** What is done to the world: there once something is. */
-  #acts: Acts | null = null;
-  /** Whole milliseconds that have passed. */
+  /** Created on the first input. */
+  #actions: Acts | null = null;
   #now = 0;
   #happened = true;
-  #furnished: 'no' | 'asked' | 'yes' = 'no';
+  #schemaCreated: 'no' | 'asked' | 'yes' = 'no';
 
   constructor(seed: string, engine: Engine, recorder: Recorder) {
     this.#engine = engine;
@@ -54,9 +49,9 @@ export class Simulation {
       wallMs: WALL_MS,
       onError: (process, error) => this.#crashed(process, error),
     });
-    const tell = (node: number, kind: EventKind, text: string): void =>
-      this.#tell(node, kind, text);
-    this.#narrator = new Narrator(() => this.members, tell);
+    const report = (node: number, kind: EventKind, text: string): void =>
+      this.#report(node, kind, text);
+    this.#narrator = new Narrator(() => this.members, report);
     this.#wires = new Wires(this.world, {
       sent: (message) => {
         recorder.sent(message);
@@ -71,35 +66,34 @@ export class Simulation {
     for (const id of FOUNDERS) this.#create(id, FOUNDERS);
   }
 
-  /** Whole virtual milliseconds since the beginning. */
+  /** Whole virtual ms since the start. */
   get now(): number {
     return this.#now;
   }
 
-  /** Messages that have been sent: what a run costs goes by them. */
+  /** The number of messages sent, which approximates the cost of a replay. */
   get messages(): number {
     return this.#wires.count;
   }
 
-  /** Whether there is a leader. */
   get led(): boolean {
     return this.members.some(({ inside }) => inside?.replica.raft.role === 'leader');
   }
 
-  /** Writes a second that clients send by themselves. */
+  /** Background writes per second. */
   get load(): number {
-    return this.#acts?.workload.perSecond ?? 0;
+    return this.#actions?.workload.perSecond ?? 0;
   }
 
   get chaos(): boolean {
-    return this.#acts?.workload.chaos ?? false;
+    return this.#actions?.workload.chaos ?? false;
   }
 
   get cuts(): number[] {
     return [...this.#cuts].sort((a, b) => a - b);
   }
 
-  /** Lets a millisecond pass. Returns whether anything happened. */
+  /** Advances 1 ms. Returns whether anything happened. */
   advance(): boolean {
     this.#happened = false;
     this.world.run(1);
@@ -107,7 +101,7 @@ export class Simulation {
     const happened = this.#happened;
     if (happened) {
       this.checker.look(this.members);
-      if (this.#furnished === 'no') this.#furnish();
+      if (this.#schemaCreated === 'no') this.#createSchema();
     }
     if (this.#now % FRAME_MS === 0) {
       this.#recorder.frame(this.#now, this.members, this.cuts, this.#now % 5000 === 0);
@@ -115,17 +109,17 @@ export class Simulation {
     return happened;
   }
 
-  /** Takes a picture now, whatever changed. */
+  /** Records a complete frame. */
   picture(): void {
     this.#recorder.frame(this.#now, this.members, this.cuts, true);
   }
 
   checks(): CheckView[] {
-    const bank = this.#acts?.workload.check() ?? null;
+    const bank = this.#actions?.workload.check() ?? null;
     return bank === null ? this.checker.views() : [...this.checker.views(), bank];
   }
 
-  /** Tables and columns as of `index` or newer; null when no node that serves has got there. */
+  /** The schema at `index` or later, or null if no serving node has applied `index`. */
   schema(index: number): Record<string, string[]> | null {
     const member = this.members.find(
       ({ serving, inside }) =>
@@ -134,7 +128,7 @@ export class Simulation {
     return member === undefined ? null : readSchema(member.inside!.replica.stateMachine);
   }
 
-  /** The database of a node as a file. */
+  /** Returns a node's database as a SQLite file. */
   export(node: number): Uint8Array<ArrayBuffer> | null {
     const service = this.#member(node)?.service;
     if (!service) return null;
@@ -149,18 +143,18 @@ export class Simulation {
     return out;
   }
 
-  /** The visitor, or chaos, does something. What cannot be done now is not done. */
+  /** Ignores an input that is not applicable in the current state. */
   act(input: Input, waitedMs: number = 0): void {
-    if (input.type === 'sql' && this.#furnished !== 'yes' && waitedMs < FURNISH_MS) {
+    if (input.type === 'sql' && this.#schemaCreated !== 'yes' && waitedMs < SCHEMA_WAIT_MS) {
       this.world.after(FRAME_MS, () => this.act(input, waitedMs + FRAME_MS));
       return;
     }
-    this.#acts ??= this.#stage();
-    this.#acts.do(input);
+    this.#actions ??= this.#createActions();
+    this.#actions.do(input);
     this.picture();
   }
 
-  #stage(): Acts {
+  #createActions(): Acts {
     return new Acts({
       world: this.world,
       members: this.members,
@@ -172,7 +166,7 @@ export class Simulation {
       die: (member, how) => this.#die(member, how),
       billed: (view) => (this.#recorder.billing = view),
       answered: (answer) => this.#recorder.answer(answer),
-      tell: (node, kind, text) => this.#tell(node, kind, text),
+      tell: (node, kind, text) => this.#report(node, kind, text),
     });
   }
 
@@ -203,25 +197,25 @@ export class Simulation {
     this.members.push(member);
   }
 
-  /** An error left a node: it is over, as a process would be. */
+  /** An uncaught error stops the node, as it would a real process. */
   #crashed(process: VirtualProcess, error: unknown): void {
     const member = this.members.find((one) => one.process === process);
     const message = error instanceof Error ? error.message : String(error);
     if (member === undefined) throw error;
     this.#die(member, () => process.kill());
     member.refused = message;
-    this.#tell(member.id, 'disk', `n${member.id} refuses to start: ${message}`);
+    this.#report(member.id, 'disk', `n${member.id} refuses to start: ${message}`);
   }
 
   #member(id: number): Member | undefined {
     return this.members.find((member) => member.id === id);
   }
 
-  /** The first leader gets a table to play with. */
-  #furnish(): void {
+  /** Creates the initial table through the first leader. */
+  #createSchema(): void {
     const leader = this.members.find(({ serving, service }) => serving && service!.readiness().ok);
     if (leader?.inside?.replica.raft.role !== 'leader') return;
-    this.#furnished = 'asked';
+    this.#schemaCreated = 'asked';
     const operation = { op: 'batch', sql: SCHEMA, atomic: true } as const;
     const request = {
       operation: (out: Parameters<typeof writeOperation>[0]) => writeOperation(out, operation),
@@ -229,11 +223,11 @@ export class Simulation {
     };
     leader.service!.write(request, (outcome) => {
       if (outcome.ok) this.checker.acknowledged(outcome.index);
-      this.#furnished = outcome.ok ? 'yes' : 'no';
+      this.#schemaCreated = outcome.ok ? 'yes' : 'no';
     });
   }
 
-  #tell(node: number, kind: EventKind, text: string): void {
+  #report(node: number, kind: EventKind, text: string): void {
     this.#recorder.event(this.world.nowMs, node, kind, text);
   }
 }

@@ -1,4 +1,4 @@
-/** How the demo runs a visitor's statements and changes of counters, and how long it waits for an answer. */
+/** Runs the visitor's SQL statements and counter commands. */
 
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { type CounterChange, counterCall, GET } from '../../../src/modules/counters/operations.ts';
@@ -15,35 +15,32 @@ import type { Member } from './member.ts';
 import { type AnswerView, type ReadLevel, ROWS_SHOWN } from './protocol.ts';
 
 const TIMEOUT_MS = 4000;
-/** As in the shell. */
+/** The same syntax as in the CLI shell. */
 const COUNTER = /^\s*\.counter\b/;
 
-/** Where a run's statements report to. */
 export interface StatementsHost {
   now(): number;
   readonly checker: Checker;
   answered(answer: AnswerView): void;
 }
 
-/** The statements of one run. */
 export class Statements {
-  readonly #host: StatementsHost;
+  readonly #deps: StatementsHost;
   #last = 0;
-  /** Index of the visitor's newest write: what `session` reads must show. */
+  /** The index of the visitor's last write, which `session` reads must include. */
   #session = 0;
 
-  constructor(host: StatementsHost) {
-    this.#host = host;
+  constructor(deps: StatementsHost) {
+    this.#deps = deps;
   }
 
-  /** Runs a text on a node. */
   run(member: Member, sql: string, level: ReadLevel): void {
     const answer: AnswerView = {
       id: ++this.#last,
       node: member.id,
       sql,
       level,
-      asked: this.#host.now(),
+      asked: this.#deps.now(),
       answered: null,
       index: 0,
       columns: [],
@@ -52,7 +49,7 @@ export class Statements {
       error: '',
       why: '',
     };
-    this.#host.answered(answer);
+    this.#deps.answered(answer);
     const { service } = member;
     if (service === null || !member.live) {
       this.#end(answer, { error: `n${member.id} is down: run it on another node` });
@@ -63,9 +60,10 @@ export class Statements {
       return;
     }
     const split = splitStatements(sql);
-    const texts = split.rest === '' ? split.statements : [...split.statements, split.rest];
-    if (texts.length === 1 && mayRead(texts[0]!)) this.#read(service, member, answer, { sql });
-    else this.#write(service, member, answer, operationOf(texts, sql));
+    const statements = split.rest === '' ? split.statements : [...split.statements, split.rest];
+    if (statements.length === 1 && mayRead(statements[0]!))
+      this.#read(service, member, answer, { sql });
+    else this.#write(service, member, answer, operationOf(statements, sql));
   }
 
   #count(service: NodeService, member: Member, answer: AnswerView): void {
@@ -91,12 +89,12 @@ export class Statements {
     answer: AnswerView,
     asked: Pick<QueryRequest, 'sql' | 'call' | 'params'>,
   ): void {
-    const { floor } = this.#host.checker;
+    const { floor } = this.#deps.checker;
     const { level, sql } = answer;
     const minIndex = level === 'session' ? this.#session : undefined;
     const request = { ...asked, consistency: level, timeoutMs: TIMEOUT_MS, minIndex };
     service.query(request, (error, result) => {
-      // A statement that begins like a read and writes, such as `WITH … INSERT`.
+      // The statement starts like a read but writes, such as `WITH … INSERT`.
       if (error?.code === 'SQL_READ_ONLY') {
         this.#write(service, member, answer, { op: 'execute', sql });
       } else if (error) this.#end(answer, { error: errorText(error) });
@@ -106,7 +104,7 @@ export class Statements {
 
   #shown(member: Member, answer: AnswerView, result: QueryResult, floor: number): void {
     const { id } = member;
-    if (answer.level === 'linearizable') this.#host.checker.read(result.index, floor, id);
+    if (answer.level === 'linearizable') this.#deps.checker.read(result.index, floor, id);
     const leads = member.inside?.replica.raft.role === 'leader';
     const lag = result.lagMs === null ? 'an unknown time' : `at most ${Math.ceil(result.lagMs)} ms`;
     const why = {
@@ -139,7 +137,7 @@ export class Statements {
       return;
     }
     const { index, result } = outcome;
-    this.#host.checker.acknowledged(index);
+    this.#deps.checker.acknowledged(index);
     this.#session = Math.max(this.#session, index);
     const leads = member.inside?.replica.raft.role === 'leader';
     const way = leads ? `n${member.id} is the leader` : `n${member.id} forwarded it to the leader`;
@@ -157,14 +155,14 @@ export class Statements {
   }
 
   #end(answer: AnswerView, end: Partial<AnswerView>): void {
-    this.#host.answered({ ...answer, ...end, answered: this.#host.now() });
+    this.#deps.answered({ ...answer, ...end, answered: this.#deps.now() });
   }
 }
 
-/** One statement, or a text of several that stays together. */
-function operationOf(texts: readonly string[], sql: string): Operation {
-  return texts.length === 1
-    ? { op: 'execute', sql: texts[0]! }
+/** Several statements run as one atomic batch. */
+function operationOf(statements: readonly string[], sql: string): Operation {
+  return statements.length === 1
+    ? { op: 'execute', sql: statements[0]! }
     : { op: 'batch', sql, atomic: true };
 }
 
@@ -184,7 +182,6 @@ function errorText(error: QuorliteError): string {
   return `${error.code}: ${error.message}${fate}`;
 }
 
-/** A value as it is shown. */
 export function valueText(value: SqlValue): string {
   if (value === null) return 'NULL';
   if (value instanceof Uint8Array) {

@@ -1,36 +1,34 @@
 /**
- * Why acting in the past of the demo goes quickly: executions of the same run wait at moments of its past. A world
- * cannot be copied, so who acts in the past needs one that is executed again from the beginning; one that got half of
- * the way in idle moments has half of the work left.
+ * Standby executions, which speed up forking a run in the past. A simulation cannot be copied, so a
+ * fork needs a replay from the start. Standbys replay in idle time and park at earlier times, so
+ * that a fork replays only from the nearest one.
  *
- * They wait where the run has cost equal amounts of work, counted in messages, which is what time goes into. When there
- * are too many such moments, they wait at every second one, then at every third.
+ * They park at marks of equal replay cost, measured in messages. If there are more marks than
+ * standbys, every nth mark is used.
  */
 import type { Execution } from './execution.ts';
 import type { TimedInput } from './protocol.ts';
 
-/** How worlds wait. */
 export interface Waiting {
-  /** So many there may be beside the one that is shown. */
+  /** Maximum number of standbys. */
   readonly most: number;
-  /** Messages between two moments at which they wait. */
+  /** Messages between two marks. */
   readonly apart: number;
 }
 
-/** Milliseconds between two looks at the clock. */
+/** Virtual ms to advance between checks of the time budget. */
 const SLICE_MS = 8;
 
-/** See the file's comment. */
 export class Understudies {
   readonly #create: () => Execution;
   readonly #options: Waiting;
-  /** Moments at which another `apart` messages had been sent. */
+  /** The times at which another `apart` messages had been sent. */
   #marks: number[] = [];
-  /** By moment, ascending. */
-  #waiting: Execution[] = [];
-  /** The one that is on its way, and to which moment. */
-  #growing: { readonly execution: Execution; readonly goal: number } | null = null;
-  /** The moment that somebody looks at: who is of use there goes first. */
+  /** Parked executions, in time order. */
+  #parked: Execution[] = [];
+  /** The execution being advanced, and its target time. */
+  #advancing: { readonly execution: Execution; readonly goal: number } | null = null;
+  /** The time that the visitor is viewing. The standby before it has priority. */
   #focus = Number.POSITIVE_INFINITY;
 
   constructor(create: () => Execution, options: Waiting) {
@@ -38,41 +36,40 @@ export class Understudies {
     this.#options = options;
   }
 
-  /** Moments at which somebody waits. */
   get moments(): number[] {
-    return this.#waiting.map(({ now }) => now);
+    return this.#parked.map(({ now }) => now);
   }
 
-  /** Takes notice of how far the run has got. */
+  /** Adds marks as the run advances. */
   watch(now: number, messages: number): void {
     if (messages >= (this.#marks.length + 1) * this.#options.apart) this.#marks.push(now);
   }
 
-  /** Somebody looks at a moment, and may act there. */
+  /** Prioritizes the nearest missing standby at or before `moment`. */
   focus(moment: number): void {
     this.#focus = moment;
-    if (this.#growing === null || this.#growing.goal <= moment) return;
-    const { execution } = this.#growing;
+    if (this.#advancing === null || this.#advancing.goal <= moment) return;
+    const { execution } = this.#advancing;
     const goal = this.#missing().findLast((one) => one <= moment && one >= execution.now);
-    if (goal !== undefined) this.#growing = { execution, goal };
+    if (goal !== undefined) this.#advancing = { execution, goal };
   }
 
-  /** Spends idle time, as long as `goOn` grants it; the run's inputs so far are given. */
-  rehearse(inputs: readonly TimedInput[], goOn: () => boolean): void {
-    while (goOn()) {
-      this.#growing ??= this.#next();
-      if (this.#growing === null) return;
-      const { execution, goal } = this.#growing;
+  /** Advances standbys while `shouldContinue` returns true. */
+  rehearse(inputs: readonly TimedInput[], shouldContinue: () => boolean): void {
+    while (shouldContinue()) {
+      this.#advancing ??= this.#next();
+      if (this.#advancing === null) return;
+      const { execution, goal } = this.#advancing;
       const until = Math.min(goal, execution.now + SLICE_MS);
       while (execution.now < until) execution.millisecond(inputs);
       if (execution.now < goal) continue;
-      this.#growing = null;
-      this.#waiting.push(execution);
-      this.#waiting.sort((a, b) => a.now - b.now);
+      this.#advancing = null;
+      this.#parked.push(execution);
+      this.#parked.sort((a, b) => a.now - b.now);
     }
   }
 
-  /** Where somebody should wait, by how many there may be. */
+  /** The marks that should have a standby. */
   #wanted(): number[] {
     if (this.#options.most === 0) return [];
     const stride = Math.ceil(this.#marks.length / this.#options.most);
@@ -84,10 +81,10 @@ export class Understudies {
     return this.#wanted().filter((moment) => !there.has(moment));
   }
 
-  /** Sends one to the newest moment without any, or to the newest before the one that is looked at. */
+  /** Starts an execution towards the latest missing mark, preferring marks up to the focus. */
   #next(): { readonly execution: Execution; readonly goal: number } | null {
     const wanted = this.#wanted();
-    this.#waiting = this.#waiting.filter(({ now }) => wanted.includes(now));
+    this.#parked = this.#parked.filter(({ now }) => wanted.includes(now));
     const missing = this.#missing();
     const goal = missing.findLast((moment) => moment <= this.#focus) ?? missing[missing.length - 1];
     if (goal === undefined) return null;
@@ -97,16 +94,16 @@ export class Understudies {
   }
 
   /**
-   * The one that has got nearest to a moment of the past, or a new one. The run is another from there on: who went
-   * further is of no use any more.
+   * Returns the latest execution at or before `moment`, or a new one. Discards later ones, because
+   * the run forks at `moment`.
    */
   take(moment: number): Execution {
-    const all = [...this.#waiting, ...(this.#growing === null ? [] : [this.#growing.execution])];
-    this.#growing = null;
+    const all = [...this.#parked, ...(this.#advancing === null ? [] : [this.#advancing.execution])];
+    this.#advancing = null;
     this.#focus = Number.POSITIVE_INFINITY;
     const before = all.filter(({ now }) => now <= moment).sort((a, b) => a.now - b.now);
     const taken = before.pop();
-    this.#waiting = before;
+    this.#parked = before;
     this.#marks = this.#marks.filter((mark) => mark <= moment);
     return taken ?? this.#create();
   }

@@ -1,15 +1,16 @@
-/** How long messages between the demo's nodes are on their way, and what dropping, doubling or delaying one does. */
+/**
+ * Wraps the simulated network to track messages, add latency, and drop, duplicate or delay them.
+ */
 import type { Dialer, Link, LinkEvents } from '../../../src/platform/links.ts';
 import type { VirtualRuntime, VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { ArrivalView } from './protocol.ts';
 import { type Said, said } from './words.ts';
 
-/** How long a message is on its way, milliseconds; a long path makes it visible. */
+/** Long enough to watch a message travel. */
 export const LATENCY_MS: readonly [number, number] = [28, 62];
 const DELAY_MS = 1500;
 
-/** A message on its way. */
 export interface Travelling extends Said {
   readonly id: number;
   readonly from: number;
@@ -19,20 +20,18 @@ export interface Travelling extends Said {
   readonly due: number;
 }
 
-/** Who is told. */
 export interface WireEvents {
   sent(message: Travelling): void;
   ended(arrival: ArrivalView): void;
-  /** It is about to be taken in. */
+  /** Called just before delivery. */
   taken(message: Travelling): void;
 }
 
-/** The wires of one world. */
 export class Wires {
   readonly #world: VirtualWorld;
   readonly #random: Random;
   readonly #events: WireEvents;
-  readonly #travelling = new Map<Uint8Array, Travelling>();
+  readonly #inFlight = new Map<Uint8Array, Travelling>();
   readonly #marks = new Map<number, 'drop' | 'duplicate' | 'delay'>();
   #last = 0;
   #count = 0;
@@ -43,14 +42,14 @@ export class Wires {
     this.#events = events;
   }
 
-  /** How many messages have been sent, those without a word included. */
+  /** The number of messages sent, including those that are not displayed. */
   get count(): number {
     return this.#count;
   }
 
-  /** What shall happen to a message that is on its way; false when it is not. */
+  /** Schedules a fault for a message in flight. Returns null if the message is not in flight. */
   mark(id: number, act: 'drop' | 'duplicate' | 'delay'): Travelling | null {
-    for (const message of this.#travelling.values()) {
+    for (const message of this.#inFlight.values()) {
       if (message.id !== id) continue;
       this.#marks.set(id, act);
       if (act === 'drop') this.#events.ended({ id, at: this.#world.nowMs, lost: true });
@@ -59,16 +58,15 @@ export class Wires {
     return null;
   }
 
-  /** A process died: what it had not sent, or was to get, is lost. */
+  /** Marks all messages in flight to a stopped node as lost. */
   died(node: number): void {
-    for (const [bytes, message] of this.#travelling) {
+    for (const [bytes, message] of this.#inFlight) {
       if (message.to !== node) continue;
-      this.#travelling.delete(bytes);
+      this.#inFlight.delete(bytes);
       this.#events.ended({ id: message.id, at: this.#world.nowMs, lost: true });
     }
   }
 
-  /** A node's way to dial others. */
   dialer(self: number, inner: Dialer): Dialer {
     return {
       dial: (url, events) => {
@@ -78,7 +76,6 @@ export class Wires {
     };
   }
 
-  /** Lets others dial a node. */
   listen(
     self: number,
     runtime: VirtualRuntime,
@@ -102,7 +99,8 @@ export class Wires {
       },
       close: (reason) => {
         link.close(reason);
-        // This end takes nothing in any more: what does not come soon, on another connection, never does.
+        // This end no longer receives. Messages to it that have not arrived within the maximum
+        // latency, on another connection, are lost.
         const now = this.#world.nowMs;
         this.#world.after(LATENCY_MS[1], () => this.#closed(to, from, now));
       },
@@ -113,12 +111,20 @@ export class Wires {
     this.#count++;
     const latency = this.#random.between(LATENCY_MS[0] * 1000, LATENCY_MS[1] * 1000) / 1000;
     this.#world.network.setPath(`n${from}`, `n${to}`, { latencyMs: [latency, latency] });
-    const words = said(bytes);
-    if (words === null) return;
+    const description = said(bytes);
+    if (description === null) return;
     const sent = this.#world.nowMs;
     const id = ++this.#last;
-    const message = { ...words, id, from, to, bytes: bytes.length, sent, due: sent + latency };
-    this.#travelling.set(bytes, message);
+    const message = {
+      ...description,
+      id,
+      from,
+      to,
+      bytes: bytes.length,
+      sent,
+      due: sent + latency,
+    };
+    this.#inFlight.set(bytes, message);
     this.#events.sent(message);
   }
 
@@ -136,17 +142,17 @@ export class Wires {
     };
   }
 
-  /** What was sent until then, and is still on its way, is lost. */
+  /** Marks messages in flight that were sent up to `until` as lost. */
   #closed(from: number, to: number, until = this.#world.nowMs): void {
-    for (const [bytes, message] of this.#travelling) {
+    for (const [bytes, message] of this.#inFlight) {
       if (message.from !== from || message.to !== to || message.sent > until) continue;
-      this.#travelling.delete(bytes);
+      this.#inFlight.delete(bytes);
       this.#events.ended({ id: message.id, at: this.#world.nowMs, lost: true });
     }
   }
 
   #arrived(bytes: Uint8Array, events: LinkEvents): void {
-    const message = this.#travelling.get(bytes);
+    const message = this.#inFlight.get(bytes);
     if (message === undefined) {
       events.message(bytes);
       return;
@@ -154,28 +160,28 @@ export class Wires {
     const act = this.#marks.get(message.id);
     this.#marks.delete(message.id);
     if (act === 'delay') {
-      this.#world.after(DELAY_MS, () => this.#late(bytes, events));
+      this.#world.after(DELAY_MS, () => this.#deliverDelayed(bytes, events));
       return;
     }
-    this.#travelling.delete(bytes);
+    this.#inFlight.delete(bytes);
     if (act === 'drop') return;
-    this.#take(message, bytes, events);
-    // Nobody keeps a view of a message that was taken in twice.
-    if (act === 'duplicate') this.#take(message, bytes.slice(), events);
+    this.#deliver(message, bytes, events);
+    // Deliver a copy, because the receiver may retain a view of the bytes.
+    if (act === 'duplicate') this.#deliver(message, bytes.slice(), events);
   }
 
-  #late(bytes: Uint8Array, events: LinkEvents): void {
-    const message = this.#travelling.get(bytes);
+  #deliverDelayed(bytes: Uint8Array, events: LinkEvents): void {
+    const message = this.#inFlight.get(bytes);
     if (message === undefined) return;
     if (this.#world.processes.find(({ name }) => name === `n${message.to}`)?.paused) {
-      this.#world.after(DELAY_MS, () => this.#late(bytes, events));
+      this.#world.after(DELAY_MS, () => this.#deliverDelayed(bytes, events));
       return;
     }
-    this.#travelling.delete(bytes);
-    this.#take(message, bytes, events);
+    this.#inFlight.delete(bytes);
+    this.#deliver(message, bytes, events);
   }
 
-  #take(message: Travelling, bytes: Uint8Array, events: LinkEvents): void {
+  #deliver(message: Travelling, bytes: Uint8Array, events: LinkEvents): void {
     this.#events.ended({ id: message.id, at: this.#world.nowMs, lost: false });
     this.#events.taken(message);
     events.message(bytes);

@@ -1,4 +1,4 @@
-/** What messages and log entries of the demo say, in words, and how long such a text may be. */
+/** Describes peer messages and log entries for display. */
 import { readFrame } from '../../../src/node/peers/frames.ts';
 import { FrameKind, frameKind, framePayload } from '../../../src/transport/frames.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
@@ -11,7 +11,7 @@ import { oneLine } from '../../../ui/kit/operation-words.ts';
 import { decodedWords } from '../decoded-words.ts';
 import type { MessageKind } from './protocol.ts';
 
-/** A message in words; `message` is there when it is one of consensus. */
+/** `message` is set for Raft messages. */
 export interface Said {
   readonly kind: MessageKind;
   readonly text: string;
@@ -19,16 +19,16 @@ export interface Said {
   readonly message: Message | null;
 }
 
-const LONGEST = 140;
+const MAX_LENGTH = 140;
 
-/** Reads what a node sends to another; null for what only keeps the connection. */
+/** Returns null for frames that only maintain the connection. */
 export function said(bytes: Uint8Array): Said | null {
   const kind = frameKind(bytes);
-  if (kind > FrameKind.snapshot) return linkWords(kind);
+  if (kind > FrameKind.snapshot) return describeLinkFrame(kind);
   const frame = readFrame(framePayload(bytes));
   switch (frame.kind) {
     case 'raft':
-      return consensusWords(frame.message);
+      return describeRaftMessage(frame.message);
     case 'writes':
       return other('client', `${count(frame.writes.length, 'write')} forwarded to the leader`);
     case 'outcomes':
@@ -50,17 +50,17 @@ function other(kind: MessageKind, text: string): Said {
   return { kind, text, term: 0, message: null };
 }
 
-function linkWords(kind: number): Said | null {
+function describeLinkFrame(kind: number): Said | null {
   if (kind < FrameKind.start) return null;
   return other('link', kind === FrameKind.ready ? 'connected' : 'authentication handshake');
 }
 
-function consensusWords(message: Message): Said {
-  const { kind, text } = wordsOf(message);
+function describeRaftMessage(message: Message): Said {
+  const { kind, text } = kindAndText(message);
   return { kind, text, term: message.term, message };
 }
 
-function wordsOf(message: Message): { readonly kind: MessageKind; readonly text: string } {
+function kindAndText(message: Message): { readonly kind: MessageKind; readonly text: string } {
   const { term, index, reject, entries } = message;
   switch (message.type) {
     case MessageType.preVote:
@@ -75,7 +75,7 @@ function wordsOf(message: Message): { readonly kind: MessageKind; readonly text:
         text: reject ? `vote denied in term ${term}` : `vote granted in term ${term}`,
       };
     case MessageType.append:
-      return { kind: 'append', text: appendWords(message) };
+      return { kind: 'append', text: describeAppend(message) };
     case MessageType.appendReply:
       return {
         kind: 'reply',
@@ -103,7 +103,7 @@ function wordsOf(message: Message): { readonly kind: MessageKind; readonly text:
   }
 }
 
-function appendWords({ entries, index, commit }: Message): string {
+function describeAppend({ entries, index, commit }: Message): string {
   if (entries.length === 0) return `log probe at index ${index}; committed up to ${commit}`;
   const first = entries[0]!.index;
   const last = entries[entries.length - 1]!.index;
@@ -111,12 +111,11 @@ function appendWords({ entries, index, commit }: Message): string {
   return `${which}: ${cutShort(entryText(entries[0]!))}`;
 }
 
-/** Whether an entry may change tables, going by its text. */
+/** Guesses from an entry's description whether it changes the schema. */
 export function isDefinition(text: string): boolean {
   return /\b(?:create|alter|drop)\b|^migrations/i.test(text);
 }
 
-/** What an entry does. */
 export function entryText(entry: Entry): string {
   switch (entry.kind) {
     case EntryKind.empty:
@@ -133,24 +132,24 @@ export function entryText(entry: Entry): string {
 function commandsText(entry: Entry): string {
   const input = new ByteReader(entryPayload(entry));
   const { count: commands } = readBatchHeader(input);
-  const texts: string[] = [];
-  for (let i = 0; i < commands && texts.length < 3; i++) {
-    texts.push(commandWords(readCommand(input).body));
+  const descriptions: string[] = [];
+  for (let i = 0; i < commands && descriptions.length < 3; i++) {
+    descriptions.push(describeCommand(readCommand(input).body));
   }
-  const more = commands > texts.length ? ` and ${commands - texts.length} more` : '';
-  return texts.join('; ') + more;
+  const more = commands > descriptions.length ? ` and ${commands - descriptions.length} more` : '';
+  return descriptions.join('; ') + more;
 }
 
-function commandWords(body: Uint8Array): string {
-  // Its text is that of the command above it.
+function describeCommand(body: Uint8Array): string {
+  // The command reuses the SQL of the previous command.
   if (body[0] === 1 && (body[1]! & FLAG_TEXT_ABOVE) !== 0) return 'the same statement';
   return decodedWords(readOperation(new ByteReader(body)));
 }
 
-/** One line of at most 140 characters. */
+/** Truncates to a single line of `MAX_LENGTH` characters. */
 export function cutShort(text: string): string {
   const line = oneLine(text);
-  return line.length > LONGEST ? `${line.slice(0, LONGEST - 1)}…` : line;
+  return line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH - 1)}…` : line;
 }
 
 function count(number: number, word: string): string {

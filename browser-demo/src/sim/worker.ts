@@ -1,4 +1,4 @@
-/** How much of each turn the demo's worker spends on the cluster, and how many executions wait in the past of a run. */
+/** The web worker that runs the simulation and sends updates to the page. */
 import { countingEngine } from '../../../src/runtime/counting-engine.ts';
 import type { Engine } from '../../../wasm/engine.ts';
 import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
@@ -6,19 +6,18 @@ import { createSqliteEngine } from '../../../wasm/sqlite/engine.ts';
 import { Player } from './player.ts';
 import type { Ask, News, Run } from './protocol.ts';
 
-/** The page gets news so often. */
-const TURN_MS = 16;
-/** So much of a turn may be spent in the cluster. */
+const TICK_MS = 16;
+/** Time budget per tick. */
 const BUDGET_MS = 12;
-/** So much of it may be spent on executing the run a second time, in case somebody acts in its past. */
-const REHEARSAL_MS = 4;
-/** Worlds that wait in the past, by how many gigabytes of memory the machine has. */
-const MOST = 7;
-const MOST_SMALL = 3;
-/** Messages between two of them, at least: 0.6 s of a laptop's time. */
-const APART = 10_000;
+/** The part of the budget available to standby executions during playback. */
+const STANDBY_BUDGET_MS = 4;
+/** Maximum number of standby executions, depending on device memory. */
+const MAX_STANDBYS = 7;
+const MAX_STANDBYS_SMALL = 3;
+/** Minimum number of messages between two standbys: about 0.6 s of replay on a laptop. */
+const MESSAGES_APART = 10_000;
 const SMALL_GB = 4;
-/** Shorter executions are over before anybody could read how far they are, milliseconds. */
+/** A shorter replay reports no progress. */
 const UNANNOUNCED_MS = 300;
 
 const page = globalThis as unknown as {
@@ -26,22 +25,25 @@ const page = globalThis as unknown as {
   onmessage: ((event: { readonly data: Ask }) => void) | null;
 };
 
-/** Not every browser tells; those that do not run on machines of all sizes. */
+/** Assume a small device if the browser does not report its memory. */
 const { deviceMemory = SMALL_GB } = navigator as { readonly deviceMemory?: number };
-const waiting = { most: deviceMemory > SMALL_GB ? MOST : MOST_SMALL, apart: APART };
+const standbys = {
+  most: deviceMemory > SMALL_GB ? MAX_STANDBYS : MAX_STANDBYS_SMALL,
+  apart: MESSAGES_APART,
+};
 
 let engine: Engine | null = null;
 let player: Player | null = null;
 let rate = 1;
 let owed = 0;
-let turnedAt = 0;
+let tickedAt = 0;
 
-function turn(): void {
+function tick(): void {
   const now = performance.now();
-  const passed = Math.min(100, now - turnedAt);
-  turnedAt = now;
+  const passed = Math.min(100, now - tickedAt);
+  tickedAt = now;
   if (player?.playing) {
-    // A machine that cannot keep up shows slower time, never a jump.
+    // A slow machine slows virtual time down instead of skipping ahead.
     owed = Math.min(owed + passed * rate, 100 * rate);
     const whole = Math.floor(owed);
     const before = player.now;
@@ -50,11 +52,12 @@ function turn(): void {
     page.postMessage(player.news());
   }
   const busy = performance.now();
-  const end = player?.playing ? Math.min(now + BUDGET_MS, busy + REHEARSAL_MS) : now + BUDGET_MS;
+  const end = player?.playing
+    ? Math.min(now + BUDGET_MS, busy + STANDBY_BUDGET_MS)
+    : now + BUDGET_MS;
   player?.rehearse(() => performance.now() < end);
 }
 
-/** Says how far an execution is that takes long. */
 function progressTo(goal: number): (at: number) => void {
   const begun = performance.now();
   return (at) => {
@@ -65,7 +68,7 @@ function progressTo(goal: number): (at: number) => void {
 
 function start(run: Run, until: number | null): void {
   const begun = performance.now();
-  player = new Player(engine!, run, waiting);
+  player = new Player(engine!, run, standbys);
   player.boot(until, progressTo(until ?? 0));
   player.playing = until === null;
   owed = 0;
@@ -75,33 +78,33 @@ function start(run: Run, until: number | null): void {
 }
 
 function begin({ sqlite, trampolines, run, until }: Extract<Ask, { type: 'start' }>): void {
-  // Simulated time stands still while a statement runs.
+  // Virtual time does not advance while a statement runs.
   engine = countingEngine(createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH }));
   // The timer is set first, because a run that fails at startup is followed by another.
-  setInterval(guarded(turn), TURN_MS);
+  setInterval(guarded(tick), TICK_MS);
   guarded(start)(run, until);
-  turnedAt = performance.now();
+  tickedAt = performance.now();
 }
 
-function handle(ask: Exclude<Ask, { type: 'start' }>): void {
-  if (ask.type === 'restart') {
-    start(ask.run, ask.until);
+function handle(request: Exclude<Ask, { type: 'start' }>): void {
+  if (request.type === 'restart') {
+    start(request.run, request.until);
     return;
   }
   if (player === null) return;
-  switch (ask.type) {
+  switch (request.type) {
     case 'play':
-      player.playing = ask.on;
-      // The moment at which time stops is shown exactly.
-      if (!ask.on) player.simulation.picture();
+      player.playing = request.on;
+      // Record the exact state at the pause.
+      if (!request.on) player.simulation.picture();
       owed = 0;
       break;
     case 'rate':
-      rate = ask.rate;
+      rate = request.rate;
       owed = 0;
       break;
     case 'look':
-      player.look(ask.at);
+      player.look(request.at);
       return;
     case 'step':
       player.playing = false;
@@ -109,22 +112,24 @@ function handle(ask: Exclude<Ask, { type: 'start' }>): void {
       break;
     case 'act': {
       const begun = performance.now();
-      const past = player.act(ask.at, ask.input, progressTo(ask.at));
+      const past = player.act(request.at, request.input, progressTo(request.at));
       if (past)
         page.postMessage({ type: 'forked', at: player.now, tookMs: performance.now() - begun });
       break;
     }
     case 'export': {
-      const bytes = player.simulation.export(ask.node);
+      const bytes = player.simulation.export(request.node);
       if (bytes === null) break;
-      page.postMessage({ type: 'export', name: `quorlite-n${ask.node}.db`, bytes }, [bytes.buffer]);
+      page.postMessage({ type: 'export', name: `quorlite-n${request.node}.db`, bytes }, [
+        bytes.buffer,
+      ]);
       break;
     }
   }
   page.postMessage(player.news());
 }
 
-/** Errors are told to the page, which says so and offers to start again. */
+/** Reports errors to the page, which offers a restart. */
 function guarded<A extends unknown[]>(run: (...args: A) => void): (...args: A) => void {
   return (...args) => {
     try {

@@ -1,6 +1,5 @@
 /**
- * What chaos does in the demo, and how often (kills, pauses, cuts, slow disks), its bank whose total is checked, and
- * the clients that write notes.
+ * Background workloads: note writers, and chaos mode with random faults and checked bank transfers.
  */
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
@@ -16,39 +15,36 @@ const ACCOUNTS = 8;
 const EACH = 125;
 const TRANSFERS_PER_SECOND = 4;
 const SUM_MS = 2500;
-/** What the bank holds, for ever. */
+/** The invariant total of all accounts. */
 const TOTAL = ACCOUNTS * EACH;
 
-/** What clients and chaos act on. */
 export interface WorkloadHost {
   readonly world: VirtualWorld;
   readonly checker: Checker;
   members(): readonly Member[];
-  /** Does what a visitor could do. */
   act(input: Input): void;
   told(text: string): void;
 }
 
-/** The clients of one run. */
 export class Workload {
   perSecond = 0;
   chaos = false;
-  /** The bank's total the last time, null before. */
+  /** The last total read, or null before the first read. */
   #sum: number | null = null;
-  readonly #host: WorkloadHost;
+  readonly #deps: WorkloadHost;
   readonly #random: Random;
   #generation = 0;
   #chaosGeneration = 0;
   #row = 0;
-  /** Whether chaos has closed ways that are not open again. */
+  /** Whether chaos has blocked links that are not yet healed. */
   #cut = false;
 
-  constructor(host: WorkloadHost) {
-    this.#host = host;
-    this.#random = host.world.random.split('clients');
+  constructor(deps: WorkloadHost) {
+    this.#deps = deps;
+    this.#random = deps.world.random.split('clients');
   }
 
-  /** Whether the bank holds what it always must; null while there is none. */
+  /** Returns null until the total has been read. */
   check(): CheckView | null {
     if (this.#sum === null) return null;
     const broken = this.#sum === TOTAL ? '' : `the total is ${this.#sum}`;
@@ -64,7 +60,7 @@ export class Workload {
   #next(generation: number): void {
     if (generation !== this.#generation) return;
     const wait = 1000 / this.perSecond;
-    this.#host.world.after(wait * (0.5 + this.#random.below(1000) / 1000), () => {
+    this.#deps.world.after(wait * (0.5 + this.#random.below(1000) / 1000), () => {
       if (generation !== this.#generation) return;
       const text = `note ${++this.#row}`;
       this.#write({ op: 'execute', sql: 'INSERT INTO notes (text) VALUES (?)', params: [text] });
@@ -78,8 +74,8 @@ export class Workload {
     const generation = ++this.#chaosGeneration;
     this.#cut = false;
     if (!on) {
-      this.#host.act({ type: 'healAll' });
-      for (const member of this.#host.members()) this.#revive(member);
+      this.#deps.act({ type: 'healAll' });
+      for (const member of this.#deps.members()) this.#revive(member);
       return;
     }
     const accounts = Array.from({ length: ACCOUNTS }, (_, i) => `(${i + 1}, ${EACH})`).join(', ');
@@ -98,15 +94,15 @@ export class Workload {
   }
 
   #bank(generation: number): void {
-    // Who switches chaos on wants to see some.
-    this.#host.act({ type: 'kill', node: WHO_LEADS });
+    // Start with a visible fault.
+    this.#deps.act({ type: 'kill', node: WHO_LEADS });
     this.#transfers(generation);
     this.#sums(generation);
-    this.#trouble(generation);
+    this.#injectFaults(generation);
   }
 
   #every(generation: number, ms: readonly [number, number], run: () => void): void {
-    this.#host.world.after(this.#random.between(ms[0], ms[1]), () => {
+    this.#deps.world.after(this.#random.between(ms[0], ms[1]), () => {
       if (generation !== this.#chaosGeneration) return;
       run();
       this.#every(generation, ms, run);
@@ -131,9 +127,9 @@ export class Workload {
 
   #sums(generation: number): void {
     this.#every(generation, [SUM_MS, SUM_MS], () => {
-      const member = this.#anyone();
+      const member = this.#randomMember();
       if (member === null) return;
-      const { floor } = this.#host.checker;
+      const { floor } = this.#deps.checker;
       member.service!.query(
         {
           sql: 'SELECT sum(money) FROM bank',
@@ -142,17 +138,17 @@ export class Workload {
         },
         (error, result) => {
           if (error) return;
-          this.#host.checker.read(result!.index, floor, member.id);
+          this.#deps.checker.read(result!.index, floor, member.id);
           this.#sum = Number(result!.rows[0]![0]);
-          if (this.#sum !== TOTAL) this.#host.told(`the bank total is ${this.#sum}, not ${TOTAL}`);
+          if (this.#sum !== TOTAL) this.#deps.told(`the bank total is ${this.#sum}, not ${TOTAL}`);
         },
       );
     });
   }
 
-  #trouble(generation: number): void {
+  #injectFaults(generation: number): void {
     this.#every(generation, [1800, 4200], () => {
-      const members = this.#host.members();
+      const members = this.#deps.members();
       const down = members.filter(({ serving }) => !serving);
       if (down.length > 0 && (down.length >= 2 || this.#random.chance(0.6))) {
         for (const member of down) this.#revive(member);
@@ -160,7 +156,7 @@ export class Workload {
       }
       if (this.#cut && this.#random.chance(0.4)) {
         this.#cut = false;
-        this.#host.act({ type: 'healAll' });
+        this.#deps.act({ type: 'healAll' });
         return;
       }
       const { id } = this.#random.pick(members);
@@ -177,29 +173,29 @@ export class Workload {
         { type: 'slowDisk', node: id, ms: this.#random.pick([80, 200]) },
       ]);
       this.#cut ||= input.type === 'partition' || input.type === 'cut';
-      this.#host.act(input);
+      this.#deps.act(input);
     });
   }
 
   #revive({ id, process }: Member): void {
-    if (!process.alive) this.#host.act({ type: 'restart', node: id });
-    else if (process.paused) this.#host.act({ type: 'resume', node: id });
+    if (!process.alive) this.#deps.act({ type: 'restart', node: id });
+    else if (process.paused) this.#deps.act({ type: 'resume', node: id });
   }
 
-  #anyone(): Member | null {
-    const serving = this.#host.members().filter((member) => member.serving);
+  #randomMember(): Member | null {
+    const serving = this.#deps.members().filter((member) => member.serving);
     return serving.length === 0 ? null : this.#random.pick(serving);
   }
 
   #write(operation: Operation, done: (outcome: CommandOutcome) => void = () => {}): void {
-    const member = this.#anyone();
+    const member = this.#randomMember();
     if (member === null) return;
     const request = {
       operation: (out: Parameters<typeof writeOperation>[0]) => writeOperation(out, operation),
       timeoutMs: TIMEOUT_MS,
     };
     member.service!.write(request, (outcome) => {
-      if (outcome.ok) this.#host.checker.acknowledged(outcome.index);
+      if (outcome.ok) this.#deps.checker.acknowledged(outcome.index);
       done(outcome);
     });
   }

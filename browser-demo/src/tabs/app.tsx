@@ -1,4 +1,4 @@
-/** Puts together the page of a tab that is a node. */
+/** Page layout of the tabs demo, in which each browser tab is a node. */
 import type { JSX } from 'preact';
 import { ClusterPanel } from './cluster-panel.tsx';
 import { EventsPanel, LogPanel } from './history-panels.tsx';
@@ -9,7 +9,6 @@ import { number, unable } from './store.ts';
 import { ThisTab } from './this-tab.tsx';
 import { Checks, Header, SituationNote } from './top.tsx';
 
-/** Everything. */
 export function App(): JSX.Element {
   if (unable.value !== '') {
     return (

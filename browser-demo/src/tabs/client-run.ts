@@ -1,4 +1,4 @@
-/** A client of the cluster for a tab that found every number taken, and how often it asks how the cluster is. */
+/** Runs a remote client, in a tab that found all node ids taken. It polls the cluster status. */
 import type { Client } from '../../../src/client/contract.ts';
 import type { ClusterStatus } from '../../../src/node/contract.ts';
 import { connect } from '../../../src/runtime/browser/connect.ts';
@@ -6,48 +6,47 @@ import { asQuorliteError } from '../../../src/wire/error.ts';
 import { nodeUrl, numbersOf } from './protocol.ts';
 import { NOTHING_SEEN, type Seen, type TabRun } from './tab-run.ts';
 
-const ASK_MS = 500;
-const PATIENCE_MS = 3000;
+const POLL_MS = 500;
+const TIMEOUT_MS = 3000;
 
-/** Connects to the nodes of a cluster. */
 export function runClientHere(size: number): TabRun {
   return new ClientRun(size);
 }
 
 class ClientRun implements TabRun {
   readonly client: Client;
-  #seen: Seen = { ...NOTHING_SEEN, role: 'client', waiting: 'connecting to the nodes' };
-  #over = false;
+  #status: Seen = { ...NOTHING_SEEN, role: 'client', waiting: 'connecting to the nodes' };
+  #stopped = false;
 
   constructor(size: number) {
     this.client = connect(numbersOf(size).map((id) => nodeUrl(id, size)));
-    void this.#ask();
+    void this.#poll();
   }
 
   look(): Seen {
-    return this.#seen;
+    return this.#status;
   }
 
   async stop(): Promise<void> {
-    this.#over = true;
+    this.#stopped = true;
     await this.client.close();
   }
 
-  async #ask(): Promise<void> {
-    while (!this.#over) {
-      await this.client.status({ timeoutMs: PATIENCE_MS }).then(
-        (status) => this.#answered(status),
+  async #poll(): Promise<void> {
+    while (!this.#stopped) {
+      await this.client.status({ timeoutMs: TIMEOUT_MS }).then(
+        (status) => this.#onStatus(status),
         (error) => {
           const { message } = asQuorliteError(error);
-          this.#seen = { ...this.#seen, servedBy: null, leader: null, waiting: message };
+          this.#status = { ...this.#status, servedBy: null, leader: null, waiting: message };
         },
       );
-      await new Promise((resolve) => setTimeout(resolve, ASK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   }
 
-  #answered({ clusterId, leader, term, index, node, members, waiting }: ClusterStatus): void {
-    this.#seen = {
+  #onStatus({ clusterId, leader, term, index, node, members, waiting }: ClusterStatus): void {
+    this.#status = {
       ...NOTHING_SEEN,
       phase: 'running',
       role: 'client',

@@ -1,4 +1,4 @@
-/** What a tab shows of all nodes of its cluster and of the clients beside it. */
+/** The panel that lists all nodes and clients. */
 import type { JSX } from 'preact';
 import { count } from '../../../ui/kit/format.ts';
 import { NodeDisc, roleVerb } from './node-disc.tsx';
@@ -16,7 +16,6 @@ interface Line {
   readonly equal: boolean | null;
 }
 
-/** The panel. */
 export function ClusterPanel(): JSX.Element {
   const seen = view.value;
   const lines = numbersOf(size).map((id) => lineOf(id, seen));
@@ -58,7 +57,7 @@ function NodeLine({ line }: { readonly line: Line }): JSX.Element {
         <span class="hidden">Node {id}</span>
       </th>
       <td>
-        <span class={role === 'leader' ? 'leads' : ''}>{whatItDoes(line)}</span>{' '}
+        <span class={role === 'leader' ? 'leads' : ''}>{stateLabel(line)}</span>{' '}
         <span class="soft where">{where}</span>
       </td>
       <td class="mono number" title="Applied index: the last entry visible to SQL on that node">
@@ -80,10 +79,10 @@ function NodeLine({ line }: { readonly line: Line }): JSX.Element {
   );
 }
 
-function whatItDoes({ role, gone, term }: Line): string {
-  const founded = view.value !== null && view.value.members.length > 0;
-  if (gone) return founded ? 'down' : 'missing';
-  return !founded && term === 0 && number.value !== null ? 'waiting' : roleVerb(role);
+function stateLabel({ role, gone, term }: Line): string {
+  const bootstrapped = view.value !== null && view.value.members.length > 0;
+  if (gone) return bootstrapped ? 'down' : 'missing';
+  return !bootstrapped && term === 0 && number.value !== null ? 'waiting' : roleVerb(role);
 }
 
 function lineOf(id: number, seen: View | null): Line {
@@ -100,26 +99,26 @@ function lineOf(id: number, seen: View | null): Line {
       equal: null,
     };
   }
-  const said = seen?.others.find((other) => other.number === id);
+  const status = seen?.others.find((other) => other.number === id);
   const member = seen?.members.find((one) => one.id === id);
   const gone = missing.value.includes(id);
-  const role = said?.phase === 'running' ? said.role : (member?.role ?? 'unknown');
-  const shown = gone || (said === undefined && member === undefined) ? 'unknown' : role;
+  const role = status?.phase === 'running' ? status.role : (member?.role ?? 'unknown');
+  const shown = gone || (status === undefined && member === undefined) ? 'unknown' : role;
   return {
     id,
     role: shown,
-    term: said?.term ?? 0,
+    term: status?.term ?? 0,
     gone,
-    where: whereIs(id, gone, said),
-    applied: said?.applied ?? 0,
-    hash: said && said.applied > 0 ? said.hash : '',
-    equal: said?.equal ?? null,
+    where: whereIs(id, gone, status),
+    applied: status?.applied ?? 0,
+    hash: status && status.applied > 0 ? status.hash : '',
+    equal: status?.equal ?? null,
   };
 }
 
-function whereIs(id: number, gone: boolean, said: OtherTab | undefined): string {
+function whereIs(id: number, gone: boolean, status: OtherTab | undefined): string {
   if (!taken.value.includes(id)) return 'no tab';
-  if (said?.phase === 'stopped' || said?.phase === 'failed') return 'tab open, node stopped';
-  if (said === undefined) return gone ? 'tab not responding: starting or frozen' : '';
-  return said.visible ? '' : 'in the background';
+  if (status?.phase === 'stopped' || status?.phase === 'failed') return 'tab open, node stopped';
+  if (status === undefined) return gone ? 'tab not responding: starting or frozen' : '';
+  return status.visible ? '' : 'in the background';
 }

@@ -1,12 +1,11 @@
-/** How a tab words the entries of its log, and how long such a line may be. */
+/** Describes log entries for display. */
 import type { LogCommand, LogEntry } from '../../../src/node/contract.ts';
 import { oneLine } from '../../../ui/kit/operation-words.ts';
 import { decodedWords } from '../decoded-words.ts';
 import type { EntryView } from './protocol.ts';
 
-const LONGEST = 160;
+const MAX_LENGTH = 160;
 
-/** One line about an entry. */
 export function entryView(entry: LogEntry): EntryView {
   const { index, term } = entry;
   const text = entryText(entry);
@@ -48,7 +47,7 @@ function commandText({ operation }: LogCommand): string {
   return decodedWords(operation);
 }
 
-/** Positional parameters in their places; a list of columns before them is left out, for what is in them. */
+/** Inlines positional parameters, and omits the column list to make space for the values. */
 function withValues(sql: string, params: unknown): string {
   if (!Array.isArray(params) || params.length === 0) return sql;
   let next = 0;
@@ -64,5 +63,5 @@ function literal(value: unknown): string {
 
 function cut(text: string): string {
   const line = oneLine(text);
-  return line.length > LONGEST ? `${line.slice(0, LONGEST - 1)}…` : line;
+  return line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH - 1)}…` : line;
 }

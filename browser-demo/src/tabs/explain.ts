@@ -1,13 +1,8 @@
-/**
- * What a tab says of its cluster's situation (who is missing, whether there is a majority), and what can be done about
- * it.
- */
+/** Explains the cluster's state to the visitor, and suggests a remedy. */
 import { majority, type OtherTab, type View } from './protocol.ts';
 
-/** Something that a tab can be asked to do about its situation. */
 export type Remedy = 'open' | 'start' | 'become' | 'reload';
 
-/** A situation. */
 export interface Explained {
   readonly tone: 'plain' | 'doubt' | 'broken';
   readonly title: string;
@@ -15,19 +10,17 @@ export interface Explained {
   readonly remedy: Remedy | null;
 }
 
-/** What the page knows. */
 export interface Situation {
   readonly size: number;
   readonly number: number | null | undefined;
   readonly view: View | null;
   readonly unable: string;
-  /** Numbers that no tab holds, or whose node is not heard. */
+  /** Nodes that have no tab or are unreachable. */
   readonly missing: readonly number[];
-  /** Numbers that tabs hold. */
+  /** Node ids held by tabs. */
   readonly taken: readonly number[];
 }
 
-/** Explains a situation. */
 export function explain(situation: Situation): Explained {
   const { size, number, view, unable } = situation;
   if (unable !== '')
@@ -67,7 +60,7 @@ export function explain(situation: Situation): Explained {
       view.waiting === '' ? 'Loading SQLite and opening the storage.' : `Waiting: ${view.waiting}.`;
     return { tone: 'plain', title: `Node ${number} is starting`, text, remedy: null };
   }
-  if (view.members.length === 0) return explainFounding(situation);
+  if (view.members.length === 0) return explainBootstrap(situation);
   return explainMembers(size, situation, view);
 }
 
@@ -93,7 +86,7 @@ function explainClient({ size, missing, taken }: Situation, view: View): Explain
   };
 }
 
-function explainFounding({ size, missing, number, view }: Situation): Explained {
+function explainBootstrap({ size, missing, number, view }: Situation): Explained {
   if (missing.length > 0) {
     const tabs = missing.length === 1 ? 'one more tab' : `${missing.length} more tabs`;
     return {
@@ -115,12 +108,12 @@ function explainMembers(size: number, { missing, taken }: Situation, view: View)
   const gone = missing.filter((id) => !taken.includes(id));
   const silent = missing.filter((id) => taken.includes(id));
   const next = whatNext(gone, silent, view.others);
-  const here = size - missing.length;
+  const upCount = size - missing.length;
   const remedy = gone.length > 0 ? 'open' : null;
-  if (here < majority(size)) {
+  if (upCount < majority(size)) {
     return {
       tone: 'doubt',
-      title: `${here} of ${size} nodes ${here === 1 ? 'is' : 'are'} up: no majority`,
+      title: `${upCount} of ${size} nodes ${upCount === 1 ? 'is' : 'are'} up: no majority`,
       text: `Writes and linearizable reads wait and then fail. Stale reads still work. ${next}`,
       remedy,
     };
@@ -152,11 +145,11 @@ function explainMembers(size: number, { missing, taken }: Situation, view: View)
       remedy: null,
     };
   }
-  const spare = here - majority(size);
+  const spare = upCount - majority(size);
   const rest = spare > 0 ? 'It tolerates one more failure.' : 'Writes stop if one more node fails.';
   return {
     tone: 'plain',
-    title: `${here} of ${size} nodes are up: the cluster works`,
+    title: `${upCount} of ${size} nodes are up: the cluster works`,
     text: `${rest} ${next}`,
     remedy,
   };
@@ -199,7 +192,9 @@ export function list(numbers: readonly number[], word: string): string {
   return `${word}${all.length === 1 ? '' : 's'} ${text}`;
 }
 
-/** Whether the databases of all nodes heard of are the same: where that was seen last. */
+/**
+ * Summarizes the hash comparisons: matching nodes, the last index compared, and differing nodes.
+ */
 export function equality(
   others: readonly OtherTab[],
   self: boolean,
@@ -216,7 +211,7 @@ export function equality(
   };
 }
 
-/** Whether a wipe of this node could take the last copy of something. */
+/** Returns a warning if wiping this node could lose data, or ''. */
 export function wipeRisk(size: number, missing: readonly number[], number: number): string {
   const others = size - 1 - missing.filter((id) => id !== number).length;
   if (others >= majority(size)) return '';

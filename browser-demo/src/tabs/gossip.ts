@@ -1,59 +1,57 @@
 /**
- * What tabs tell each other of themselves for people to compare, how often, and how long it is believed; the cluster
- * itself needs none of it.
+ * Broadcasts each tab's status so that the tabs can display it and compare database hashes. The
+ * cluster itself does not use this channel.
  */
 import type { OtherTab, Said } from './protocol.ts';
 
-/** Said at least so often, and believed for three times as long. */
-const SAY_MS = 1000;
-const BELIEVE_MS = 3 * SAY_MS;
-/** Hashes of so many indexes are remembered. */
-const REMEMBERED = 500;
+/** Maximum interval between broadcasts. A status expires after three intervals. */
+const BROADCAST_MS = 1000;
+const EXPIRY_MS = 3 * BROADCAST_MS;
+const MAX_HASHES = 500;
 
-interface Heard {
+interface Peer {
   readonly said: Said;
   readonly at: number;
   equal: boolean | null;
   comparedAt: number;
 }
 
-/** One tab among others. */
 export class Gossip {
   readonly #channel: BroadcastChannel;
-  readonly #heard = new Map<string, Heard>();
-  /** Own hashes by index, oldest first. */
+  readonly #peers = new Map<string, Peer>();
+  /** Reference hashes by index, oldest first. */
   readonly #hashes = new Map<number, string>();
-  /** Whether this tab has a database of its own; else the nodes are compared with each other. */
+  /** Whether this tab has a database. Otherwise the nodes are compared with each other. */
   readonly #self: boolean;
   #last = '';
-  #saidAt = Number.NEGATIVE_INFINITY;
+  #sentAt = Number.NEGATIVE_INFINITY;
 
   constructor(size: number, self: boolean) {
     this.#self = self;
     this.#channel = new BroadcastChannel(`quorlite-tabs:${size}`);
     this.#channel.onmessage = ({ data }: MessageEvent<Said | { readonly gone: string }>) => {
-      if ('gone' in data) this.#heard.delete(data.gone);
-      else this.#hear(data);
+      if ('gone' in data) this.#peers.delete(data.gone);
+      else this.#receive(data);
     };
   }
 
-  /** Tells the others, when there is something new or it is time again. */
+  /** Broadcasts the status if it has changed or the interval has passed. */
   say(said: Said): void {
     const now = performance.now();
     this.#remember(said);
     const text = JSON.stringify(said);
-    if (text === this.#last && now - this.#saidAt < SAY_MS) return;
+    if (text === this.#last && now - this.#sentAt < BROADCAST_MS) return;
     this.#last = text;
-    this.#saidAt = now;
+    this.#sentAt = now;
     this.#channel.postMessage(said);
   }
 
-  /** Everybody who was heard of lately, nodes by number, then clients. */
+  /** The tabs with an unexpired status: nodes by id, then clients. */
   others(): OtherTab[] {
     const now = performance.now();
     const found: OtherTab[] = [];
-    for (const [agent, { said, at, equal, comparedAt }] of this.#heard) {
-      if (now - at > BELIEVE_MS) this.#heard.delete(agent);
+    for (const [agent, { said, at, equal, comparedAt }] of this.#peers) {
+      if (now - at > EXPIRY_MS) this.#peers.delete(agent);
       else found.push({ ...said, equal, comparedAt });
     }
     const rank = ({ number }: Said): number => number ?? Number.POSITIVE_INFINITY;
@@ -65,36 +63,36 @@ export class Gossip {
     this.#channel.close();
   }
 
-  #hear(said: Said): void {
-    const before = this.#heard.get(said.agent);
-    const heard: Heard = {
+  #receive(said: Said): void {
+    const before = this.#peers.get(said.agent);
+    const peer: Peer = {
       said,
       at: performance.now(),
       equal: before?.equal ?? null,
       comparedAt: before?.comparedAt ?? 0,
     };
     if (!this.#self && !this.#hashes.has(said.applied)) this.#remember(said);
-    this.#compare(heard);
-    this.#heard.set(said.agent, heard);
+    this.#compare(peer);
+    this.#peers.set(said.agent, peer);
   }
 
-  #compare(heard: Heard): void {
-    const { applied, hash } = heard.said;
+  #compare(peer: Peer): void {
+    const { applied, hash } = peer.said;
     const own = this.#hashes.get(applied);
     if (own === undefined || hash === '') return;
-    heard.equal = own === hash;
-    heard.comparedAt = applied;
+    peer.equal = own === hash;
+    peer.comparedAt = applied;
   }
 
   #remember({ applied, hash }: Said): void {
     if (hash === '' || applied === 0) return;
-    // A wiped node begins anew: what it was before is no part of its history.
+    // A different hash replaces the stored one, because a wiped node may start a new history.
     if (this.#hashes.get(applied) === hash) return;
     this.#hashes.set(applied, hash);
     for (const index of this.#hashes.keys()) {
-      if (this.#hashes.size <= REMEMBERED) break;
+      if (this.#hashes.size <= MAX_HASHES) break;
       this.#hashes.delete(index);
     }
-    for (const heard of this.#heard.values()) this.#compare(heard);
+    for (const peer of this.#peers.values()) this.#compare(peer);
   }
 }

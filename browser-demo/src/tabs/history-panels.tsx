@@ -1,10 +1,9 @@
-/** What a tab shows of its log, and of what happened. */
+/** The log and event panels. */
 import type { JSX } from 'preact';
 import { count, timeOfDay } from '../../../ui/kit/format.ts';
 import type { EntryView } from './protocol.ts';
 import { events, view } from './store.ts';
 
-/** The newest entries of the log, in words. */
 export function LogPanel(): JSX.Element {
   const seen = view.value;
   const entries = seen?.entries ?? [];
@@ -54,7 +53,6 @@ function Entry({ entry }: { readonly entry: EntryView }): JSX.Element {
   );
 }
 
-/** What happened, newest first. */
 export function EventsPanel(): JSX.Element {
   return (
     <section class="panel events" aria-labelledby="events-title">

@@ -1,4 +1,4 @@
-/** Starts the page of a tab that is a node. */
+/** Entry point of the tabs demo. */
 import { render } from 'preact';
 import { startTheme } from '../../../ui/kit/theme.ts';
 import { App } from './app.tsx';
@@ -10,6 +10,6 @@ render(<App />, document.getElementById('app')!);
 followTitle();
 void begin();
 if ('serviceWorker' in navigator && location.protocol !== 'file:') {
-  // Without it the page works as long as it is online.
+  // The page still works online if registration fails.
   navigator.serviceWorker.register('./offline.js').catch(() => {});
 }

@@ -1,18 +1,17 @@
-/** Which events of its node a tab tells people, and in which words. */
+/** Turns the node's log events into descriptions for the visitor. */
 import type { LogFields, Logger } from '../../../src/telemetry/logger.ts';
 import type { TabEvent } from './protocol.ts';
 
-/** A logger that tells what people want to know. */
 export function narrator(
   self: number,
-  tell: (kind: TabEvent['kind'], text: string) => void,
+  report: (kind: TabEvent['kind'], text: string) => void,
 ): Logger {
   let membership = '';
-  function hear(event: string, fields: LogFields = {}): void {
-    const told = say(event, fields);
-    if (told !== null) tell(...told);
+  function log(event: string, fields: LogFields = {}): void {
+    const description = describe(event, fields);
+    if (description !== null) report(...description);
   }
-  function say(event: string, fields: LogFields): [TabEvent['kind'], string] | null {
+  function describe(event: string, fields: LogFields): [TabEvent['kind'], string] | null {
     switch (event) {
       case 'node starts':
         return fields['pristine'] === true
@@ -46,7 +45,7 @@ export function narrator(
     }
     return leader === 0 ? null : ['role', `Node ${self} follows node ${leader} in term ${term}.`];
   }
-  return { debug: () => {}, info: hear, warn: hear, error: hear };
+  return { debug: () => {}, info: log, warn: log, error: log };
 }
 
 function members(fields: LogFields): string {
@@ -56,7 +55,7 @@ function members(fields: LogFields): string {
   return `Members: ${fields['voters']} voters${more}${joint}.`;
 }
 
-/** Both sides of a connection that a third one replaced say so; that is no news. */
+/** Reports failures and snapshot installs. Routine connection replacements are skipped. */
 function other(event: string, fields: LogFields): [TabEvent['kind'], string] | null {
   const reason = String(fields['reason'] ?? fields['error'] ?? fields['message'] ?? '');
   if (/already|duplicate|silent/.test(reason)) return null;

@@ -1,8 +1,7 @@
-/** How a tab draws a node: as a disc in the colour of its term, thick for a leader, dotted for who is gone. */
+/** Draws a node as a disc in its term's colour: thick for a leader, dotted if it is down. */
 import type { JSX } from 'preact';
 import type { Role } from './protocol.ts';
 
-/** The disc. */
 export function NodeDisc(props: {
   readonly number: number | null;
   readonly role: Role;
@@ -43,12 +42,10 @@ const NOUNS: { readonly [role in Role]: string } = {
   client: 'client',
 };
 
-/** What a role is called as a noun. */
 export function RoleWord({ role }: { readonly role: Role }): JSX.Element {
   return <>{NOUNS[role]}</>;
 }
 
-/** What a role does. */
 export function roleVerb(role: Role): string {
   return WORDS[role];
 }

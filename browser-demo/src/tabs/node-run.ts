@@ -1,7 +1,4 @@
-/**
- * A node of the product in a tab's worker, with real timers, storage and links to other tabs; how many entries of its
- * log are shown.
- */
+/** Runs a real node in the tab's worker, with real timers, storage and links to other tabs. */
 import type { Client } from '../../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../../src/client/embedded.ts';
 import type { ClusterStatus, LogPage, NodeService } from '../../../src/node/contract.ts';
@@ -24,10 +21,9 @@ import {
 import { errorText } from './statements.ts';
 import { NOTHING_SEEN, type Seen, type TabRun } from './tab-run.ts';
 
-/** So many of the newest entries are shown. */
+/** The number of recent log entries shown. */
 const ENTRIES = 40;
 
-/** Where node `number` keeps its data. */
 export function placeOf({
   size,
   number,
@@ -36,40 +32,39 @@ export function placeOf({
   return { kind: storage, name: storageName(number, size) };
 }
 
-/** Starts the node of a place. */
 export function runNodeHere(
   place: Place & { readonly number: number },
-  tell: (kind: TabEvent['kind'], text: string) => void,
+  report: (kind: TabEvent['kind'], text: string) => void,
 ): TabRun & { wipe(): Promise<void> } {
-  return new NodeRun(place, tell);
+  return new NodeRun(place, report);
 }
 
 class NodeRun implements TabRun {
-  readonly #place: Place & { readonly number: number };
+  readonly #config: Place & { readonly number: number };
   readonly #contender: Contender;
   #client: Client | null = null;
-  /** What shows entries; null until the log can be read. */
+  /** Null until the entry formatter has loaded. */
   #entryView: typeof entryView | null = null;
   #phase: Seen['phase'] = 'starting';
   #failure = '';
   #waits = false;
-  /** What was seen last, for when there is no node any more. */
+  /** The last status, shown after the node has stopped. */
   #last: Seen = NOTHING_SEEN;
   #entriesKey = '';
   #entries: readonly EntryView[] = [];
 
   constructor(
     place: Place & { readonly number: number },
-    tell: (kind: TabEvent['kind'], text: string) => void,
+    report: (kind: TabEvent['kind'], text: string) => void,
   ) {
-    this.#place = place;
+    this.#config = place;
     const { size, number } = place;
     const config = resolveBrowserConfig({
       id: number,
       nodes: Object.fromEntries(numbersOf(size).map((id) => [id, nodeUrl(id, size)])),
       storage: placeOf(place),
       wasm: './',
-      log: narrator(number, tell),
+      log: narrator(number, report),
     });
     this.#contender = contendForNode(config, {
       waiting: () => {
@@ -100,10 +95,10 @@ class NodeRun implements TabRun {
     await this.#contender.shutdown();
   }
 
-  /** Stops, and removes what the node kept. */
+  /** Stops the node and deletes its storage. */
   async wipe(): Promise<void> {
     await this.stop();
-    await removeBrowserStorage(placeOf(this.#place));
+    await removeBrowserStorage(placeOf(this.#config));
   }
 
   look(): Seen {
@@ -145,7 +140,7 @@ class NodeRun implements TabRun {
     return this.#last;
   }
 
-  /** Entries are read only when there are others: an index and its term name one. */
+  /** Cached until the log changes. An index and its term identify an entry. */
   #newest(
     service: NodeService,
     { term }: ClusterStatus,

@@ -1,4 +1,4 @@
-/** Where somebody writes a row in a tab, and sees it in every tab. */
+/** The panel for writing rows and watching them replicate. */
 import type { JSX } from 'preact';
 import { plural } from '../../../ui/kit/format.ts';
 import {
@@ -14,7 +14,6 @@ import {
   written,
 } from './store.ts';
 
-/** The panel. */
 export function NotesPanel(): JSX.Element {
   const seen = view.value;
   const total = seen?.noteCount ?? 0;

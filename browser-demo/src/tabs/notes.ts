@@ -1,7 +1,4 @@
-/**
- * The table that tabs write: rows that can be added and not changed, so that what was promised can be checked; how many
- * of the newest are shown.
- */
+/** The `notes` table. It is append-only, so that acknowledged rows can be verified. */
 import type { Client } from '../../../src/client/contract.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { NoteView, Promised } from './protocol.ts';
@@ -24,7 +21,6 @@ BEGIN SELECT RAISE(ABORT, 'the demo does not allow deleting from notes'); END;
 CREATE TRIGGER IF NOT EXISTS notes_stand BEFORE UPDATE ON notes
 BEGIN SELECT RAISE(ABORT, 'the demo does not allow updating notes'); END;`;
 
-/** Makes the table where there is none. */
 export async function createNotes(client: Client): Promise<void> {
   const found = await client.queryRaw(
     "SELECT 1 FROM sqlite_schema WHERE name = 'notes_stand'",
@@ -36,7 +32,7 @@ export async function createNotes(client: Client): Promise<void> {
   if (found.rows.length === 0) await client.batch(SCHEMA, { timeoutMs: TIMEOUT_MS });
 }
 
-/** Adds a row; answers the index of its entry once it is on the disks of a majority. */
+/** Resolves with the log index once the row is committed. */
 export async function writeNote(
   client: Client,
   row: {
@@ -54,7 +50,7 @@ export async function writeNote(
   return index;
 }
 
-/** The newest rows, and how many there are. */
+/** Returns the newest rows and the total count. */
 export async function readNotes(client: Client): Promise<{ notes: NoteView[]; noteCount: number }> {
   const options = { consistency: 'stale', timeoutMs: TIMEOUT_MS } as const;
   const { rows } = await client.queryRaw(
@@ -72,7 +68,7 @@ export async function readNotes(client: Client): Promise<{ notes: NoteView[]; no
   return { notes, noteCount: Number(rows[0]?.[5] ?? 0) };
 }
 
-/** How many of the promised rows are there, not before `index` is applied. */
+/** Counts the acknowledged rows that are present, reading at `index` or later. */
 export async function countPromised(
   client: Client,
   promised: readonly Promised[],
@@ -86,18 +82,18 @@ export async function countPromised(
   for (let i = 0; i < wanted.length; i += 100) {
     const some = wanted.slice(i, i + 100);
     const where = some.map(() => '(writer = ? AND number BETWEEN ? AND ?)').join(' OR ');
-    const answer = await client.queryRaw(`SELECT count(*) FROM notes WHERE ${where}`, some.flat(), {
+    const result = await client.queryRaw(`SELECT count(*) FROM notes WHERE ${where}`, some.flat(), {
       consistency: 'session',
       minIndex: index,
       timeoutMs: TIMEOUT_MS,
     });
-    kept += Number(answer.rows[0]![0]);
-    seen = Math.max(seen, answer.index);
+    kept += Number(result.rows[0]![0]);
+    seen = Math.max(seen, result.index);
   }
   return { kept, index: seen };
 }
 
-/** Tables and their columns, for the editor's completion. */
+/** Column names by table, for the editor's completion. */
 export async function readSchema(client: Client): Promise<Record<string, string[]>> {
   const { rows } = await client.queryRaw(
     `SELECT t.name, c.name FROM sqlite_schema t JOIN pragma_table_xinfo(t.name) c

@@ -1,16 +1,15 @@
 /**
- * Which rows a tab was told are safe, and must never be lost. Kept by this browser outside of the database, so that it
- * can be held against it.
+ * Records acknowledged rows in `localStorage`, outside the database, to verify that none is lost.
  */
 import type { Promised } from './protocol.ts';
 import { addTo, type Ranges } from './ranges.ts';
 
-interface Kept {
+interface StoredRecord {
   readonly index: number;
   readonly ranges: Ranges;
 }
 
-/** Promises made in one history of a cluster: a cluster that starts over owes nothing of the one before. */
+/** Scoped to one cluster id, because a new cluster does not have the rows of an earlier one. */
 export class Promises {
   readonly #prefix: string;
   readonly #own: string;
@@ -22,36 +21,37 @@ export class Promises {
     this.#own = this.#prefix + writer;
   }
 
-  /** A row of this tab was acknowledged: noted before anybody is told. */
+  /** Records an acknowledged row. Call it before showing the acknowledgement. */
   add(number: number, index: number): void {
     addTo(this.#ranges, number);
     this.#index = Math.max(this.#index, index);
-    const kept: Kept = { index: this.#index, ranges: this.#ranges };
+    const stored: StoredRecord = { index: this.#index, ranges: this.#ranges };
     try {
-      localStorage.setItem(this.#own, JSON.stringify(kept));
+      localStorage.setItem(this.#own, JSON.stringify(stored));
     } catch {
-      // Full or forbidden: this page still knows.
+      // Storage is full or disabled. The in-memory record remains.
     }
   }
 
-  /** Everything promised to any tab, and the newest index among it. */
+  /** The rows acknowledged to all tabs, and their highest log index. */
   all(): {
     readonly promised: readonly Promised[];
     readonly count: number;
     readonly index: number;
   } {
-    const kept = new Map<string, Kept>();
+    const stored = new Map<string, StoredRecord>();
     try {
       for (let i = 0; i < localStorage.length; i++) {
         const key = localStorage.key(i)!;
         if (!key.startsWith(this.#prefix)) continue;
-        kept.set(key, JSON.parse(localStorage.getItem(key)!) as Kept);
+        stored.set(key, JSON.parse(localStorage.getItem(key)!) as StoredRecord);
       }
     } catch {
-      // What this page knows has to do.
+      // Fall back to this page's in-memory record.
     }
-    if (this.#ranges.length > 0) kept.set(this.#own, { index: this.#index, ranges: this.#ranges });
-    const promised = [...kept].map(([key, { ranges }]) => ({
+    if (this.#ranges.length > 0)
+      stored.set(this.#own, { index: this.#index, ranges: this.#ranges });
+    const promised = [...stored].map(([key, { ranges }]) => ({
       writer: key.slice(this.#prefix.length),
       ranges,
     }));
@@ -59,19 +59,19 @@ export class Promises {
     return {
       promised,
       count: sizes.reduce((sum, size) => sum + size, 0),
-      index: Math.max(0, ...[...kept.values()].map(({ index }) => index)),
+      index: Math.max(0, ...[...stored.values()].map(({ index }) => index)),
     };
   }
 }
 
-/** Forgets every promise of clusters of this size: their storages are wiped on purpose. */
+/** Deletes the records of all clusters of this size, before a deliberate wipe. */
 export function forgetPromises(size: number): void {
   try {
     for (const key of Object.keys(localStorage)) {
       if (key.startsWith(prefixOf(size))) localStorage.removeItem(key);
     }
   } catch {
-    // Nothing was kept, then.
+    // Storage is unavailable, so there are no records.
   }
 }
 

@@ -1,31 +1,28 @@
-/** What a tab's page and its worker say to each other, and what tabs say of themselves. */
+/** The messages between a tab's page and its worker, and between tabs. */
 import type { ClusterStatus } from '../../../src/node/contract.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
 
-/** How fresh a read must be. */
 export type ReadLevel = 'linearizable' | 'session' | 'stale';
 
-/** Where a node of these tabs keeps its data. */
 export type StorageKind = 'opfs' | 'indexeddb';
 
-/** What a tab is: node `number` of `size`, or, without a number, a client of the cluster. */
+/** The tab is node `number` of `size`, or a client if `number` is null. */
 export interface Place {
   readonly size: number;
   readonly number: number | null;
   readonly storage: StorageKind;
 }
 
-/** Rows that a page was told are safe: numbers of one writer, as ranges with both ends. */
+/** The acknowledged row numbers of one writer, as inclusive ranges. */
 export interface Promised {
   readonly writer: string;
   readonly ranges: readonly (readonly [number, number])[];
 }
 
-/** From the page. */
 export type Ask =
   | { readonly type: 'start'; readonly place: Place }
   | { readonly type: 'stop' }
-  /** Stops the node, removes what it keeps, and starts it again unless `thenStay`. */
+  /** Stops the node and deletes its storage. Restarts it unless `thenStay` is set. */
   | { readonly type: 'wipe'; readonly thenStay: boolean }
   | { readonly type: 'visible'; readonly visible: boolean }
   | {
@@ -42,7 +39,6 @@ export type Ask =
       readonly level: ReadLevel;
     };
 
-/** From the worker. */
 export type News =
   | { readonly type: 'view'; readonly view: View }
   | { readonly type: 'event'; readonly event: TabEvent }
@@ -60,15 +56,12 @@ export type News =
       readonly problem: string;
     }
   | { readonly type: 'answer'; readonly answer: Answer }
-  /** What the node kept is removed and the node stays stopped. */
+  /** The storage was deleted, and the node remains stopped. */
   | { readonly type: 'wiped' };
 
-/** What a tab's node does. */
 export type Phase = 'starting' | 'running' | 'stopped' | 'failed';
-/** Its role; a client has none. */
 export type Role = ClusterStatus['role'] | 'client';
 
-/** One member of the cluster, as this tab's node sees it. */
 export interface MemberView {
   readonly id: number;
   readonly role: Role;
@@ -76,7 +69,6 @@ export interface MemberView {
   readonly reachable: boolean;
 }
 
-/** An entry of the log, in words. */
 export interface EntryView {
   readonly index: number;
   readonly term: number;
@@ -85,7 +77,6 @@ export interface EntryView {
   readonly sql: boolean;
 }
 
-/** A row of the table that the page writes. */
 export interface NoteView {
   readonly id: number;
   readonly text: string;
@@ -94,9 +85,9 @@ export interface NoteView {
   readonly number: number;
 }
 
-/** What tabs tell each other of themselves. */
+/** The status that a tab broadcasts to the others. */
 export interface Said {
-  /** Names the tab among those of a number: clients have none. */
+  /** A unique tab id. Clients have no `number`. */
   readonly agent: string;
   readonly number: number | null;
   readonly phase: Phase;
@@ -107,24 +98,23 @@ export interface Said {
   readonly visible: boolean;
 }
 
-/** What is known of another tab. */
 export interface OtherTab extends Said {
-  /** Whether its database was the same at the newest index that both were seen at; null when there is none yet. */
+  /** Whether the hashes matched at the last common index. Null before the first comparison. */
   readonly equal: boolean | null;
   readonly comparedAt: number;
 }
 
-/** Everything about a tab that changes by itself. */
+/** The state that the worker sends to its page. */
 export interface View extends Said {
-  /** Why the node failed, with what to do about it; '' when it has not. */
+  /** The failure message with its hint, or ''. */
   readonly failure: string;
-  /** What the node waits for, '' when it serves. */
+  /** The reason that the node is not serving, or ''. */
   readonly waiting: string;
   readonly clusterId: string;
   readonly replica: string;
   readonly leader: number | null;
   readonly members: readonly MemberView[];
-  /** The node that a client's last answer came from. */
+  /** The node that sent a client's last response. */
   readonly servedBy: number | null;
   readonly commit: number;
   readonly first: number;
@@ -137,14 +127,13 @@ export interface View extends Said {
   readonly others: readonly OtherTab[];
 }
 
-/** Something that happened. */
 export interface TabEvent {
   readonly at: number;
   readonly kind: 'role' | 'vote' | 'member' | 'disk' | 'fault' | 'note';
   readonly text: string;
 }
 
-/** What became of a statement. */
+/** The result of a statement. */
 export interface Answer {
   readonly call: number;
   readonly sql: string;
@@ -157,22 +146,19 @@ export interface Answer {
   readonly why: string;
 }
 
-/** The URL of a node among the tabs; clusters of other sizes are other clusters. */
+/** The URL includes the size, so that clusters of different sizes stay separate. */
 export function nodeUrl(number: number, size: number): string {
   return `http://${number}.of${size}.tab`;
 }
 
-/** Numbers of a cluster's nodes. */
 export function numbersOf(size: number): number[] {
   return Array.from({ length: size }, (_, i) => i + 1);
 }
 
-/** How many nodes a majority is. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
 
-/** The storage of a node. */
 export function storageName(number: number, size: number): string {
   return `tabs-${number}-of-${size}`;
 }

@@ -1,9 +1,8 @@
-/** How a tab remembers many numbers of rows: as ranges with both ends, ascending. */
+/** A set of integers as sorted, inclusive ranges. */
 
-/** The ranges. */
 export type Ranges = [number, number][];
 
-/** Numbers come almost in order: the last range grows, and joins the one before it when a hole is filled. */
+/** Searches from the end, because numbers arrive almost in order. Merges adjacent ranges. */
 export function addTo(ranges: Ranges, number: number): void {
   let at = ranges.length;
   while (at > 0 && ranges[at - 1]![0] > number) at--;

@@ -1,4 +1,4 @@
-/** SQL in a tab, at a chosen consistency. */
+/** The SQL panel. */
 import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { SqlEditor } from '../../../ui/kit/editor/sql-editor.tsx';
@@ -14,7 +14,6 @@ const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] =
 
 const schema = computed(() => view.value?.schema ?? {});
 
-/** The panel. */
 export function SqlPanel(): JSX.Element {
   return (
     <section class="panel sql" aria-labelledby="sql-title">

@@ -1,4 +1,4 @@
-/** How a tab runs its visitor's statements, how long it waits, and how many rows it shows. */
+/** Runs the visitor's SQL statements. */
 
 import type { Client, ExecuteResult } from '../../../src/client/contract.ts';
 import { encodeBase64 } from '../../../src/wire/base64.ts';
@@ -12,9 +12,12 @@ import type { Answer, ReadLevel } from './protocol.ts';
 const TIMEOUT_MS = 5000;
 const ROWS = 200;
 
-type Found = Partial<Omit<Answer, 'call' | 'sql' | 'tookMs'>>;
+type Outcome = Partial<Omit<Answer, 'call' | 'sql' | 'tookMs'>>;
 
-/** Runs a text; never rejects. `newest` is the index of this tab's newest write, which `session` reads must show. */
+/**
+ * Never rejects. `newest` is the index of this tab's last write, which `session` reads must
+ * include.
+ */
 export async function runStatement(
   client: Client,
   { call, sql, level }: { readonly call: number; readonly sql: string; readonly level: ReadLevel },
@@ -22,26 +25,38 @@ export async function runStatement(
 ): Promise<Answer> {
   const begun = performance.now();
   const nothing = { columns: [], rows: [], rowsAffected: null, index: 0, error: '', why: '' };
-  const found = await find(client, sql, level, newest).catch((error): Found => failed(error));
-  return { call, sql, ...nothing, ...found, tookMs: performance.now() - begun };
+  const result = await dispatch(client, sql, level, newest).catch(
+    (error): Outcome => failed(error),
+  );
+  return { call, sql, ...nothing, ...result, tookMs: performance.now() - begun };
 }
 
-async function find(client: Client, sql: string, level: ReadLevel, newest: number): Promise<Found> {
+async function dispatch(
+  client: Client,
+  sql: string,
+  level: ReadLevel,
+  newest: number,
+): Promise<Outcome> {
   const split = splitStatements(sql);
-  const texts = split.rest === '' ? split.statements : [...split.statements, split.rest];
-  if (texts.length === 0) return { error: 'There is no statement.' };
-  if (texts.length > 1) return write(client, texts);
-  if (!mayRead(texts[0]!)) return write(client, texts);
+  const statements = split.rest === '' ? split.statements : [...split.statements, split.rest];
+  if (statements.length === 0) return { error: 'There is no statement.' };
+  if (statements.length > 1) return write(client, statements);
+  if (!mayRead(statements[0]!)) return write(client, statements);
   try {
-    return await read(client, texts[0]!, level, newest);
+    return await read(client, statements[0]!, level, newest);
   } catch (error) {
-    // A statement that begins like a read and writes, such as `WITH … INSERT`.
-    if (asQuorliteError(error).code === 'SQL_READ_ONLY') return write(client, texts);
+    // The statement starts like a read but writes, such as `WITH … INSERT`.
+    if (asQuorliteError(error).code === 'SQL_READ_ONLY') return write(client, statements);
     throw error;
   }
 }
 
-async function read(client: Client, sql: string, level: ReadLevel, newest: number): Promise<Found> {
+async function read(
+  client: Client,
+  sql: string,
+  level: ReadLevel,
+  newest: number,
+): Promise<Outcome> {
   const options = {
     consistency: level,
     timeoutMs: TIMEOUT_MS,
@@ -60,32 +75,35 @@ async function read(client: Client, sql: string, level: ReadLevel, newest: numbe
   return { ...shown(columns, rows), index, why };
 }
 
-async function write(client: Client, texts: readonly string[]): Promise<Found> {
+async function write(client: Client, statements: readonly string[]): Promise<Outcome> {
   const options = { timeoutMs: TIMEOUT_MS };
-  if (texts.length === 1) {
-    const result = await client.execute(texts[0]!, [], options);
+  if (statements.length === 1) {
+    const result = await client.execute(statements[0]!, [], options);
     return { ...written(result), why: 'committed on a majority and applied' };
   }
-  const { results, index } = await client.batch(texts.join(';\n'), options);
+  const { results, index } = await client.batch(statements.join(';\n'), options);
   const last = results[results.length - 1];
   const found = last !== undefined && 'rows' in last ? written(last) : {};
   return { ...found, index, why: 'one transaction, committed on a majority' };
 }
 
-function written({ columns, rows, rowsAffected, index }: ExecuteResult): Found {
+function written({ columns, rows, rowsAffected, index }: ExecuteResult): Outcome {
   const names = columns.map(({ name }) => name);
   const table = rows.slice(0, ROWS).map((row) => names.map((name) => jsonValue(row[name] ?? null)));
   return { columns: names, rows: table, rowsAffected, index };
 }
 
-function shown(columns: readonly { readonly name: string }[], rows: readonly SqlValue[][]): Found {
+function shown(
+  columns: readonly { readonly name: string }[],
+  rows: readonly SqlValue[][],
+): Outcome {
   return {
     columns: columns.map(({ name }) => name),
     rows: rows.slice(0, ROWS).map((row) => row.map(jsonValue)),
   };
 }
 
-function failed(error: unknown): Found {
+function failed(error: unknown): Outcome {
   const known = asQuorliteError(error);
   return {
     error: errorText(known),
@@ -93,13 +111,11 @@ function failed(error: unknown): Found {
   };
 }
 
-/** An error for people. */
 export function errorText({ code, message, outcome, hint }: QuorliteError): string {
   const fate = outcome === 'unknown' ? ' The write may still be applied.' : '';
   return `${code}: ${message}.${fate}${hint === undefined ? '' : ` ${hint}.`}`;
 }
 
-/** A value that the page can show. */
 function jsonValue(value: SqlValue): JsonValue {
   if (typeof value === 'bigint') return { $int: String(value) };
   if (value instanceof Uint8Array) return { $blob: encodeBase64(value) };

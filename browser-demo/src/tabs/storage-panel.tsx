@@ -1,4 +1,4 @@
-/** What a tab's node keeps where, how much room there is, and what "Start over" removes. */
+/** The storage panel: backend, quota, persistence and "Start over". */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -7,9 +7,9 @@ import { bytes } from '../../../ui/kit/format.ts';
 import { storageName } from './protocol.ts';
 import { number, size, startOver, storage } from './store.ts';
 
-const ASK_MS = 2000;
+const POLL_MS = 2000;
 
-interface Room {
+interface Quota {
   readonly usage: number;
   readonly quota: number;
   readonly kept: boolean;
@@ -26,27 +26,26 @@ const KINDS = {
   },
 } as const;
 
-/** The panel. */
 export function StoragePanel(): JSX.Element {
-  const room = useSignal<Room | null>(null);
+  const storageQuota = useSignal<Quota | null>(null);
   const refused = useSignal(false);
   const confirming = useSignal(false);
   useEffect(() => {
-    const ask = (): void => {
+    const poll = (): void => {
       void measure().then((found) => {
-        room.value = found;
+        storageQuota.value = found;
       });
     };
-    ask();
-    const timer = setInterval(ask, ASK_MS);
+    poll();
+    const timer = setInterval(poll, POLL_MS);
     return () => clearInterval(timer);
   }, []);
-  async function keep(): Promise<void> {
+  async function requestPersistence(): Promise<void> {
     refused.value = !(await navigator.storage.persist());
-    room.value = await measure();
+    storageQuota.value = await measure();
   }
   const { name, detail } = KINDS[storage];
-  const found = room.value;
+  const found = storageQuota.value;
   return (
     <section class="panel storage" aria-labelledby="storage-title">
       <header class="panel-head">
@@ -76,7 +75,7 @@ export function StoragePanel(): JSX.Element {
       )}
       {found !== null && !found.kept && (
         <div class="row">
-          <button type="button" class="button" onClick={() => void keep()}>
+          <button type="button" class="button" onClick={() => void requestPersistence()}>
             Request persistent storage
           </button>
           <span class="soft" aria-live="polite">
@@ -114,7 +113,7 @@ function StartOverDialog({ close }: { readonly close: () => void }): JSX.Element
   );
 }
 
-async function measure(): Promise<Room | null> {
+async function measure(): Promise<Quota | null> {
   try {
     const [{ usage = 0, quota = 0 }, kept] = await Promise.all([
       navigator.storage.estimate(),

@@ -1,7 +1,4 @@
-/**
- * The state of a tab's page: three or five nodes, how often promised rows are checked, how fast a tab that keeps
- * writing writes.
- */
+/** The state of a tab's page, and its messages to and from the worker. */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { defaultStorage } from '../../../src/runtime/browser/storage/default-storage.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/places.ts';
@@ -21,30 +18,29 @@ import {
 } from './protocol.ts';
 
 const parameters = new URLSearchParams(location.search);
-/** Nodes of the cluster: 3, or 5. */
 export const size: 3 | 5 = parameters.get('nodes') === '5' ? 5 : 3;
 const EVENTS = 200;
 const CHECK_MS = 500;
-/** What a tab that keeps writing waits between two rows. */
+/** Delay between two automatic writes. */
 const PAUSE_MS = 100;
 
-/** Undefined while it is being taken; null for a client. */
+/** This tab's node id. Undefined until it is assigned, and null for a client. */
 export const number: Signal<number | null | undefined> = signal(undefined);
-/** Numbers that tabs hold. */
+/** Node ids held by tabs. */
 export const taken: Signal<readonly number[]> = signal([]);
-/** Why nothing can run in this browser, '' when it can. */
+/** The reason that the demo cannot run in this browser, or ''. */
 export const unable: Signal<string> = signal('');
 export const storage: StorageKind = await chooseStorage();
 export const view: Signal<View | null> = signal(null);
 export const events: Signal<readonly TabEvent[]> = signal([]);
 export const draft: Signal<string> = signal('');
-/** What became of the newest row that this tab wrote. */
+/** The outcome of this tab's last write. */
 export const written: Signal<string> = signal('');
 export const writeFailed: Signal<boolean> = signal(false);
 export const writing: Signal<number> = signal(0);
 export const keepsWriting: Signal<boolean> = signal(false);
 export const promised: Signal<number> = signal(0);
-/** The newest count of promised rows; null before the first. */
+/** The last check of acknowledged rows, or null before the first. */
 export const kept: Signal<{
   readonly of: number;
   readonly kept: number;
@@ -57,23 +53,21 @@ export const sqlText: Signal<string> = signal(
 export const sqlLevel: Signal<ReadLevel> = signal('linearizable');
 export const answer: Signal<Answer | null> = signal(null);
 export const asking: Signal<boolean> = signal(false);
-/** A sentence about what the page itself did. */
+/** A status message from the page itself. */
 export const notice: Signal<string> = signal('');
 
-/** Nodes that are here, this one included, as its node sees it. */
+/** The reachable nodes, including this one. */
 export const present: ReadonlySignal<readonly number[]> = computed(() => {
   const seen = view.value;
   if (seen === null) return [];
   if (seen.members.length === 0) return taken.value;
   return seen.members.filter(({ reachable }) => reachable).map(({ id }) => id);
 });
-/** Nodes that are missing. */
 export const missing: ReadonlySignal<readonly number[]> = computed(() => {
-  // A client's node speaks for itself; locks tell of tabs.
-  const here = number.value === null ? taken.value : present.value;
-  return numbersOf(size).filter((id) => !here.includes(id));
+  // A client sees only another node's view of the cluster, so use the tabs' locks.
+  const available = number.value === null ? taken.value : present.value;
+  return numbersOf(size).filter((id) => !available.includes(id));
 });
-/** Whether there are enough of them. */
 export const hasMajority: ReadonlySignal<boolean> = computed(
   () => size - missing.value.length >= majority(size),
 );
@@ -81,42 +75,42 @@ export const hasMajority: ReadonlySignal<boolean> = computed(
 let worker: Worker | null = null;
 let promises: Promises | null = null;
 let promisesOf = '';
-/** Names the rows of this page. */
+/** Identifies the rows that this page writes. */
 const writer = Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) =>
   byte.toString(16).padStart(2, '0'),
 ).join('');
 let rows = 0;
 let calls = 0;
 let checking = 0;
-const everybody: BroadcastChannel | null =
+const allTabs: BroadcastChannel | null =
   typeof BroadcastChannel === 'function' ? new BroadcastChannel(`quorlite-tabs:${size}:all`) : null;
 
-function ask(message: Ask): void {
+function send(message: Ask): void {
   worker?.postMessage(message);
 }
 
-/** Private files where there are any; `?storage=indexeddb` asks for the other. */
+/** Prefers OPFS, unless the URL has `?storage=indexeddb`. */
 async function chooseStorage(): Promise<StorageKind> {
   if (parameters.get('storage') === 'indexeddb') return 'indexeddb';
   return (await defaultStorage(`tabs-of-${size}`)).kind === 'opfs' ? 'opfs' : 'indexeddb';
 }
 
-/** Takes a number and starts what this tab is. */
+/** Claims a node id and starts the node, or a client if no id is free. */
 export async function begin(): Promise<void> {
   unable.value = whyUnable();
   if (unable.value !== '') return;
   number.value = await takeNumber(size);
   worker = new Worker('./tabs-worker.js', { type: 'module', name: 'quorlite' });
-  worker.onmessage = ({ data }: MessageEvent<News>) => hear(data);
+  worker.onmessage = ({ data }: MessageEvent<News>) => onWorkerMessage(data);
   worker.onerror = (event) => {
     unable.value = `The worker of this tab failed: ${event.message || 'its script cannot be loaded'}.`;
   };
-  ask({ type: 'start', place: { size, number: number.value, storage } });
-  document.addEventListener('visibilitychange', tellVisible);
-  tellVisible();
-  if (everybody !== null) everybody.onmessage = () => void forget();
-  void lookAtLocks();
-  setInterval(() => void lookAtLocks(), 500);
+  send({ type: 'start', place: { size, number: number.value, storage } });
+  document.addEventListener('visibilitychange', sendVisibility);
+  sendVisibility();
+  if (allTabs !== null) allTabs.onmessage = () => void wipeAll();
+  void pollLocks();
+  setInterval(() => void pollLocks(), 500);
   setInterval(check, CHECK_MS);
 }
 
@@ -126,7 +120,7 @@ function whyUnable(): string {
       ? 'This browser has no Web Locks, which the tabs use to assign node IDs.'
       : 'Web Locks and OPFS need a secure context. Open this page over HTTPS or from localhost.';
   }
-  if (everybody === null)
+  if (allTabs === null)
     return 'This browser has no BroadcastChannel, which the tabs use to communicate.';
   if (typeof indexedDB === 'undefined' && storage !== 'opfs') {
     return 'This browser has neither OPFS nor IndexedDB, so a node cannot store data.';
@@ -134,42 +128,42 @@ function whyUnable(): string {
   return '';
 }
 
-function tellVisible(): void {
-  ask({ type: 'visible', visible: document.visibilityState === 'visible' });
+function sendVisibility(): void {
+  send({ type: 'visible', visible: document.visibilityState === 'visible' });
 }
 
-async function lookAtLocks(): Promise<void> {
+async function pollLocks(): Promise<void> {
   const found = await takenNumbers(size);
   if (found.join() !== taken.value.join()) taken.value = found;
 }
 
-function hear(news: News): void {
-  switch (news.type) {
+function onWorkerMessage(message: News): void {
+  switch (message.type) {
     case 'view':
-      view.value = news.view;
-      remember(news.view.clusterId);
+      view.value = message.view;
+      remember(message.view.clusterId);
       break;
     case 'event':
-      events.value = [news.event, ...events.value].slice(0, EVENTS);
+      events.value = [message.event, ...events.value].slice(0, EVENTS);
       break;
     case 'written':
-      wrote(news);
+      wrote(message);
       break;
     case 'refused':
       batch(() => {
         writing.value--;
         writeFailed.value = true;
-        written.value = news.error;
+        written.value = message.error;
         if (view.value?.phase !== 'running') keepsWriting.value = false;
       });
-      again();
+      scheduleNextWrite();
       break;
     case 'checked':
-      checked(news);
+      checked(message);
       break;
     case 'answer':
-      if (news.answer.call === calls) asking.value = false;
-      answer.value = news.answer;
+      if (message.answer.call === calls) asking.value = false;
+      answer.value = message.answer;
       break;
     case 'wiped':
       location.reload();
@@ -184,7 +178,7 @@ function remember(clusterId: string): void {
 }
 
 function wrote({ number, index, tookMs }: Extract<News, { type: 'written' }>): void {
-  // Before anybody is told.
+  // Record the row before showing the acknowledgement.
   promises?.add(number, index);
   batch(() => {
     writing.value--;
@@ -192,29 +186,28 @@ function wrote({ number, index, tookMs }: Extract<News, { type: 'written' }>): v
     written.value = `Committed at index ${index} in ${Math.max(1, Math.round(tookMs))} ms.`;
     promised.value = promises?.all().count ?? 0;
   });
-  again();
+  scheduleNextWrite();
 }
 
-/** Writes a row; the answer comes when a majority has it. */
 export function write(text: string): void {
   writing.value++;
-  ask({ type: 'write', writer, number: ++rows, text });
+  send({ type: 'write', writer, number: ++rows, text });
 }
 
-/** Starts or ends writing by itself, one row after the other. */
+/** Starts or stops sequential automatic writes. */
 export function setKeepsWriting(on: boolean): void {
   keepsWriting.value = on;
   if (on && writing.value === 0) write(`automatic row ${rows + 1}`);
 }
 
-function again(): void {
+function scheduleNextWrite(): void {
   if (!keepsWriting.value || writing.value > 0) return;
   setTimeout(() => {
     if (keepsWriting.value && writing.value === 0) write(`automatic row ${rows + 1}`);
   }, PAUSE_MS);
 }
 
-/** Holds what was promised against the table. */
+/** Verifies that all acknowledged rows are in the table. */
 function check(): void {
   if (promises === null || checking > 0 || view.value === null) return;
   const { promised: all, count, index } = promises.all();
@@ -223,7 +216,7 @@ function check(): void {
   const last = kept.value;
   if (last !== null && last.of === count && last.index >= view.value.applied) return;
   checking = count;
-  ask({ type: 'check', promised: all, index });
+  send({ type: 'check', promised: all, index });
 }
 
 function checked({ kept: found, index, problem }: Extract<News, { type: 'checked' }>): void {
@@ -233,31 +226,33 @@ function checked({ kept: found, index, problem }: Extract<News, { type: 'checked
   if (problem === '') kept.value = { of, kept: found, index };
 }
 
-/** Runs the text of the SQL panel. */
 export function runSql(): void {
   asking.value = true;
-  ask({ type: 'sql', call: ++calls, sql: sqlText.value, level: sqlLevel.value });
+  send({ type: 'sql', call: ++calls, sql: sqlText.value, level: sqlLevel.value });
 }
 
 export function stopNode(): void {
-  ask({ type: 'stop' });
+  send({ type: 'stop' });
 }
 
 export function startNode(): void {
-  ask({ type: 'start', place: { size, number: number.value ?? null, storage } });
+  send({ type: 'start', place: { size, number: number.value ?? null, storage } });
 }
 
-/** Removes what this node keeps; it starts again as a new replica. */
+/** Deletes this node's storage. The node restarts as a new replica. */
 export function wipeNode(): void {
-  ask({ type: 'wipe', thenStay: false });
+  send({ type: 'wipe', thenStay: false });
 }
 
-/** Loads the page again: a client takes the number that has become free. */
+/** Reloads the page, so that a client claims the free node id. */
 export function takeFreeNumber(): void {
   location.reload();
 }
 
-/** Closes this tab at once, without a farewell, like a crash. Browsers allow it to tabs that a page has opened. */
+/**
+ * Closes the tab without a shutdown, like a crash. Browsers allow this only for tabs that a page
+ * opened.
+ */
 export function closeTab(): void {
   window.close();
   setTimeout(() => {
@@ -266,23 +261,23 @@ export function closeTab(): void {
   }, 300);
 }
 
-/** Wipes the storages of all nodes, in every tab. */
+/** Wipes the storage of all nodes. */
 export function startOver(): void {
-  everybody?.postMessage('start over');
-  void forget();
+  allTabs?.postMessage('start over');
+  void wipeAll();
 }
 
-async function forget(): Promise<void> {
+async function wipeAll(): Promise<void> {
   forgetPromises(size);
   promises = null;
   if (number.value === null || number.value === undefined) {
     setTimeout(() => location.reload(), 500);
     return;
   }
-  // Numbers whose tabs are closed have nobody else to do it; the smallest number here sees to them.
+  // The tab with the smallest id also wipes the nodes that have no tab.
   const held = await takenNumbers(size);
   if (held[0] === number.value) await removeAbandoned(held);
-  ask({ type: 'wipe', thenStay: true });
+  send({ type: 'wipe', thenStay: true });
 }
 
 async function removeAbandoned(held: readonly number[]): Promise<void> {

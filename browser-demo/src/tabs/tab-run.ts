@@ -1,23 +1,20 @@
-/** What runs in a tab's worker, a node or a client, as the worker's loop sees it. */
+/** The common interface of a node and a client in a tab's worker. */
 import type { Client } from '../../../src/client/contract.ts';
 import type { View } from './protocol.ts';
 
-/** What can be seen of it at a moment. */
 export type Seen = Omit<
   View,
   'agent' | 'number' | 'visible' | 'notes' | 'noteCount' | 'schema' | 'others'
 >;
 
-/** A node or a client. */
 export interface TabRun {
-  /** Null while there is nobody to ask. */
+  /** Null while the node is not running. */
   readonly client: Client | null;
   look(): Seen;
-  /** Ends it properly; a node hands leadership over and flushes. */
+  /** Shuts down gracefully. A node transfers leadership and flushes. */
   stop(): Promise<void>;
 }
 
-/** Seen of what has not begun. */
 export const NOTHING_SEEN: Seen = {
   phase: 'starting',
   failure: '',

@@ -1,4 +1,4 @@
-/** Who a tab is, and what can be done to it: close it, stop its node, wipe its storage. */
+/** The panel with this tab's identity and its actions: close, stop and wipe. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Dialog } from '../../../ui/kit/dialog.tsx';
@@ -19,7 +19,6 @@ import {
 } from './store.ts';
 import { OpenTab } from './top.tsx';
 
-/** The panel. */
 export function ThisTab(): JSX.Element {
   const own = number.value;
   const seen = view.value;

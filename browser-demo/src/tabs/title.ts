@@ -1,8 +1,7 @@
-/** What the browser's strip shows of a tab: which node it is and whether it leads, in its title and its drawing. */
+/** Shows the node id and leadership in the tab's title and favicon. */
 import { effect } from '@preact/signals';
 import { number, view } from './store.ts';
 
-/** Keeps title and drawing true. */
 export function followTitle(): void {
   effect(() => {
     const role = view.value?.role;

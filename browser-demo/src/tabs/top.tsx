@@ -1,4 +1,4 @@
-/** The top of a tab's page: clusters of three or five, what is checked, and what is going on. */
+/** The top of the page: header, invariant checks and the situation note. */
 import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
 import { switchTheme, theme } from '../../../ui/kit/theme.ts';
@@ -22,7 +22,6 @@ import {
 const SIZES = [3, 5] as const;
 const WORDS = { 3: 'three', 5: 'five' } as const;
 
-/** The top line. */
 export function Header(): JSX.Element {
   return (
     <header class="top">
@@ -65,7 +64,6 @@ function linkTo(nodes: number): string {
   return `?${parameters}`;
 }
 
-/** A tab like this one. */
 export function OpenTab({ primary = false }: { readonly primary?: boolean }): JSX.Element {
   return (
     <a
@@ -85,9 +83,8 @@ interface Check {
   readonly detail: string;
 }
 
-/** What this tab checks all the time. */
 export function Checks(): JSX.Element {
-  const checks = [keptCheck(), equalCheck(), majorityCheck()];
+  const checks = [acknowledgedCheck(), equalCheck(), majorityCheck()];
   return (
     <ul class="checks" aria-label="Invariants checked by this tab">
       {checks.map(({ state, name, detail }) => (
@@ -100,7 +97,7 @@ export function Checks(): JSX.Element {
   );
 }
 
-function keptCheck(): Check {
+function acknowledgedCheck(): Check {
   const name = 'acknowledged rows present';
   const found = kept.value;
   if (promised.value === 0) return { state: 'open', name, detail: 'none yet' };
@@ -122,15 +119,14 @@ function equalCheck(): Check {
 }
 
 function majorityCheck(): Check {
-  const here = size - missing.value.length;
+  const upCount = size - missing.value.length;
   return {
     state: hasMajority.value ? 'good' : 'doubt',
     name: 'majority available',
-    detail: `${here} of ${size}, ${majority(size)} needed`,
+    detail: `${upCount} of ${size}, ${majority(size)} needed`,
   };
 }
 
-/** What is going on. */
 export function SituationNote(): JSX.Element {
   const situation = explain({
     size,

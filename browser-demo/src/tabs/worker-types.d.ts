@@ -1,4 +1,4 @@
-/** What workers have and the library of pages leaves out: files of the origin with synchronous access. */
+/** OPFS synchronous access, which workers have and TypeScript's DOM library omits. */
 interface FileSystemSyncAccessHandle {
   close(): void;
   flush(): void;

@@ -1,4 +1,4 @@
-/** How often a tab's worker looks at its node or client, and from when on the tab is said to have been frozen. */
+/** The tab's web worker. It runs a node or a client, and polls its status for the page. */
 import { asQuorliteError } from '../../../src/wire/error.ts';
 import { Gossip } from './gossip.ts';
 import { runNodeHere } from './node-run.ts';
@@ -7,8 +7,8 @@ import type { Ask, News, NoteView, Place, Said, TabEvent, View } from './protoco
 import { errorText, runStatement } from './statements.ts';
 import { NOTHING_SEEN, type TabRun } from './tab-run.ts';
 
-const LOOK_MS = 100;
-/** A worker that did not run for so long was slowed down or frozen with its page. */
+const POLL_MS = 100;
+/** A longer gap between polls means that the browser throttled or froze the tab. */
 const GAP_MS = 2500;
 
 const worker = globalThis as unknown as {
@@ -16,25 +16,25 @@ const worker = globalThis as unknown as {
   onmessage: ((event: MessageEvent<Ask>) => void) | null;
 };
 
-/** Names this tab among the others. */
+/** A unique tab id. */
 const agent: string = crypto.randomUUID();
 let place: Place | null = null;
 let run: (TabRun & { wipe?(): Promise<void> }) | null = null;
 let gossip: Gossip | null = null;
 let visible = true;
-let lookedAt = performance.now();
+let polledAt = performance.now();
 let posted = '';
-/** Index of this tab's newest write. */
+/** The index of this tab's last write. */
 let newest = 0;
 let notes: readonly NoteView[] = [];
 let noteCount = 0;
 let schema: Record<string, string[]> = {};
-/** The index at which rows and schema were read. */
+/** The index at which the rows and schema were last read. */
 let readAt = -1;
 let reading = false;
 let creating = false;
 
-function tell(kind: TabEvent['kind'], text: string): void {
+function report(kind: TabEvent['kind'], text: string): void {
   worker.postMessage({ type: 'event', event: { at: Date.now(), kind, text } });
 }
 
@@ -42,22 +42,22 @@ function start(): void {
   const { number, size } = place!;
   readAt = -1;
   posted = '';
-  if (number !== null) run = runNodeHere({ ...place!, number }, tell);
-  else startClient(size).catch((error) => tell('fault', `The client could not start: ${error}.`));
+  if (number !== null) run = runNodeHere({ ...place!, number }, report);
+  else startClient(size).catch((error) => report('fault', `The client could not start: ${error}.`));
 }
 
-/** Most tabs are nodes, and never load it. */
+/** Loaded lazily, because most tabs are nodes. */
 async function startClient(size: number): Promise<void> {
   const { runClientHere } = await import('./client-run.ts');
   run = runClientHere(size);
 }
 
-function look(): void {
+function poll(): void {
   const now = performance.now();
-  const gap = now - lookedAt;
-  lookedAt = now;
+  const gap = now - polledAt;
+  polledAt = now;
   if (gap > GAP_MS) {
-    tell(
+    report(
       'fault',
       `This tab did not run for ${(gap / 1000).toFixed(1)} s: the browser throttled or froze it.`,
     );
@@ -65,18 +65,18 @@ function look(): void {
   if (place === null || gossip === null) return;
   const seen = run?.look() ?? NOTHING_SEEN;
   const { phase, role, term, applied, hash } = seen;
-  const said: Said = { agent, number: place.number, phase, role, term, applied, hash, visible };
-  gossip.say(said);
+  const status: Said = { agent, number: place.number, phase, role, term, applied, hash, visible };
+  gossip.say(status);
   refresh(applied, seen.waiting === '' && role === 'leader');
   const others = gossip.others();
-  const view: View = { ...seen, ...said, notes, noteCount, schema, others };
+  const view: View = { ...seen, ...status, notes, noteCount, schema, others };
   const text = JSON.stringify(view);
   if (text === posted) return;
   posted = text;
   worker.postMessage({ type: 'view', view });
 }
 
-/** Reads what the page shows, once for each index; the leader's tab makes the table. */
+/** Reads the rows and schema once per applied index. The leader's tab creates the table. */
 function refresh(applied: number, leads: boolean): void {
   const client = run?.client;
   if (!client) return;
@@ -99,7 +99,7 @@ function refresh(applied: number, leads: boolean): void {
       readAt = applied;
     })
     .catch(() => {
-      // No such table yet: it is tried again with the next index.
+      // The table does not exist yet. Retry at the next index.
       notes = [];
       noteCount = 0;
       readAt = applied;
@@ -148,11 +148,11 @@ async function sql({ call, sql, level }: Extract<Ask, { type: 'sql' }>): Promise
 async function wipe(thenStay: boolean): Promise<void> {
   try {
     await run?.wipe?.();
-    tell('disk', 'The storage of this node is wiped.');
+    report('disk', 'The storage of this node is wiped.');
     if (thenStay) worker.postMessage({ type: 'wiped' });
     else start();
   } catch (error) {
-    tell('fault', `The storage could not be wiped: ${asQuorliteError(error).message}.`);
+    report('fault', `The storage could not be wiped: ${asQuorliteError(error).message}.`);
   }
 }
 
@@ -162,7 +162,7 @@ worker.onmessage = ({ data }) => {
       if (place === null) {
         place = data.place;
         gossip = new Gossip(place.size, place.number !== null);
-        setInterval(look, LOOK_MS);
+        setInterval(poll, POLL_MS);
       }
       start();
       return;

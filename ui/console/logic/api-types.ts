@@ -1,4 +1,4 @@
-/** What the API answers, as far as the console reads it. */
+/** HTTP API response types, limited to the fields that the console reads. */
 
 import type { BackupStatus } from '../../../src/node/backup-contract.ts';
 import type { Grant } from '../../../src/wire/grant.ts';
@@ -23,7 +23,7 @@ export interface ClusterStatus {
   readonly leaderUrl: string | null;
   readonly term: number;
   readonly index: number;
-  /** Whose view it is. */
+  /** The node that reported this status. */
   readonly node: number;
   readonly replica: string;
   readonly role: MemberStatus['role'];
@@ -33,7 +33,6 @@ export interface ClusterStatus {
   readonly features?: { readonly level: number; readonly newest: number; readonly waiting: string };
 }
 
-/** A column of a result. */
 export interface Column {
   readonly name: string;
   readonly decltype: string | null;
@@ -48,7 +47,7 @@ export interface QueryAnswer {
   readonly history: string;
 }
 
-/** One statement of a write. */
+/** The result of one statement of a write. */
 export interface StatementAnswer {
   readonly rowsAffected: number;
   readonly lastInsertRowid: JsonValue;
@@ -69,17 +68,14 @@ export interface TxnAnswer {
   readonly history: string;
 }
 
-/** A parameter in the log. */
 export interface LoggedParam {
   readonly type: string;
   readonly length?: number;
   readonly value?: JsonValue;
 }
 
-/** Parameters in the log. */
 export type LoggedParams = readonly LoggedParam[] | { readonly [name: string]: LoggedParam };
 
-/** A statement in the log. */
 export interface LoggedStatement {
   readonly sql: string;
   readonly sqlLength?: number;
@@ -87,7 +83,6 @@ export interface LoggedStatement {
   readonly runs?: number;
 }
 
-/** A command in the log. */
 export interface LoggedCommand extends Partial<LoggedStatement> {
   readonly from: 'session' | 'key' | 'node';
   readonly op: string | null;
@@ -101,7 +96,6 @@ export interface LoggedCommand extends Partial<LoggedStatement> {
   readonly patch?: { readonly [name: string]: number };
 }
 
-/** A change of the members in the log. */
 export interface LoggedMembership {
   readonly type: 'found' | 'change' | 'leave';
   readonly members?: readonly { readonly id: number; readonly url: string }[];
@@ -113,7 +107,6 @@ export interface LoggedMembership {
   }[];
 }
 
-/** An entry of the log. */
 export interface LoggedEntry {
   readonly index: number;
   readonly term: number;
@@ -124,7 +117,7 @@ export interface LoggedEntry {
   readonly commandCount?: number;
   readonly commands?: readonly LoggedCommand[];
   readonly membership?: LoggedMembership;
-  /** The feature level that the cluster rises to. */
+  /** The new feature level. */
   readonly level?: number;
 }
 

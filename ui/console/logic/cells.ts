@@ -1,25 +1,28 @@
-/** How a value stands in a form, and what typed text means: its type is chosen, so NULL, '', 7, 7.0 and '7' stay apart. */
+/**
+ * Converts between SQL values and form fields. A field has an explicit type, so that NULL, '', 7,
+ * 7.0 and '7' remain distinct.
+ */
 import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
 import { hexOf } from '../../../src/wire/hex.ts';
 import { fullText, type JsonValue, type ValueKind } from '../../kit/values.ts';
 
-/** Longest text or blob that is put into a form and compared as a whole. */
+/** The longest string or blob that is loaded into a form and compared in full. */
 export const MAX_CELL_BYTES = 65_536;
 
-/** A value as it is typed; a blob in hexadecimal digits. `default`: the column is left out of a new row. */
+/** A value as typed, with blobs in hex. `default` omits the column from a new row. */
 export interface Cell {
   readonly kind: ValueKind | 'default';
   readonly text: string;
-  /** The bytes of a stored text that is not UTF-8. */
+  /** The bytes of a stored string that is not valid UTF-8. */
   readonly raw?: JsonValue;
-  /** The length of a stored value that was too long to be fetched. */
+  /** The length of a stored value that was too long to fetch. */
   readonly longBytes?: number;
 }
 
 const INTEGER = /^[+-]?\d+$/;
 const REAL = /^[+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|Infinity)$/;
 
-/** The type that a column prefers, by SQLite's rules of affinity; null when it is as good for texts as for numbers. */
+/** The column's type by SQLite's affinity rules, or null if it has no clear preference. */
 export function preferredKind(declared: string): ValueKind | null {
   if (/int/i.test(declared)) return 'integer';
   if (/char|clob|text/i.test(declared)) return 'text';
@@ -27,7 +30,7 @@ export function preferredKind(declared: string): ValueKind | null {
   return /real|floa|doub/i.test(declared) ? 'real' : null;
 }
 
-/** A stored value. A text comes as its bytes, and what is too long as its length. */
+/** Decodes a stored value. A string arrives as bytes, and an oversized value as its length. */
 export function storedCell(kind: ValueKind, value: JsonValue): Cell {
   if (value === null) return { kind, text: '' };
   if (kind === 'integer' || kind === 'real') return { kind, text: fullText(value) };
@@ -38,7 +41,7 @@ export function storedCell(kind: ValueKind, value: JsonValue): Cell {
   return text.includes('\ufffd') ? { kind, text, raw: value } : { kind, text };
 }
 
-/** Why the text is no value of its type; ''. */
+/** Returns the validation error, or ''. */
 export function faultOf({ kind, text }: Cell): string {
   const bare = text.trim();
   if (kind === 'integer') {
@@ -52,7 +55,7 @@ export function faultOf({ kind, text }: Cell): string {
   return '';
 }
 
-/** The parameter for a cell without a fault. */
+/** The cell must be valid. */
 export function parameterOf({ kind, text }: Cell): JsonValue {
   if (kind === 'text') return text;
   if (kind === 'integer') return { $int: String(BigInt(text)) };
@@ -62,19 +65,23 @@ export function parameterOf({ kind, text }: Cell): JsonValue {
   return { $blob: encodeBase64(bytes) };
 }
 
-/** Whether writing one over the other changes nothing. */
 export function isSameCell(one: Cell, other: Cell): boolean {
   return one.kind === other.kind && one.text === other.text && one.longBytes === other.longBytes;
 }
 
-/** Whether a stored cell is what a page showed, as far as the page can tell. */
+/**
+ * Whether a stored cell matches the displayed value. Oversized and non-UTF-8 values always match.
+ */
 export function looksLike(cell: Cell, shown: JsonValue): boolean {
   if (cell.longBytes || cell.raw) return true;
   const isNumber = cell.kind === 'integer' || cell.kind === 'real';
   return fullText(shown) === (isNumber ? cell.text : fullText(parameterOf(cell)));
 }
 
-/** A browser's fields know only LF: a text that had CRLF throughout keeps it. */
+/**
+ * Browser fields normalize line endings to LF. Restores CRLF if the stored value used it
+ * throughout.
+ */
 export function withLineEndsOf(stored: string, typed: string): string {
   const isCrLf = stored.includes('\r\n') && !/(^|[^\r])\n/.test(stored);
   return isCrLf ? typed.replaceAll('\n', '\r\n') : typed;

@@ -1,12 +1,12 @@
-/** What is drawn of numbers: the lines of a grid, and paths through points, in hundredths of width and height. */
+/** Chart geometry: grid lines and SVG paths, in percent of the width and height. */
 
-/** Steps of a grid that people read without counting. */
+/** Round step sizes. */
 const ROUND = [1, 2, 5, 10];
 
-/** At most three values above zero for the lines of a grid that reaches at least to `highest`. */
+/** Returns up to three positive grid values, the last of which is at least `highest`. */
 export function gridOf(highest: number, unit: 'count' | 'bytes' | 'ms'): number[] {
   if (highest <= 0) return [unit === 'bytes' ? 1024 : 1];
-  // Bytes are said in powers of 1024: 512 KiB, not 500,000 bytes.
+  // Use powers of 1024 for bytes: 512 KiB, not 500,000 bytes.
   const base = unit === 'bytes' ? 1024 ** Math.floor(Math.log2(highest) / 10) : 1;
   const least = highest / base / 3;
   const power = 10 ** Math.floor(Math.log10(least));
@@ -15,7 +15,7 @@ export function gridOf(highest: number, unit: 'count' | 'bytes' | 'ms'): number[
   return Array.from({ length: lines }, (_, i) => (i + 1) * step);
 }
 
-/** An SVG path through `values` at `times`; it breaks where a value is null. A point by itself is a dot. */
+/** An SVG path through the values, with gaps at nulls. An isolated point is drawn as a dot. */
 export function pathOf(
   times: readonly number[],
   values: readonly (number | null)[],

@@ -1,9 +1,8 @@
-/** How the console words the entries of the log. */
+/** Describes log entries for display. */
 import { operationWords } from '../../kit/operation-words.ts';
 import { fullText } from '../../kit/values.ts';
 import type { LoggedCommand, LoggedEntry, LoggedParams, LoggedStatement } from './api-types.ts';
 
-/** One line. */
 export function entryTitle(entry: LoggedEntry): string {
   const { kind, membership, commands = [], commandCount = 0 } = entry;
   if (kind === 'empty') return 'new leader term';
@@ -35,7 +34,6 @@ function nodes(members: readonly { readonly id: number }[]): string {
     : `nodes ${members.map(({ id }) => id).join(', ')}`;
 }
 
-/** One line about a command. */
 export function commandTitle(command: LoggedCommand): string {
   const { op, statementCount } = command;
   if (op === null) return 'undecodable command';
@@ -44,7 +42,6 @@ export function commandTitle(command: LoggedCommand): string {
   return op === 'batch' ? `batch: ${words}` : words;
 }
 
-/** Statements of a command with their parameters. */
 export function statementsOf(command: LoggedCommand): readonly LoggedStatement[] {
   const { sql, statements, migrations } = command;
   if (statements !== undefined) return statements;
@@ -52,7 +49,7 @@ export function statementsOf(command: LoggedCommand): readonly LoggedStatement[]
   return sql === undefined ? [] : [command as LoggedStatement];
 }
 
-/** `1: text of 3, 2: integer`; with values where they were asked for. */
+/** Lists parameters by type and length, or by value if the values were requested. */
 export function paramsText(params: LoggedParams): string {
   const named = Array.isArray(params)
     ? params.map((param, i) => [String(i + 1), param] as const)

@@ -1,18 +1,18 @@
-/** How the console reads the Server-Sent Events of a node: an `EventSource` cannot send the token. */
+/** Parses Server-Sent Events from a `fetch` body, because `EventSource` cannot send the token. */
 
-/** One event; without `data` it only says how far the listener is. */
+/** An event without `data` only advances the listener's position. */
 export interface StreamEvent {
   readonly event?: string;
   readonly id?: string;
   readonly data?: string;
 }
 
-/** The events of a body, as many at a time as have come. */
+/** Yields the events in batches, as they arrive. */
 export async function* eventsIn(body: ReadableStream<Uint8Array>): AsyncGenerator<StreamEvent[]> {
   for await (const blocks of blocksIn(body, '\n\n')) yield blocks.map(eventOf);
 }
 
-/** The parts of a body that `end` stands behind, as many at a time as have come. */
+/** Yields the blocks terminated by `end` in batches, as they arrive. */
 export async function* blocksIn(
   body: ReadableStream<Uint8Array>,
   end: string,

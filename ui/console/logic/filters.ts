@@ -1,4 +1,4 @@
-/** Which filters the table browser has, and when a typed value is a number, a blob or a text. */
+/** The table browser's filters and their SQL conditions. */
 import type { JsonValue } from '../../kit/values.ts';
 import { type Cell, faultOf, parameterOf, preferredKind } from './cells.ts';
 import { quote } from './keyset.ts';
@@ -6,7 +6,7 @@ import { joined, type Statement } from './statement.ts';
 
 const COMPARISONS = { '=': '=', '≠': 'IS NOT', '<': '<', '≤': '<=', '>': '>', '≥': '>=' } as const;
 
-/** All, as they are offered. */
+/** In menu order. */
 export const OPERATORS = [
   '=',
   '≠',
@@ -19,22 +19,19 @@ export const OPERATORS = [
   'is not NULL',
 ] as const;
 
-/** One of them. */
 export type Operator = (typeof OPERATORS)[number];
 
-/** What a column must hold. */
 export interface Filter {
   readonly column: { readonly name: string; readonly type: string };
   readonly operator: Operator;
   readonly text: string;
 }
 
-/** Whether it compares with something. */
 export function takesValue(operator: Operator): operator is keyof typeof COMPARISONS | 'contains' {
   return !operator.endsWith('NULL');
 }
 
-/** The condition that all of them hold; empty for none. */
+/** Joins the filters with AND. The result is empty without filters. */
 export function conditionOf(filters: readonly Filter[]): Statement {
   return joined(filters.map(termOf), ' AND ');
 }

@@ -1,8 +1,7 @@
-/** What the console calls the lists, limits and end of a token. */
+/** Labels for a token's scopes, limits and expiry. */
 import type { Grant, ScopeName, TokenLimits } from '../../../src/wire/grant.ts';
 import { count } from '../../kit/format.ts';
 
-/** Lists. */
 export const SCOPE_LABELS: Readonly<Record<ScopeName, string>> = {
   tables: 'Tables',
   readTables: 'Read-only tables',
@@ -12,7 +11,6 @@ export const SCOPE_LABELS: Readonly<Record<ScopeName, string>> = {
   locks: 'Locks',
 };
 
-/** Limits. */
 export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
   readsPerSecond: 'Reads per second',
   writesPerSecond: 'Writes per second',
@@ -27,7 +25,7 @@ export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
   transactions: 'Open transactions',
 };
 
-/** The lists and limits that it has. */
+/** The scopes and limits that the grant sets. */
 export function boundsOf(grant: Grant): (readonly [label: string, words: string])[] {
   const bounds: Record<string, unknown> = { ...grant, ...grant.limits };
   return Object.entries({ ...SCOPE_LABELS, ...LIMIT_LABELS }).flatMap(([name, label]) => {
@@ -43,7 +41,7 @@ function nameOf(name: string): string {
   return /[\s,]/.test(name) ? JSON.stringify(name) : name;
 }
 
-/** A moment in the viewer's zone; null is never. */
+/** Formats in the local time zone. Null is "never". */
 export function dateOf(wallMs: number | null): string {
   if (wallMs === null) return 'never';
   return new Date(wallMs).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });

@@ -1,9 +1,12 @@
-/** Decides when the console runs a script as one transaction without being asked to. */
+/** Decides whether the console must run a script as one transaction. */
 import { callsCounter } from '../../../src/client/connection-state.ts';
 import { RebuildFinder, tableChangeAt } from '../../../src/state-machine/rebuilds.ts';
 import { mayRead } from '../../../src/wire/may-read.ts';
 
-/** Whether a script rebuilds a table or reads the counters of an earlier write. Separate calls would lose rows or store 0. */
+/**
+ * True if the script rebuilds a table, or reads a counter such as `last_insert_rowid()` after a
+ * write. Separate calls would lose rows or store 0.
+ */
 export function needsOneCall(statements: readonly string[]): boolean {
   const rebuilds = new RebuildFinder();
   let hasWritten = false;

@@ -1,16 +1,15 @@
-/** How the console shows the plan of a statement, `EXPLAIN QUERY PLAN`: as a tree. */
+/** Builds a tree from the output of `EXPLAIN QUERY PLAN`. */
 import type { JsonValue } from '../../kit/values.ts';
 
-/** One step and what it consists of. */
 export interface PlanStep {
   readonly id: number;
   readonly text: string;
-  /** A step that looks at every row of a table. */
+  /** Whether the step is a full scan. */
   readonly scan: boolean;
   readonly steps: PlanStep[];
 }
 
-/** Builds the tree of the rows (id, parent, unused, detail). */
+/** Rows are (id, parent, unused, detail). */
 export function planTree(rows: readonly (readonly JsonValue[])[]): PlanStep[] {
   const roots: PlanStep[] = [];
   const known = new Map<unknown, PlanStep>();

@@ -1,22 +1,21 @@
-/** Which charts the metrics view has, and how `GET /metrics` is read for them. */
+/** Parses `GET /metrics`, and defines the charts of the metrics view. */
 
-/** One sample. */
 export interface Sample {
-  /** With its labels, as it was written. */
+  /** The name with its labels. */
   readonly key: string;
   readonly name: string;
   readonly labels: string;
   readonly value: number;
 }
 
-/** All samples of one moment. */
+/** One scrape. */
 export interface Reading {
   readonly samples: readonly Sample[];
   readonly help: ReadonlyMap<string, string>;
   readonly types: ReadonlyMap<string, string>;
 }
 
-/** Reads the text format of Prometheus, version 0.0.4, as far as nodes write it. */
+/** Parses the subset of the Prometheus text format 0.0.4 that nodes emit. */
 export function readMetrics(text: string): Reading {
   const samples: Sample[] = [];
   const help = new Map<string, string>();
@@ -44,27 +43,25 @@ function numberOf(text: string): number {
   return text === '-Inf' ? -Infinity : Number(text);
 }
 
-/** Sum of all samples of a name; null when there is none. */
+/** The sum over all labels, or null if the metric is absent. */
 export function sampleOf({ samples }: Reading, name: string): number | null {
   let sum: number | null = null;
   for (const sample of samples) if (sample.name === name) sum = (sum ?? 0) + sample.value;
   return sum;
 }
 
-/** A line of a chart. */
 export interface Line {
   readonly label: string;
   readonly metrics: readonly string[];
-  /** Change per second instead of the value itself. */
+  /** Plots the change per second instead of the value. */
   readonly rate?: boolean;
   readonly factor?: number;
 }
 
-/** A chart. */
 export interface ChartSpec {
   readonly title: string;
   readonly unit: 'count' | 'bytes' | 'ms';
-  /** What the numbers are of, behind the newest one. */
+  /** The caption after the latest value. */
   readonly per: string;
   readonly lines: readonly Line[];
 }
@@ -72,7 +69,7 @@ export interface ChartSpec {
 const PREFIX = 'quorlite_';
 const PAGE_BYTES = 4096;
 
-/** What is worth watching, in this order. */
+/** In display order. */
 export const CHARTS: readonly ChartSpec[] = [
   {
     title: 'Entries applied',
@@ -136,14 +133,13 @@ export const CHARTS: readonly ChartSpec[] = [
   },
 ];
 
-/** A moment with what was read then. */
+/** The charted metric values of one scrape. */
 export interface Moment {
-  /** Seconds since 1970. */
+  /** Unix time in seconds. */
   readonly at: number;
   readonly values: ReadonlyMap<string, number>;
 }
 
-/** The sums by name that charts need. */
 export function momentOf(at: number, reading: Reading): Moment {
   const values = new Map<string, number>();
   for (const { lines } of CHARTS) {
@@ -155,10 +151,13 @@ export function momentOf(at: number, reading: Reading): Moment {
   return { at, values };
 }
 
-/** A pause between readings beyond which nothing is drawn: the page was hidden, or the node away. Seconds. */
+/** No rate is drawn across a longer gap between scrapes, as when the tab was hidden. */
 const GAP_S = 10;
 
-/** The points of a line; null where nothing is known: before the first reading, after a restart, in a gap. */
+/**
+ * A point is null if it is unknown: for a rate, at the first scrape, after a restart and after a
+ * gap.
+ */
 export function pointsOf(line: Line, moments: readonly Moment[]): (number | null)[] {
   return moments.map((moment, i) => {
     const value = sumOf(line, moment);

@@ -1,35 +1,30 @@
-/** What the console warns of before members are changed, and what has to be typed first. */
+/** Predicts the effect of a membership change on the quorum, for warnings and confirmation. */
 import type { MemberStatus } from './api-types.ts';
 
-/** How much a cluster can lose. */
 export interface Quorum {
   readonly voters: number;
-  /** Voters that a write needs. */
+  /** The size of a majority. */
   readonly needed: number;
-  /** Voters that may fail while writes go on. */
+  /** The number of voter failures tolerated. */
   readonly spare: number;
-  /** Voters that are reachable now. */
+  /** The number of reachable voters. */
   readonly up: number;
 }
 
-/** A change of the members. */
 export type Change =
   | { readonly type: 'add'; readonly id: number; readonly voter: boolean }
   | { readonly type: 'promote'; readonly id: number }
   | { readonly type: 'remove'; readonly id: number }
   | { readonly type: 'transfer'; readonly id: number };
 
-/** What is to be known before a change is made. */
 export interface Forecast {
   readonly before: Quorum;
   readonly after: Quorum;
-  /** What is bad about it, in sentences. */
   readonly warnings: readonly string[];
-  /** What has to be typed before it is done; '' when a click will do. */
+  /** The confirmation phrase to type, or '' if a click suffices. */
   readonly phrase: string;
 }
 
-/** Counts the voters. */
 export function quorumOf(members: readonly MemberStatus[]): Quorum {
   const voting = members.filter(({ voter }) => voter);
   return count(voting.length, voting.filter(({ reachable }) => reachable).length);
@@ -40,7 +35,7 @@ function count(voters: number, up: number): Quorum {
   return { voters, needed, spare: Math.max(0, voters - needed), up };
 }
 
-/** Looks ahead. `self` is the node that the console is served by. */
+/** `self` is the node that serves the console. */
 export function forecast(
   members: readonly MemberStatus[],
   leader: number | null,

@@ -1,37 +1,40 @@
 /**
- * The statements that add, edit and delete one row, and what happens when somebody else has changed it. Each names the
- * values that it destroys, and so finds no row once they are others.
+ * Builds the statements that insert, update and delete one row, with optimistic concurrency
+ * control. An update or delete compares the values that it overwrites, so it matches no row after a
+ * conflicting write.
  */
 import type { JsonValue, ValueKind } from '../../kit/values.ts';
 import { type Cell, isSameCell, MAX_CELL_BYTES, parameterOf, storedCell } from './cells.ts';
 import { type Position, quote } from './keyset.ts';
 import { joined, type Statement } from './statement.ts';
 
-/** Comparisons beyond so many become one of two row values: SQLite limits the depth of an expression. */
+/**
+ * More comparisons are merged into one row value comparison, because SQLite limits expression
+ * depth.
+ */
 const MAX_TERMS = 24;
 
-/** A table as far as changes need it. */
 export interface EditedTable {
   readonly name: string;
   readonly sql: string;
-  /** Those that can be written; `key` is the place in the primary key, 0 outside. */
+  /** The writable columns. `key` is the position in the primary key, or 0. */
   readonly columns: readonly { readonly name: string; readonly key: number }[];
-  /** Columns or the row id that tell rows apart. */
+  /** The columns or rowid that identify a row. */
   readonly key: readonly string[];
 }
 
-/** A row as it was read, a cell for each column. */
+/** A row as it was read, with one cell per column. */
 export interface StoredRow {
   readonly key: Position;
   readonly cells: readonly Cell[];
 }
 
-/** Cells that somebody typed, by the place of their column. */
+/** Edited cells by column position. */
 export type Edits = ReadonlyMap<number, Cell>;
 
 type Comparison = readonly [expression: Statement, value: Statement];
 
-/** Asks for the types of a row, which JSON would blur, and then for its values. */
+/** Selects two rows: the storage classes, which JSON would lose, and then the values. */
 export function selectRow(table: EditedTable, key: Position): Statement {
   const names = table.columns.map(({ name }) => quote(name));
   const types = names.map((name) => `typeof(${name})`);
@@ -43,13 +46,12 @@ export function selectRow(table: EditedTable, key: Position): Statement {
   return [`SELECT ${types.join()}`, ...from, ` UNION ALL SELECT ${values.join()}`, ...from];
 }
 
-/** The row in what `selectRow` gave; null when there is not exactly one. */
+/** Parses the result of `selectRow`. Returns null unless exactly one row matched. */
 export function rowIn(rows: readonly (readonly JsonValue[])[], key: Position): StoredRow | null {
   if (rows.length !== 2) return null;
   return { key, cells: rows[1]!.map((value, i) => storedCell(rows[0]![i] as ValueKind, value)) };
 }
 
-/** Adds a row. */
 export function insertRow(table: EditedTable, edits: Edits): Statement {
   const given = inOrder(edits).filter(([, { kind }]) => kind !== 'default');
   const into = `INSERT INTO ${quote(table.name)}`;
@@ -59,7 +61,10 @@ export function insertRow(table: EditedTable, edits: Edits): Statement {
   return [`${into} (${names.join(', ')})\nVALUES (`, ...joined(values, ', '), ')'];
 }
 
-/** Writes the cells that differ; null when none does. What others wrote to other columns stays. */
+/**
+ * Updates only the changed cells, which preserves concurrent writes to other columns. Returns null
+ * if nothing changed.
+ */
 export function updateRow(table: EditedTable, row: StoredRow, edits: Edits): Statement | null {
   const { columns } = table;
   const changed = new Map(inOrder(edits).filter(([i, cell]) => !isSameCell(cell, row.cells[i]!)));
@@ -68,22 +73,25 @@ export function updateRow(table: EditedTable, row: StoredRow, edits: Edits): Sta
     `${quote(columns[i]!.name)} = `,
     { value: parameterOf(cell) },
   ]);
-  // A row id alone may have gone to another row.
+  // A rowid can be reused by another row, so compare all columns if there is no primary key.
   const isKeyless = columns.every(({ key }) => key === 0);
-  const guard = whileSame(table, row, (i) => isKeyless || changed.has(i) || columns[i]!.key > 0);
+  const guard = whereUnchanged(
+    table,
+    row,
+    (i) => isKeyless || changed.has(i) || columns[i]!.key > 0,
+  );
   return [`UPDATE ${quote(table.name)}\nSET `, ...joined(sets, ',\n    '), ...guard];
 }
 
-/** Deletes a row. */
 export function deleteRow(table: EditedTable, row: StoredRow): Statement {
-  return [`DELETE FROM ${quote(table.name)}`, ...whileSame(table, row, () => true)];
+  return [`DELETE FROM ${quote(table.name)}`, ...whereUnchanged(table, row, () => true)];
 }
 
 function inOrder(edits: Edits): [number, Cell][] {
   return [...edits].sort(([one], [other]) => one - other);
 }
 
-function whileSame(
+function whereUnchanged(
   table: EditedTable,
   row: StoredRow,
   matters: (column: number) => boolean,
@@ -104,7 +112,7 @@ function holds(name: string, cell: Cell, hasCollations: boolean): Comparison {
   return [[exact], [{ value: parameterOf(cell) }]];
 }
 
-/** With `=`: a virtual table would read all rows for `IS`. */
+/** Uses `=`, because a virtual table would do a full scan for `IS`. */
 function byKey(table: EditedTable, key: Position): Statement {
   const terms = table.key.map((name, i) => [`${quote(name)} = `, { value: key[i]! }]);
   return ['\nWHERE ', ...joined(terms, ' AND ')];

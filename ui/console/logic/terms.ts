@@ -1,6 +1,6 @@
-/** Terms have colours, the same ones as in the demo; eight of them, then again from the first. */
+/** The colours of Raft terms: a cycle of eight, shared with the demo. */
 
-/** A style that sets the colour of a term; 0 has none. */
+/** Term 0 is grey. */
 export function termStyle(term: number): { readonly '--term': string } {
   return { '--term': term <= 0 ? 'var(--strong-line)' : `var(--term-${(term - 1) % 8})` };
 }

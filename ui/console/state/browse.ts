@@ -1,4 +1,4 @@
-/** Which page of which table the table browser shows, and how many rows a page has. */
+/** The table browser's state: the current table, sort order and result page. */
 
 import { batch, type Signal, signal } from '@preact/signals';
 import type { JsonValue } from '../../kit/values.ts';
@@ -15,42 +15,37 @@ import { problemIn, send, signedIn } from './session.ts';
 
 const PAGE_ROWS = 100;
 
-/** Rows of a page: one more is asked for, within the token's limit. */
+/** The page size. It leaves one row of the token's row limit for detecting a next page. */
 export function pageRows(): number {
   return Math.max(1, rowsAllowed(PAGE_ROWS + 1) - 1);
 }
 
-/** A page of a table. */
 export interface Page {
   readonly table: PagedTable;
   readonly order: Order;
-  /** Where this page and those before it begin; the first one at null. */
+  /** The start positions of all pages up to this one. The first is null. */
   readonly begins: readonly (Position | null)[];
   readonly rows: readonly (readonly JsonValue[])[];
-  /** The key of each row. */
   readonly keys: readonly Position[];
-  /** Where the next page begins; null when this is the last one. */
+  /** The start of the next page, or null on the last page. */
   readonly next: Position | null;
   readonly index: number;
 }
 
-/** What is shown; null before the first page. */
 export const page: Signal<Page | null> = signal(null);
-/** Whether another one is on its way. */
+/** Whether a page is loading. */
 export const turning: Signal<boolean> = signal(false);
-/** Why it did not come. */
 export const pageProblem: Signal<Problem | null> = signal(null);
 
 let newest: AbortController | null = null;
 
-/** Shows the first page of a table. */
 export function openTable(table: PagedTable, order: Order): void {
-  // Rows of another filter must not be sorted or paged on.
+  // Drop the rows of another table or filter, so that they cannot be sorted or paged.
   if (page.peek()?.table !== table) page.value = null;
-  void turn(table, order, [null]);
+  void loadPage(table, order, [null]);
 }
 
-/** Sorts by a column, the other way when it is sorted by that one; back to the key after both. */
+/** Cycles through ascending, descending and key order. */
 export function sortBy(column: string): void {
   const shown = page.peek();
   if (shown === null) return;
@@ -60,29 +55,29 @@ export function sortBy(column: string): void {
   else openTable(table, { column: null, descending: false });
 }
 
-/** Turns the page: forward, back, or to the beginning; `stay` reads it again. */
+/** `stay` reloads the current page. */
 export function turnTo(where: 'first' | 'back' | 'next' | 'stay'): void {
   const shown = page.peek();
   if (shown === null) return;
   const { table, order, begins, next } = shown;
-  if (where === 'next' && next !== null) void turn(table, order, [...begins, next]);
-  else if (where === 'back' && begins.length > 1) void turn(table, order, begins.slice(0, -1));
-  else if (where === 'first') void turn(table, order, [null]);
-  else if (where === 'stay') void turn(table, order, begins);
+  if (where === 'next' && next !== null) void loadPage(table, order, [...begins, next]);
+  else if (where === 'back' && begins.length > 1) void loadPage(table, order, begins.slice(0, -1));
+  else if (where === 'first') void loadPage(table, order, [null]);
+  else if (where === 'stay') void loadPage(table, order, begins);
 }
 
-/** Reads the page again, once this node has applied a write. */
+/** Reloads the page once this node has applied the write. */
 export function showWritten({ index, history }: TxnAnswer): void {
   const shown = page.peek();
   if (shown === null) return;
-  void turn(shown.table, shown.order, shown.begins, {
+  void loadPage(shown.table, shown.order, shown.begins, {
     consistency: 'session',
     minIndex: index,
     history,
   });
 }
 
-async function turn(
+async function loadPage(
   table: PagedTable,
   order: Order,
   begins: readonly (Position | null)[],
@@ -97,20 +92,20 @@ async function turn(
   const { sql, params } = pageQuery(table, order, begins.at(-1) ?? null, offset, size);
   try {
     const body = { sql, params, ...freshness };
-    const answer = await send<QueryAnswer>('v1/query', body, { signal: controller.signal });
-    const places = positionColumns(table, order).length;
-    const rows = answer.rows.slice(0, size);
+    const result = await send<QueryAnswer>('v1/query', body, { signal: controller.signal });
+    const positionLength = positionColumns(table, order).length;
+    const rows = result.rows.slice(0, size);
     const last = rows.at(-1);
-    const more = answer.rows.length > size && last !== undefined;
+    const more = result.rows.length > size && last !== undefined;
     batch(() => {
       page.value = {
         table,
         order,
         begins,
-        rows: rows.map((row) => row.slice(places)),
-        keys: rows.map((row) => row.slice(places - table.key.length, places)),
-        next: more ? last.slice(0, places) : null,
-        index: answer.index,
+        rows: rows.map((row) => row.slice(positionLength)),
+        keys: rows.map((row) => row.slice(positionLength - table.key.length, positionLength)),
+        next: more ? last.slice(0, positionLength) : null,
+        index: result.index,
       };
       pageProblem.value = null;
     });

@@ -1,4 +1,6 @@
-/** An import from the console: the node reads the file and tells its plan first, and writes when somebody has seen that. */
+/**
+ * Import state. The node first returns a plan from a dry run, and writes only after confirmation.
+ */
 import { type Signal, signal } from '@preact/signals';
 import type { ImportProgress, ImportResult } from '../../../src/import/contract.ts';
 import type { Problem } from '../logic/api-types.ts';
@@ -6,10 +8,9 @@ import { blocksIn } from '../logic/event-lines.ts';
 import { refreshSchema } from './schema.ts';
 import { call, problemIn, signedIn } from './session.ts';
 
-/** Parameters of the route; '' leaves one out. */
+/** Query parameters of the import route. Empty values are omitted. */
 export type ImportChoices = { readonly [name: string]: string };
 
-/** The file that was chosen, and what has become of it. */
 export interface ImportState {
   readonly file: File;
   readonly choices: ImportChoices;
@@ -19,7 +20,7 @@ export interface ImportState {
   readonly error?: Problem;
 }
 
-/** It goes on while other views are shown. */
+/** Global, so that an import continues while other views are shown. */
 export const importing: Signal<ImportState | null> = signal(null);
 
 let running: AbortController | undefined;
@@ -31,12 +32,11 @@ signedIn.subscribe((yes) => {
   importing.value = null;
 });
 
-/** Stops what runs. */
 export function cancelImport(): void {
   running?.abort();
 }
 
-/** Sends the file, in place of what was sent before. */
+/** Uploads the file, cancelling any previous upload. */
 export async function sendImport(
   file: File,
   choices: ImportChoices,
@@ -46,8 +46,8 @@ export async function sendImport(
   const controller = new AbortController();
   running = controller;
   let state: ImportState = { file, choices, dryRun };
-  function show(news: Partial<ImportState>): void {
-    state = { ...state, ...news };
+  function show(update: Partial<ImportState>): void {
+    state = { ...state, ...update };
     if (running === controller) importing.value = state;
   }
   show({});

@@ -1,34 +1,32 @@
-/** How often the console asks for the cluster and the metrics, and how long the charts keep them. */
+/** Polls the node for the cluster status and metrics. */
 import { type Signal, signal } from '@preact/signals';
 import type { ClusterStatus, Problem } from '../logic/api-types.ts';
 import { type Moment, momentOf, type Reading, readMetrics } from '../logic/prometheus.ts';
 import { call, get, holder, learnHolder, problemIn, signedIn } from './session.ts';
 
-/** Pause between two questions, milliseconds. */
 const CLUSTER_MS = 1000;
 const METRICS_MS = 2000;
-/** Moments kept for the charts: ten minutes. */
-const KEPT_MOMENTS = 300;
+/** Ten minutes of chart history. */
+const HISTORY_LENGTH = 300;
 
-/** The cluster, as its leader sees it when it can be asked; null before the first answer. */
+/** The leader's view of the cluster, if the leader is reachable. Null before the first response. */
 export const cluster: Signal<ClusterStatus | null> = signal(null);
 
-/** Why the node does not tell of the cluster, as when it is cut off and cannot vouch for a token; null. */
+/** The last status error, such as from a partitioned node that cannot verify the token. */
 export const clusterProblem: Signal<Problem | null> = signal(null);
 
-/** This node's own status, when `cluster` is the leader's view. */
+/** The id of the node that serves the console. */
 export const self: Signal<number | null> = signal(null);
 
-/** What `GET /metrics` said last; null before. */
+/** The latest scrape. */
 export const reading: Signal<Reading | null> = signal(null);
 
-/** What it said before, oldest first. */
+/** The chart history, oldest first. */
 export const moments: Signal<readonly Moment[]> = signal([]);
 
-/** The name of the release, '' before it is known. */
+/** The node's version, or '' until it is known. */
 export const version: Signal<string> = signal('');
 
-/** Asks for the cluster now, not only at the next turn. */
 export async function refreshCluster(): Promise<void> {
   const response = await call('v1/cluster?view=leader');
   const served = Number(response.headers.get('quorlite-served-by'));
@@ -36,7 +34,7 @@ export async function refreshCluster(): Promise<void> {
   cluster.value = (await response.json()) as ClusterStatus;
 }
 
-async function keepUp(): Promise<void> {
+async function pollCluster(): Promise<void> {
   try {
     if (holder.peek() === null) await learnHolder();
     await refreshCluster();
@@ -46,13 +44,12 @@ async function keepUp(): Promise<void> {
   }
 }
 
-/** Asks for the metrics now. */
 export async function refreshMetrics(): Promise<void> {
   const response = await call('metrics');
   const now = Date.now() / 1000;
   reading.value = readMetrics(await response.text());
   const moment = momentOf(now, reading.value);
-  moments.value = [...moments.value.slice(1 - KEPT_MOMENTS), moment];
+  moments.value = [...moments.value.slice(1 - HISTORY_LENGTH), moment];
 }
 
 async function refreshVersion(): Promise<void> {
@@ -60,41 +57,40 @@ async function refreshVersion(): Promise<void> {
   version.value = about.version;
 }
 
-/** Asks one after the other, never twice at a time, and not while nobody looks. */
-function repeat(ask: () => Promise<void>, pauseMs: number): void {
+/** Calls `poll` repeatedly, without overlap, while the tab is visible. */
+function repeat(poll: () => Promise<void>, pauseMs: number): void {
   let timer: ReturnType<typeof setTimeout> | null = null;
-  let asking = false;
-  async function turn(): Promise<void> {
+  let isPolling = false;
+  async function tick(): Promise<void> {
     timer = null;
-    if (asking || document.hidden) return;
-    asking = true;
-    // Whoever asks next will see whether the node answers again.
-    if (signedIn.peek()) await ask().catch(() => {});
-    asking = false;
-    timer ??= setTimeout(() => void turn(), pauseMs);
+    if (isPolling || document.hidden) return;
+    isPolling = true;
+    // The next poll retries.
+    if (signedIn.peek()) await poll().catch(() => {});
+    isPolling = false;
+    timer ??= setTimeout(() => void tick(), pauseMs);
   }
   document.addEventListener('visibilitychange', () => {
-    if (!document.hidden && timer === null) void turn();
+    if (!document.hidden && timer === null) void tick();
   });
   signedIn.subscribe((yes) => {
     if (!yes) return;
     if (timer !== null) clearTimeout(timer);
-    void turn();
+    void tick();
   });
 }
 
-/** Begins. */
 export function watchNode(): void {
-  repeat(keepUp, CLUSTER_MS);
+  repeat(pollCluster, CLUSTER_MS);
   repeat(refreshMetrics, METRICS_MS);
   signedIn.subscribe((yes) => {
     if (yes) refreshVersion().catch(() => {});
-    else forget();
+    else clear();
   });
 }
 
-/** Nothing stays on the page of who signed out. */
-function forget(): void {
+/** Clears the state on sign-out. */
+function clear(): void {
   cluster.value = null;
   clusterProblem.value = null;
   reading.value = null;

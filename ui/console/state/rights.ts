@@ -1,4 +1,7 @@
-/** Which views, tables and buttons the console offers to a token. The node checks each request all the same. */
+/**
+ * Decides which views, tables and buttons to show for a token. The node still authorizes each
+ * request.
+ */
 import {
   coversAll,
   type Grant,
@@ -17,49 +20,44 @@ function grant(): Grant {
   return holder.value ?? NOTHING;
 }
 
-/** Whether the token has a right. */
 export function may(right: Right): boolean {
   return hasRight(grant(), right);
 }
 
-/** Whether it reaches all of SQL. */
 export function hasAllTables(): boolean {
   return tableScopeOf(grant()) === null;
 }
 
-/** Whether it may make tables. */
 export function mayChangeSchema(): boolean {
   return may('write') && hasAllTables();
 }
 
-/** Whether it may read, or write, a table. */
 export function mayUse(table: string, right: 'read' | 'write'): boolean {
   const scope = tableScopeOf(grant());
   return may(right) && (scope === null || mayTouch(scope, table, right === 'write'));
 }
 
-/** The names and patterns that it has of a kind. */
+/** The token's names and patterns in one scope. */
 export function granted(list: ScopeName): readonly string[] {
   return isNarrowed(grant()) ? (grant()[list] ?? []) : ['*'];
 }
 
-/** Whether it may list the names that begin so. */
+/** Whether the token may list names with this prefix. */
 export function mayList(list: ScopeName, prefix: string = ''): boolean {
   return coversAll(granted(list), prefix);
 }
 
-/** The beginnings by which it may list. */
+/** The prefixes that the token may list. */
 export function prefixesOf(list: ScopeName): string[] {
   if (mayList(list)) return [''];
   return granted(list).flatMap((name) => (name.endsWith('*') ? [name.slice(0, -1)] : []));
 }
 
-/** So many rows, or as many as one answer to it may have. */
+/** Caps `wanted` at the token's row limit. */
 export function rowsAllowed(wanted: number): number {
   return Math.min(wanted, grant().limits?.rows ?? wanted);
 }
 
-/** Whether a view has anything for it. */
 export function isOffered(view: View): boolean {
   const hasTables = granted('tables').length + granted('readTables').length > 0;
   const isBounded = Boolean(grant().limits?.rows ?? grant().limits?.bytes);

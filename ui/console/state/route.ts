@@ -1,7 +1,7 @@
-/** Which view is shown: the part of the address behind `#`, so that views can be linked to and left by going back. */
+/** Hash-based routing, so that views have links and the back button works. */
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 
-/** The views, in their order. */
+/** In navigation order. */
 export const VIEWS = [
   'cluster',
   'sql',
@@ -18,10 +18,9 @@ export const VIEWS = [
   'tokens',
 ] as const;
 
-/** A view. */
 export type View = (typeof VIEWS)[number];
 
-/** What of it is shown, such as the name of a table; ''. */
+/** `detail` is the view's argument, such as a table name, or ''. */
 export interface Route {
   readonly view: View;
   readonly detail: string;
@@ -29,7 +28,6 @@ export interface Route {
 
 const current: Signal<Route> = signal(read());
 
-/** The route that is shown. */
 export const route: ReadonlySignal<Route> = current;
 
 addEventListener('hashchange', () => {
@@ -50,12 +48,10 @@ function decode(text: string): string {
   }
 }
 
-/** The address of a view. */
 export function linkTo(view: View, detail: string = ''): string {
   return `#${view}${detail === '' ? '' : `/${encodeURIComponent(detail)}`}`;
 }
 
-/** Shows a view. */
 export function go(view: View, detail: string = ''): void {
   location.hash = linkTo(view, detail);
 }

@@ -1,9 +1,8 @@
-/** Which files can be downloaded from the console, and how: texts, exports and backups. */
+/** File downloads: query results, exports and backups. */
 import { type Signal, signal } from '@preact/signals';
 import type { Problem } from '../logic/api-types.ts';
 import { call, problemIn } from './session.ts';
 
-/** Offers a text as a file. */
 export function saveText(name: string, type: string, text: string): void {
   saveBlob(name, new Blob([text], { type }));
 }
@@ -13,25 +12,22 @@ function saveBlob(name: string, blob: Blob): void {
   link.href = URL.createObjectURL(blob);
   link.download = name;
   link.click();
-  // The download has its own hold on the content by then.
+  // By then the download holds its own reference to the blob.
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-/** How far a download is. */
 export interface DownloadProgress {
   readonly received: number;
-  /** 0 where it is not known. */
+  /** 0 if unknown. */
   readonly total: number;
   readonly cancel: () => void;
 }
 
-/** Downloads of one kind, one at a time. */
+/** The state of one kind of download. Only one runs at a time. */
 export class Download {
-  /** The one that runs; null when none does. */
   readonly going: Signal<DownloadProgress | null> = signal(null);
-  /** What became of the last one. */
+  /** The last completed download. */
   readonly done: Signal<{ readonly name: string; readonly bytes: number } | null> = signal(null);
-  /** Why it failed; null. */
   readonly problem: Signal<Problem | null> = signal(null);
 }
 
@@ -42,8 +38,8 @@ interface FilePicker {
 }
 
 /**
- * Downloads what a route answers. Where the browser lets a page write to a file it goes there piece by piece; elsewhere it is
- * held as a whole first, since a link could not carry the token.
+ * Downloads a route's response with `fetch`, because a link cannot send the token. Streams to a
+ * file if the browser has a file picker, and otherwise buffers the whole response.
  */
 export async function download(
   path: string,

@@ -1,4 +1,4 @@
-/** The schema as it is now: tables, views, their columns and indexes. Read from this node, so it is there without a quorum. */
+/** The database schema. It uses stale reads, so it is available without a quorum. */
 
 import { computed, effect, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import type { Problem, QueryAnswer } from '../logic/api-types.ts';
@@ -7,20 +7,18 @@ import { isOffered, mayUse } from './rights.ts';
 import { route, type View } from './route.ts';
 import { problemIn, send, signedIn } from './session.ts';
 
-/** A column of a table. */
 export interface SchemaColumn {
   readonly name: string;
-  /** As declared, '' without. */
+  /** The declared type, or ''. */
   readonly type: string;
   readonly required: boolean;
-  /** The default, as SQL; null for none. */
+  /** The default value, as SQL. */
   readonly fallback: string | null;
-  /** Place in the primary key, from 1; 0 outside. */
+  /** The 1-based position in the primary key, or 0. */
   readonly key: number;
   readonly generated: boolean;
 }
 
-/** A table or a view. */
 export interface SchemaTable {
   readonly name: string;
   readonly kind: 'table' | 'view' | 'virtual';
@@ -33,18 +31,18 @@ export interface SchemaTable {
 
 const everyTable: Signal<readonly SchemaTable[]> = signal([]);
 
-/** The tables that the token may read, by name, and all views: only the node knows what a view reaches. */
+/**
+ * The tables that the token may read, and all views: only the node knows which tables a view reads.
+ */
 export const tables: ReadonlySignal<readonly SchemaTable[]> = computed(() =>
   everyTable.value.filter(({ name, kind }) => kind === 'view' || mayUse(name, 'read')),
 );
 
-/** Why the schema could not be read; null. */
 export const schemaProblem: Signal<Problem | null> = signal(null);
 
-/** Whether it was read. */
 export const schemaKnown: Signal<boolean> = signal(false);
 
-/** For completion: columns by table. */
+/** Column names by table. */
 export const completion: ReadonlySignal<Record<string, string[]>> = computed(() =>
   Object.fromEntries(
     tables.value.map(({ name, columns }) => [name, columns.map((one) => one.name)]),
@@ -59,21 +57,23 @@ LEFT JOIN pragma_table_xinfo(l.name) x
 WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
 ORDER BY l.name COLLATE NOCASE, x.cid`;
 
-const BELONGING = `SELECT json_array(type, tbl_name, name, sql) AS line FROM sqlite_schema
+const INDEXES_AND_TRIGGERS = `SELECT json_array(type, tbl_name, name, sql) AS line FROM sqlite_schema
 WHERE type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY name`;
 
-/** In one row, since a token may be limited to few. */
-async function ask(lines: string): Promise<Row[]> {
+/** Aggregates the result into one row, because a token may have a low row limit. */
+async function queryRows(lines: string): Promise<Row[]> {
   const sql = `SELECT json_group_array(json(line)) FROM (${lines})`;
   const { rows } = await send<QueryAnswer>('v1/query', { sql, consistency: 'stale' });
   return JSON.parse(rows[0]![0] as string);
 }
 
-/** Reads the schema again. */
 export async function refreshSchema(): Promise<void> {
   try {
-    const [list, belonging] = await Promise.all([ask(LIST), ask(BELONGING)]);
-    everyTable.value = readTables(list, belonging);
+    const [list, indexesAndTriggers] = await Promise.all([
+      queryRows(LIST),
+      queryRows(INDEXES_AND_TRIGGERS),
+    ]);
+    everyTable.value = readTables(list, indexesAndTriggers);
     schemaProblem.value = null;
     schemaKnown.value = true;
   } catch (error) {
@@ -83,7 +83,7 @@ export async function refreshSchema(): Promise<void> {
 
 type Row = readonly (string | number | null)[];
 
-function readTables(list: readonly Row[], belonging: readonly Row[]): SchemaTable[] {
+function readTables(list: readonly Row[], indexesAndTriggers: readonly Row[]): SchemaTable[] {
   const found = new Map<string, SchemaTable & { readonly columns: SchemaColumn[] }>();
   for (const [
     kind,
@@ -101,7 +101,7 @@ function readTables(list: readonly Row[], belonging: readonly Row[]): SchemaTabl
     let table = found.get(known);
     if (table === undefined) {
       const of = (wanted: string): { name: string; sql: string }[] =>
-        belonging
+        indexesAndTriggers
           .filter(([one, owner]) => one === wanted && owner === name)
           .map(([, , own, text]) => ({ name: String(own), sql: String(text) }));
       table = {
@@ -115,7 +115,7 @@ function readTables(list: readonly Row[], belonging: readonly Row[]): SchemaTabl
       };
       found.set(known, table);
     }
-    // 1 is a hidden column of a virtual table; 2 and 3 are generated ones.
+    // `hidden` is 1 for a hidden column of a virtual table, and 2 or 3 for a generated column.
     if (column === null || hidden === 1) continue;
     table.columns.push({
       name: String(column),
@@ -129,7 +129,7 @@ function readTables(list: readonly Row[], belonging: readonly Row[]): SchemaTabl
   return [...found.values()];
 }
 
-/** How a table is paged. */
+/** Chooses the pagination key. */
 export function pagedTable({ name, kind, columns, withoutRowid }: SchemaTable): PagedTable {
   const names = columns.map((column) => column.name);
   if (kind === 'view') return { name, columns: names, key: [], rowid: null };
@@ -142,7 +142,7 @@ export function pagedTable({ name, kind, columns, withoutRowid }: SchemaTable): 
 }
 
 effect(() => {
-  // Others change it too: whoever comes to look at tables sees those of now.
+  // Other clients can change the schema, so reload it whenever a view needs it.
   if (isOffered('tables') && SHOW_TABLES.has(route.value.view)) void refreshSchema();
 });
 signedIn.subscribe((yes) => {

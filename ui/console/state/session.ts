@@ -1,45 +1,45 @@
-/**
- * Where the console keeps the token, and what happens when it is refused: it lives in this tab alone, and requests
- * carry it.
- */
+/** Sign-in state and authenticated API requests. The token is stored only in this browser tab. */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import type { Problem, TokenHolder } from '../logic/api-types.ts';
 
-/** Below which all paths are: the page's own folder, whatever it is mounted under. */
+/** The base URL of API paths: the page's directory, so that any mount path works. */
 export const BASE: URL = new URL('.', document.baseURI);
 
-/** The page says whether a token is needed. */
-const needed =
+/** The node reports in a meta tag whether a token is required. */
+const isTokenRequired =
   document.querySelector('meta[name="quorlite-access"]')?.getAttribute('content') !== 'open';
 
-/** Several nodes may share an origin, below paths of their own. */
+/** Includes the path, because several nodes may share an origin. */
 const KEY = `quorlite-token ${BASE.pathname}`;
 
-const token: Signal<string | null> = signal(needed ? recall() : null);
+const token: Signal<string | null> = signal(isTokenRequired ? loadToken() : null);
 
-const ANYBODY: TokenHolder = { kind: 'open', name: '', rights: ['admin'], expiresAt: null };
+const ANONYMOUS: TokenHolder = { kind: 'open', name: '', rights: ['admin'], expiresAt: null };
 
-/** Whose token it is, and what it may do; null until the node has said so. */
-export const holder: Signal<TokenHolder | null> = signal(needed ? null : ANYBODY);
+/** The token's identity and rights, or null until they are loaded. */
+export const holder: Signal<TokenHolder | null> = signal(isTokenRequired ? null : ANONYMOUS);
 
-/** How often a request is sent again that the token's rate held back, and after how long. */
+/** Retries of a rate-limited request. */
 const RATE_RETRIES = 3;
 const RATE_PAUSE_MS = 1000;
 
-/** Why the sign-in is shown again; ''. */
+/** The reason for a forced sign-out, or ''. */
 export const refusal: Signal<string> = signal('');
 
-/** Whether requests can be made. */
-export const signedIn: ReadonlySignal<boolean> = computed(() => !needed || token.value !== null);
+/** Also true if no token is required. */
+export const signedIn: ReadonlySignal<boolean> = computed(
+  () => !isTokenRequired || token.value !== null,
+);
 
-/** Whether there is somebody to sign out. */
-export const canSignOut: ReadonlySignal<boolean> = computed(() => needed && token.value !== null);
+export const canSignOut: ReadonlySignal<boolean> = computed(
+  () => isTokenRequired && token.value !== null,
+);
 
-/** Whether the node answered the last request; false after one that did not come through. */
+/** False if the last request failed at the network level. */
 export const answering: Signal<boolean> = signal(true);
 
-/** Storage that is forbidden counts as empty: the token then lives until the page is left. */
-function recall(): string | null {
+/** If storage is disabled, the token lasts only until the page is left. */
+function loadToken(): string | null {
   try {
     return sessionStorage.getItem(KEY);
   } catch {
@@ -47,17 +47,17 @@ function recall(): string | null {
   }
 }
 
-function remember(value: string | null): void {
+function storeToken(value: string | null): void {
   try {
     if (value === null) sessionStorage.removeItem(KEY);
     else sessionStorage.setItem(KEY, value);
   } catch {
-    // As above.
+    // Storage is disabled.
   }
 }
 
-/** Tries a token; throws what the node says of it. `keep`: until the tab is closed, else until the page is left. */
-export async function signIn(candidate: string, keep: boolean): Promise<void> {
+/** Throws if the node rejects the token. With `persist`, the token survives reloads of this tab. */
+export async function signIn(candidate: string, persist: boolean): Promise<void> {
   const response = await request('v1/whoami', {}, candidate);
   const found = (await response.json()) as TokenHolder;
   batch(() => {
@@ -65,27 +65,25 @@ export async function signIn(candidate: string, keep: boolean): Promise<void> {
     token.value = candidate;
     refusal.value = '';
   });
-  remember(keep ? candidate : null);
+  storeToken(persist ? candidate : null);
 }
 
-/** Asks what a token may do that the tab has kept. */
+/** Loads the identity and rights of a stored token. */
 export async function learnHolder(): Promise<void> {
   const used = token.peek();
   const found = await get<TokenHolder>('v1/whoami');
   if (used === token.peek()) holder.value = found;
 }
 
-/** Forgets the token. */
 export function signOut(why: string = ''): void {
   batch(() => {
     token.value = null;
     refusal.value = why;
-    if (needed) holder.value = null;
+    if (isTokenRequired) holder.value = null;
   });
-  remember(null);
+  storeToken(null);
 }
 
-/** What went wrong with a request, in the API's words. */
 export class ApiError extends Error {
   readonly problem: Problem;
 
@@ -95,7 +93,7 @@ export class ApiError extends Error {
   }
 }
 
-const NO_ANSWER: Problem = {
+const NO_RESPONSE: Problem = {
   title: 'No response',
   status: 0,
   code: 'NO_ANSWER',
@@ -114,9 +112,9 @@ const DOTS: Problem = {
   retryable: false,
 };
 
-/** A request below the base; throws `ApiError`, or an `AbortError` when `signal` ended it. */
+/** Throws `ApiError`, or an `AbortError` if the request's signal aborts. */
 async function request(path: string, init: RequestInit, bearer: string | null): Promise<Response> {
-  // The browser would resolve it, and the request would be about something else.
+  // The browser would normalize `.` and `..` segments, and request a different resource.
   if (/^[^?]*\/\.\.?([/?]|$)/.test(path)) throw new ApiError(DOTS);
   const headers = new Headers(init.headers);
   if (bearer !== null) headers.set('authorization', `Bearer ${bearer}`);
@@ -132,7 +130,7 @@ async function request(path: string, init: RequestInit, bearer: string | null): 
   } catch (error) {
     if (init.signal?.aborted) throw error;
     answering.value = false;
-    throw new ApiError(NO_ANSWER);
+    throw new ApiError(NO_RESPONSE);
   }
   answering.value = true;
   if (response.ok) return response;
@@ -143,15 +141,15 @@ async function problemOf(response: Response): Promise<Problem> {
   const { status, statusText } = response;
   try {
     const problem = (await response.json()) as Partial<Problem>;
-    if (typeof problem.code === 'string') return { ...NO_ANSWER, ...problem };
+    if (typeof problem.code === 'string') return { ...NO_RESPONSE, ...problem };
   } catch {
-    // Something in between answered, in its own words.
+    // The body is not JSON. It may come from a proxy.
   }
   const detail = `received ${status} ${statusText} from a server that is not a Quorlite node`;
-  return { ...NO_ANSWER, title: 'Unexpected response', status, code: 'STRANGE_ANSWER', detail };
+  return { ...NO_RESPONSE, title: 'Unexpected response', status, code: 'STRANGE_ANSWER', detail };
 }
 
-/** A request with the token in use. A refused one leads back to the sign-in. */
+/** Sends an authenticated request. Signs out on 401, and retries when rate-limited. */
 export async function call(path: string, init: RequestInit = {}): Promise<Response> {
   const used = token.peek();
   for (let retries = 0; ; retries++) {
@@ -168,21 +166,19 @@ export async function call(path: string, init: RequestInit = {}): Promise<Respon
   }
 }
 
-/** The JSON that `GET path` answers. */
 export async function get<T>(path: string, signal: AbortSignal | null = null): Promise<T> {
   const response = await call(path, { signal });
   return (await response.json()) as T;
 }
 
-/** Options of `send`. */
 export interface SendOptions {
   readonly method?: 'POST' | 'DELETE';
   readonly signal?: AbortSignal;
-  /** Makes a write that is sent again answer its first result. */
+  /** The idempotency key. */
   readonly key?: string;
 }
 
-/** The JSON that a request with a JSON body answers. */
+/** Sends JSON and returns the JSON response. */
 export async function send<T>(path: string, body: unknown, options: SendOptions = {}): Promise<T> {
   const { method = 'POST', signal = null, key } = options;
   const headers: Record<string, string> = {};
@@ -193,17 +189,16 @@ export async function send<T>(path: string, body: unknown, options: SendOptions 
   return (await response.json()) as T;
 }
 
-/** What of an error is told. */
 export function problemIn(error: unknown): Problem {
   if (error instanceof ApiError) return error.problem;
   const aborted = error instanceof DOMException && error.name === 'AbortError';
   const detail = error instanceof Error ? error.message : String(error);
   return aborted
     ? {
-        ...NO_ANSWER,
+        ...NO_RESPONSE,
         title: 'Cancelled',
         code: 'ABORTED',
         detail: 'the request was cancelled in the browser',
       }
-    : { ...NO_ANSWER, title: 'Failed', code: 'FAILED', detail };
+    : { ...NO_RESPONSE, title: 'Failed', code: 'FAILED', detail };
 }

@@ -1,4 +1,4 @@
-/** Runs what somebody types into the SQL view, and says how many statements are remembered until the page is left. */
+/** The SQL view's state: runs statements, and holds their results and an in-memory history. */
 import { batch, type Signal, signal } from '@preact/signals';
 import { mayRead } from '../../../src/wire/may-read.ts';
 import { splitStatements } from '../../../src/wire/sql-statements.ts';
@@ -17,27 +17,26 @@ import { type PlanStep, planTree } from '../logic/plan.ts';
 import { refreshSchema } from './schema.ts';
 import { ApiError, problemIn, refusal, send, signedIn } from './session.ts';
 
-/** How fresh rows must be. */
+/** The read consistency level. */
 export type Level = 'linearizable' | 'session' | 'stale' | 'bounded';
 
-/** What one statement gave. */
+/** The result of one statement. */
 export interface Outcome {
   readonly sql: string;
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly JsonValue[])[];
   /** Null for reads. */
   readonly rowsAffected: number | null;
-  /** Null while it is not known. */
+  /** Null if unknown. */
   readonly index: number | null;
   readonly lagMs: number | null;
   readonly ms: number;
   readonly plan: readonly PlanStep[] | null;
   readonly problem: Problem | null;
-  /** The write can be asked for again under the same key; null when it cannot. */
+  /** Retries the write with the same idempotency key. Null if no retry is offered. */
   readonly again: (() => void) | null;
 }
 
-/** A text that was run. */
 export interface Past {
   readonly id: number;
   readonly sql: string;
@@ -46,63 +45,58 @@ export interface Past {
 }
 
 const FIRST_QUERY = 'SELECT name, type FROM sqlite_schema';
-/** The text in the editor. */
+/** The editor's content. */
 export const sqlText: Signal<string> = signal(FIRST_QUERY);
-/** Something to begin with, where there is no table. */
+/** An example for an empty database. */
 const FIRST_TABLE = `CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL);
 INSERT INTO notes (text) VALUES ('the first row');
 SELECT * FROM notes;`;
 
-/** Puts statements into the editor that make a table. */
 export function offerFirstTable(): void {
   sqlText.value = FIRST_TABLE;
 }
 
-/** For reads. */
 export const level: Signal<Level> = signal('linearizable');
-/** With `bounded`. */
+/** Applies to the level `bounded`. */
 export const maxLagMs: Signal<number> = signal(1000);
-/** Several statements: all or nothing. */
+/** Whether to run several statements as one transaction. */
 export const together: Signal<boolean> = signal(false);
-/** What the newest run gave, statement by statement. */
+/** The results of the latest run. */
 export const outcomes: Signal<readonly Outcome[]> = signal([]);
-/** Ends what runs; null when nothing does. */
 export const running: Signal<AbortController | null> = signal(null);
 /** Newest first. */
 export const past: Signal<readonly Past[]> = signal([]);
 
-/** Texts that are kept. */
-const KEPT = 100;
+const MAX_HISTORY = 100;
 const CHANGES_SCHEMA = /\b(?:create|drop|alter)\b/i;
 
-/** The newest write of this page: what `session` reads must show. */
+/** This tab's last write, which `session` reads must include. */
 let written: { readonly index: number; readonly history: string } | null = null;
 
-/** Leaves nothing for the next one who signs in. */
+/** Clears all state on sign-out. */
 signedIn.subscribe((yes) => {
   if (yes) return;
   batch(() => {
     running.peek()?.abort();
     outcomes.value = [];
     past.value = [];
-    // Whose token ended while typing goes on with a new one.
+    // Preserve the editor's content if the token expired, so that work continues after signing in.
     if (refusal.peek() === '') sqlText.value = FIRST_QUERY;
     written = null;
   });
 });
 
-/** The statements in a text. */
 export function statementsIn(text: string): string[] {
   const { statements, rest } = splitStatements(text);
   return rest === '' ? [...statements] : [...statements, rest];
 }
 
-/** Runs a text: its statements one after the other until one fails, or as one transaction. */
+/** Runs the statements in order until one fails, or as one transaction. */
 export async function run(text: string): Promise<void> {
   const statements = statementsIn(text);
   if (statements.length === 0 || running.peek() !== null) return;
   const asTransaction = statements.length > 1 && (together.peek() || needsOneCall(statements));
-  await follow(text, async (signal) => {
+  await track(text, async (signal) => {
     if (asTransaction) {
       await transaction(statements, signal);
       return;
@@ -113,11 +107,11 @@ export async function run(text: string): Promise<void> {
   });
 }
 
-/** Shows the plans of the statements in a text; runs none of them. */
+/** Shows the query plans without running the statements. */
 export async function explain(text: string): Promise<void> {
   const statements = statementsIn(text);
   if (statements.length === 0 || running.peek() !== null) return;
-  await follow(text, async (signal) => {
+  await track(text, async (signal) => {
     for (const sql of statements) {
       const tokens = new Tokens(sql);
       const isExplain = tokens.take('EXPLAIN', 'QUERY', 'PLAN') || tokens.take('EXPLAIN');
@@ -135,7 +129,7 @@ export async function explain(text: string): Promise<void> {
   });
 }
 
-async function follow(text: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+async function track(text: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const controller = new AbortController();
   running.value = controller;
   outcomes.value = [];
@@ -147,7 +141,7 @@ async function follow(text: string, work: (signal: AbortSignal) => Promise<void>
       running.value = null;
       const failed = outcomes.peek().some(({ problem }) => problem !== null);
       const others = past.peek().filter(({ sql }) => sql !== text);
-      past.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(0, KEPT);
+      past.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(0, MAX_HISTORY);
     });
     if (CHANGES_SCHEMA.test(text)) void refreshSchema();
   }
@@ -174,14 +168,14 @@ function add(part: Part): void {
   outcomes.value = [...outcomes.value, finished(part)];
 }
 
-/** True when it went well. */
+/** Returns true on success. */
 async function single(sql: string, signal: AbortSignal): Promise<boolean> {
   if (!mayRead(sql)) return write(sql, signal, newKey());
   const begun = performance.now();
   try {
-    const answer = await send<QueryAnswer>('v1/query', { sql, ...freshness() }, { signal });
-    const { columns, rows, index, lagMs } = answer;
-    // A linearizable answer is the newest there is: how old the clock of this node thinks it may be says nothing.
+    const response = await send<QueryAnswer>('v1/query', { sql, ...freshness() }, { signal });
+    const { columns, rows, index, lagMs } = response;
+    // A linearizable result is current, so the node's lag estimate is irrelevant.
     add({
       sql,
       begun,
@@ -192,7 +186,7 @@ async function single(sql: string, signal: AbortSignal): Promise<boolean> {
     });
     return true;
   } catch (error) {
-    // One that begins like a read and writes, such as WITH … INSERT.
+    // The statement starts like a read but writes, such as `WITH … INSERT`.
     if (error instanceof ApiError && error.problem.code === 'SQL_READ_ONLY') {
       return write(sql, signal, newKey());
     }
@@ -210,9 +204,9 @@ function freshness(): object {
 async function write(sql: string, signal: AbortSignal, key: string): Promise<boolean> {
   const begun = performance.now();
   try {
-    const answer = await send<ExecuteAnswer>('v1/execute', { sql }, { signal, key });
-    written = answer;
-    add({ sql, begun, index: answer.index, ...resultOf(answer) });
+    const response = await send<ExecuteAnswer>('v1/execute', { sql }, { signal, key });
+    written = response;
+    add({ sql, begun, index: response.index, ...resultOf(response) });
     return true;
   } catch (error) {
     const problem = problemIn(error);
@@ -233,10 +227,10 @@ async function transaction(
   const begun = performance.now();
   try {
     const body = { statements: statements.map((sql) => ({ sql })) };
-    const answer = await send<TxnAnswer>('v1/txn', body, { signal, key });
-    written = answer;
-    answer.results.forEach((result, i) => {
-      add({ sql: statements[i]!, begun, index: answer.index, ...resultOf(result) });
+    const response = await send<TxnAnswer>('v1/txn', body, { signal, key });
+    written = response;
+    response.results.forEach((result, i) => {
+      add({ sql: statements[i]!, begun, index: response.index, ...resultOf(result) });
     });
   } catch (error) {
     const problem = problemIn(error);
@@ -246,7 +240,7 @@ async function transaction(
   }
 }
 
-/** A write whose fate is unknown may be sent again: under its key it happens once. */
+/** A write with an unknown outcome is safe to retry under its idempotency key. */
 function retryOf(
   problem: Problem,
   work: (signal: AbortSignal) => Promise<unknown>,
@@ -255,11 +249,11 @@ function retryOf(
   return () => {
     if (running.peek() !== null) return;
     const text = past.peek()[0]?.sql ?? '';
-    void follow(text, async (signal) => void (await work(signal)));
+    void track(text, async (signal) => void (await work(signal)));
   };
 }
 
-/** An idempotency key. `crypto.randomUUID` is there in secure contexts only. */
+/** Returns an idempotency key. `crypto.randomUUID` exists only in secure contexts. */
 export function newKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');

@@ -1,27 +1,26 @@
 /**
- * How a view keeps up with the node while it is shown: by asking again, or by a stream of events that goes on after failures. A hidden tab
- * does neither, since a browser has only six connections to a node.
+ * Hooks that update a view by polling or from a resumable event stream. Both stop in a hidden tab,
+ * because a browser allows only six connections per host.
  */
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Problem } from '../logic/api-types.ts';
 import { eventsIn, type StreamEvent } from '../logic/event-lines.ts';
 import { ApiError, call, get, problemIn } from './session.ts';
 
-/** Pause before a stream that broke is opened again, milliseconds. */
+/** Delay before reconnecting a stream. */
 const RETRY_MS = 1000;
-/** Least time between two drawings of a stream. */
+/** Minimum interval between renders of a stream. */
 const DRAW_MS = 100;
 
-/** What a view knows of a path. */
 export interface Watched<T> {
-  /** Null before the first answer. */
+  /** Null before the first response. */
   readonly value: T | null;
   readonly problem: Problem | null;
 }
 
 const NOTHING: Watched<never> = { value: null, problem: null };
 
-/** The JSON at a path, asked for again after `everyMs` and whenever `version` changes. */
+/** Fetches JSON, and again every `everyMs` and whenever `version` changes. */
 export function useAnswer<T>(path: string, version: number, everyMs?: number): Watched<T> {
   const [known, setKnown] = useState<Watched<T> & { path?: string }>(NOTHING);
   useWhileShown(
@@ -42,7 +41,7 @@ export function useAnswer<T>(path: string, version: number, everyMs?: number): W
   return known.path === path ? known : NOTHING;
 }
 
-/** What `fold` makes of the events at a path. After a pause it goes on where it was. */
+/** Reduces the events at `path` with `fold`. After a pause, resumes from the last event id. */
 export function useStream<T>(
   path: string,
   empty: T,
@@ -97,7 +96,7 @@ export function useStream<T>(
   return stream.known;
 }
 
-/** Runs `work` whenever the view comes to be seen; its signal fires when it is not any more. */
+/** Runs `work` whenever the view becomes visible, and aborts its signal when it is hidden. */
 function useWhileShown(
   work: (signal: AbortSignal) => Promise<void>,
   inputs: readonly unknown[],

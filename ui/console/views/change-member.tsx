@@ -1,6 +1,4 @@
-/**
- * Adding, promoting and removing members in the console: what the change does to the cluster is told before it is made.
- */
+/** Dialogs for membership changes. They show the effect on the quorum before confirmation. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Dialog } from '../../kit/dialog.tsx';
@@ -31,14 +29,14 @@ interface DialogProps {
   readonly close: () => void;
 }
 
-/** Promotes, removes, transfers. */
+/** Promotes or removes a member, or transfers leadership. */
 export function ChangeMember(props: DialogProps & { readonly change: Change }): JSX.Element {
   const { status, change, close } = props;
   const { id, type } = change;
   return (
     <Dialog title={TITLES[type](id)} close={close}>
       <p>{MEANINGS[type]}</p>
-      <Decide
+      <ConfirmChange
         status={status}
         change={change}
         close={close}
@@ -49,7 +47,6 @@ export function ChangeMember(props: DialogProps & { readonly change: Change }): 
   );
 }
 
-/** Asks for number, address and part, then adds. */
 export function AddMember({ status, close }: DialogProps): JSX.Element {
   const taken = status.members.map(({ id }) => id);
   const id = useSignal(Math.max(0, ...taken) + 1);
@@ -113,7 +110,7 @@ export function AddMember({ status, close }: DialogProps): JSX.Element {
           Learner: replicates and serves reads, does not vote
         </label>
       </fieldset>
-      <Decide
+      <ConfirmChange
         status={status}
         change={change}
         close={close}
@@ -143,8 +140,8 @@ async function make({ type, id, ...rest }: Change, url: string): Promise<void> {
   await refreshCluster().catch(() => {});
 }
 
-/** Before and after, what is bad about it, what has to be typed, and the buttons. */
-function Decide(props: {
+/** The confirmation form: quorum before and after, warnings and the phrase to type. */
+function ConfirmChange(props: {
   readonly status: ClusterStatus;
   readonly change: Change;
   readonly ready: boolean;

@@ -1,23 +1,18 @@
-/**
- * How a small chart of metrics looks: the newest numbers as text, a line for how it came to them, and how much time it
- * shows at least.
- */
+/** A metrics chart: the latest values and a line plot of their history. */
 import type { JSX } from 'preact';
 import { bytes, count, digits, duration } from '../../kit/format.ts';
 import { gridOf, pathOf } from '../logic/chart-lines.ts';
 import { type ChartSpec, type Moment, pointsOf } from '../logic/prometheus.ts';
 
-/** A chart shows at least so much time, seconds. */
+/** The minimum time span of a chart. */
 const SHORTEST_S = 30;
 
-/** A number in its unit. */
 function amount(value: number, unit: ChartSpec['unit']): string {
   if (unit === 'bytes') return bytes(value);
   if (unit === 'ms') return duration(value);
   return Math.abs(value) >= 1000 ? count(value) : digits(value);
 }
 
-/** The chart. */
 export function Chart(props: {
   readonly spec: ChartSpec;
   readonly moments: readonly Moment[];
@@ -47,7 +42,7 @@ export function Chart(props: {
   );
 }
 
-/** The lines; hidden from screen readers, which have the numbers. */
+/** Hidden from screen readers, which read the values instead. */
 function Plot(props: {
   readonly times: readonly number[];
   readonly points: readonly (readonly (number | null)[])[];

@@ -1,14 +1,14 @@
-/** The map in the cluster view: members in a ring, who leads, whom the leader reaches, how far each one is. */
+/** The cluster view's diagram: members in a ring, with the leader's links and each log index. */
 import type { JSX } from 'preact';
 import { count } from '../../kit/format.ts';
 import type { ClusterStatus, MemberStatus } from '../logic/api-types.ts';
 import { termStyle } from '../logic/terms.ts';
 
-/** The drawing's own units. */
+/** In SVG units. */
 const WIDTH = 420;
 const CENTRE = { x: WIDTH / 2, y: 0 };
 const DISC = 30;
-/** Below a disc: how far that log is. */
+/** Height of the label under a disc. */
 const FACT = 26;
 const MARGIN = 6;
 
@@ -17,8 +17,8 @@ interface Point {
   readonly y: number;
 }
 
-/** Places on an ellipse, the first one on top. */
-function placeOf(position: number, total: number): Point {
+/** Positions on an ellipse, starting at the top. */
+function positionOf(position: number, total: number): Point {
   if (total === 1) return CENTRE;
   const angle = (position / total) * 2 * Math.PI - Math.PI / 2;
   const [width, height] = [total === 2 ? 90 : 140, 92];
@@ -26,12 +26,12 @@ function placeOf(position: number, total: number): Point {
   return { x: CENTRE.x + width * Math.cos(angle), y: CENTRE.y + height * Math.sin(angle) };
 }
 
-/** The map; screen readers have the list of members instead. */
+/** Hidden from screen readers, which read the member list instead. */
 export function ClusterMap({ status }: { readonly status: ClusterStatus }): JSX.Element {
   const { members, leader, term } = status;
-  const places = new Map(members.map(({ id }, i) => [id, placeOf(i, members.length)]));
-  const from = leader === null ? undefined : places.get(leader);
-  const heights = [...places.values()].map(({ y }) => y);
+  const positions = new Map(members.map(({ id }, i) => [id, positionOf(i, members.length)]));
+  const from = leader === null ? undefined : positions.get(leader);
+  const heights = [...positions.values()].map(({ y }) => y);
   const top = Math.min(...heights) - DISC - MARGIN;
   const height = Math.max(...heights) + DISC + FACT + MARGIN - top;
   return (
@@ -42,7 +42,7 @@ export function ClusterMap({ status }: { readonly status: ClusterStatus }): JSX.
       style={termStyle(term)}
     >
       {members.map((member) => {
-        const to = places.get(member.id)!;
+        const to = positions.get(member.id)!;
         if (from === undefined || member.id === leader) return null;
         return (
           <line
@@ -59,7 +59,7 @@ export function ClusterMap({ status }: { readonly status: ClusterStatus }): JSX.
         <MapNode
           key={member.id}
           member={member}
-          at={places.get(member.id)!}
+          at={positions.get(member.id)!}
           leads={member.id === leader}
         />
       ))}

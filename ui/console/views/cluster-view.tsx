@@ -1,7 +1,4 @@
-/**
- * The cluster view: a map of its members, how many it can lose, and the members one by one with what can be done to
- * them.
- */
+/** The cluster view: diagram, fault tolerance, and the members with their actions. */
 
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -15,14 +12,13 @@ import { may } from '../state/rights.ts';
 import { AddMember, ChangeMember } from './change-member.tsx';
 import { ClusterMap } from './cluster-map.tsx';
 
-/** The change that is being decided on; `add` asks for what to add first. */
+/** The change awaiting confirmation. `add` opens the form for a new member. */
 const deciding: Signal<Change | 'add' | null> = signal(null);
 
 function close(): void {
   deciding.value = null;
 }
 
-/** The view. */
 export function ClusterView(): JSX.Element {
   const status = cluster.value;
   const chosen = deciding.value;
@@ -48,7 +44,7 @@ export function ClusterView(): JSX.Element {
   );
 }
 
-/** What the cluster can lose from here on. */
+/** Describes how many more failures the cluster tolerates. */
 function safetyOf({ voters, needed, spare, up }: Quorum): string {
   const down = voters - up;
   const left = up - needed;

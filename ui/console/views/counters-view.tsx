@@ -1,4 +1,4 @@
-/** The counters view: one counter, by its name, what it holds, and a change of it. */
+/** The counters view: reads and changes a counter by name. */
 
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -15,47 +15,49 @@ import { get, problemIn, send } from '../state/session.ts';
 import { newKey } from '../state/sql.ts';
 import { ProblemNote } from './problem.tsx';
 
-interface Answer {
+interface CounterResponse {
   readonly value: JsonValue;
   readonly index: number;
 }
 
 const typedName: Signal<string> = signal('');
 const amount: Signal<string> = signal('1');
-const shown: Signal<(Answer & { readonly name: string }) | null> = signal(null);
+const shown: Signal<(CounterResponse & { readonly name: string }) | null> = signal(null);
 const problem: Signal<Problem | null> = signal(null);
 const isWrite: Signal<boolean> = signal(false);
 
-/** Asks for a counter or changes it; an answer about another one than the newest asked for is dropped. */
-async function ask(name: string, request: (path: string) => Promise<Answer>): Promise<void> {
+/** Drops the response if another counter has been selected meanwhile. */
+async function update(
+  name: string,
+  request: (path: string) => Promise<CounterResponse>,
+): Promise<void> {
   problem.value = null;
   try {
-    const answer = await request(`v1/counters/${encodeURIComponent(name)}`);
-    if (route.peek().detail === name) shown.value = { ...answer, name };
+    const response = await request(`v1/counters/${encodeURIComponent(name)}`);
+    if (route.peek().detail === name) shown.value = { ...response, name };
   } catch (error) {
     if (route.peek().detail === name) problem.value = problemIn(error);
   }
 }
 
-function look(name: string): Promise<void> {
+function load(name: string): Promise<void> {
   isWrite.value = false;
-  return ask(name, (path) => get<Answer>(path));
+  return update(name, (path) => get<CounterResponse>(path));
 }
 
 function change(name: string, body: object | undefined): Promise<void> {
   isWrite.value = true;
   const key = newKey();
   const method = body === undefined ? 'DELETE' : 'POST';
-  return ask(name, (path) => send<Answer>(path, body, { method, key }));
+  return update(name, (path) => send<CounterResponse>(path, body, { method, key }));
 }
 
-/** The view. */
 export function CountersView(): JSX.Element {
   const name = route.value.detail;
   useEffect(() => {
     typedName.value = name;
     shown.value = null;
-    if (name !== '') void look(name);
+    if (name !== '') void load(name);
     return () => {
       shown.value = null;
       problem.value = null;
@@ -77,7 +79,7 @@ export function CountersView(): JSX.Element {
           class="row"
           onSubmit={(event) => {
             event.preventDefault();
-            if (typedName.value === name) void look(name);
+            if (typedName.value === name) void load(name);
             else go('counters', typedName.value);
           }}
         >

@@ -1,11 +1,10 @@
-/** A view whose code is loaded when somebody opens it, and what is shown when that fails. */
+/** Loads a view's code on first use. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type * as Views from './modules/views.ts';
 
 let loaded: typeof Views | null = null;
 
-/** The view with this name. */
 export function LateView({ name }: { readonly name: keyof typeof Views }): JSX.Element {
   const [state, setState] = useState<'loading' | 'loaded' | 'failed'>('loading');
   useEffect(() => {

@@ -1,4 +1,4 @@
-/** The log view: what was replicated, entry by entry, and what is told of each. */
+/** The log view: this node's log entries and their commands. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
@@ -9,20 +9,19 @@ import { termStyle } from '../logic/terms.ts';
 import { entries, from, logProblem, SHOWN, values } from '../state/log.ts';
 import { ProblemNote } from './problem.tsx';
 
-/** The view. */
 export function LogView(): JSX.Element {
-  const answer = entries.value;
+  const log = entries.value;
   return (
     <section class="view log" aria-label="Log">
-      <Controls answer={answer} />
+      <Controls log={log} />
       {logProblem.value !== null && <ProblemNote problem={logProblem.value} />}
-      {answer !== null && <Range answer={answer} />}
-      {answer === null ? (
+      {log !== null && <Range log={log} />}
+      {log === null ? (
         logProblem.value === null && <p class="soft">Reading the log…</p>
       ) : (
         <ol class="entries" reversed>
-          {answer.entries.toReversed().map((entry) => (
-            <Entry key={entry.index} entry={entry} answer={answer} />
+          {log.entries.toReversed().map((entry) => (
+            <Entry key={entry.index} entry={entry} log={log} />
           ))}
         </ol>
       )}
@@ -30,12 +29,12 @@ export function LogView(): JSX.Element {
   );
 }
 
-function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Element {
+function Controls({ log }: { readonly log: LogAnswer | null }): JSX.Element {
   const wanted = useSignal('');
-  const first = answer?.entries[0]?.index ?? 0;
-  const newest = answer?.entries.at(-1)?.index ?? 0;
+  const first = log?.entries[0]?.index ?? 0;
+  const newest = log?.entries.at(-1)?.index ?? 0;
   function show(index: number): void {
-    from.value = Math.max(answer?.first ?? 1, index);
+    from.value = Math.max(log?.first ?? 1, index);
   }
   return (
     <header class="view-head">
@@ -53,7 +52,7 @@ function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Elemen
         <button
           type="button"
           class="button"
-          disabled={answer === null || first <= answer.first}
+          disabled={log === null || first <= log.first}
           onClick={() => show(first - SHOWN)}
         >
           <Icon name="back" /> Older
@@ -61,7 +60,7 @@ function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Elemen
         <button
           type="button"
           class="button"
-          disabled={answer === null || newest >= answer.last}
+          disabled={log === null || newest >= log.last}
           onClick={() => show(newest + 1)}
         >
           Newer <Icon name="next" />
@@ -105,8 +104,8 @@ function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Elemen
   );
 }
 
-function Range({ answer }: { readonly answer: LogAnswer }): JSX.Element {
-  const { first, last, commit, applied } = answer;
+function Range({ log }: { readonly log: LogAnswer }): JSX.Element {
+  const { first, last, commit, applied } = log;
   return (
     <p class="soft log-range">
       This node's log holds entries <span class="mono">{count(first)}</span> to{' '}
@@ -122,10 +121,10 @@ function Range({ answer }: { readonly answer: LogAnswer }): JSX.Element {
   );
 }
 
-function Entry(props: { readonly entry: LoggedEntry; readonly answer: LogAnswer }): JSX.Element {
-  const { entry, answer } = props;
+function Entry(props: { readonly entry: LoggedEntry; readonly log: LogAnswer }): JSX.Element {
+  const { entry, log } = props;
   const { index, term, wallMs, slow, commands = [], commandCount = 0 } = entry;
-  const state = index > answer.commit ? 'open' : index > answer.applied ? 'full' : 'dot';
+  const state = index > log.commit ? 'open' : index > log.applied ? 'full' : 'dot';
   const word = { open: 'written', full: 'committed', dot: 'applied' }[state];
   return (
     <li value={index}>
@@ -160,7 +159,7 @@ function Entry(props: { readonly entry: LoggedEntry; readonly answer: LogAnswer 
   );
 }
 
-/** Whether the line about it is a statement. */
+/** Whether the entry's title is SQL. */
 function isSql({ commands = [] }: LoggedEntry): boolean {
   const first = commands[0];
   return first !== undefined && (first.sql !== undefined || first.statements !== undefined);

@@ -1,4 +1,4 @@
-/** The metrics view: a few charts, and all numbers of this node as a list that can be searched. */
+/** The metrics view: charts and a searchable list of this node's metrics. */
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { CHARTS, type Sample } from '../logic/prometheus.ts';
@@ -7,7 +7,6 @@ import { Chart } from './chart.tsx';
 
 const filter: Signal<string> = signal('');
 
-/** The view. */
 export function MetricsView(): JSX.Element {
   return (
     <section class="view metrics" aria-label="Metrics">

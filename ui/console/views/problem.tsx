@@ -1,19 +1,19 @@
-/** How the console words an error of the API: what happened, whether the write was applied, what to do. */
+/** Displays an API error: its message, a hint, and whether the write was applied. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { Problem } from '../logic/api-types.ts';
 
-const FATE = {
+const OUTCOMES = {
   'not-applied': '',
   applied: 'The write was applied.',
   unknown: 'The write may or may not have been applied.',
 };
 
-/** What to do where the API leaves it to who reads the code. */
+/** Fallback hints for errors that have none. */
 const ADVICE: { readonly [code: string]: string } = {
   NO_QUORUM: 'Start more nodes. Without a quorum, stale reads work but writes fail.',
 };
 
-/** The error; `write` when it was one, so that its fate matters. */
+/** With `write`, also shows the write's outcome. */
 export function ProblemNote(props: {
   readonly problem: Problem;
   readonly write?: boolean;
@@ -21,7 +21,7 @@ export function ProblemNote(props: {
 }): JSX.Element {
   const { problem, write = false, children } = props;
   const { code, detail, hint = ADVICE[code], outcome, sqliteCode } = problem;
-  const fate = write ? FATE[outcome] : '';
+  const outcomeText = write ? OUTCOMES[outcome] : '';
   return (
     <div class="notice-box doubt" role="alert">
       <p>
@@ -31,7 +31,7 @@ export function ProblemNote(props: {
         <p class="soft mono">{sqliteCode}</p>
       )}
       {hint !== undefined && <p class="soft">{sentence(hint)}</p>}
-      {fate !== '' && <p class="doubt-text">{fate}</p>}
+      {outcomeText !== '' && <p class="doubt-text">{outcomeText}</p>}
       {children}
     </div>
   );

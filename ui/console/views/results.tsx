@@ -1,7 +1,4 @@
-/**
- * What the SQL view shows of a statement: rows, which can be saved as CSV or JSON, changed rows, its plan, or where its
- * error is.
- */
+/** The SQL view's results: rows with CSV and JSON export, row counts, plans and errors. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { firstTokens } from '../../../src/wire/sql-tokenizer.ts';
@@ -16,7 +13,6 @@ import { RowDialog } from './row-dialog.tsx';
 
 const DEFINES = ['CREATE', 'DROP', 'ALTER'];
 
-/** All of them. */
 export function Results(): JSX.Element {
   const shown = outcomes.value;
   const several = shown.length > 1;
@@ -105,7 +101,7 @@ function Facts({ outcome }: { readonly outcome: Outcome }): JSX.Element {
   );
 }
 
-/** What a write did; a definition changes no rows. */
+/** DDL has no row count. */
 function changed(sql: string, rows: number): string {
   return DEFINES.includes(firstTokens(sql, 0, 1)[0] ?? '')
     ? 'done'
@@ -120,14 +116,13 @@ function toJson(names: readonly string[], rows: Outcome['rows']): string {
   return `${JSON.stringify(shown, null, 2)}\n`;
 }
 
-/** An error, with the place in the statement that it is about. */
 function Failure({ outcome }: { readonly outcome: Outcome }): JSX.Element {
   const { problem, sql, again } = outcome;
   const { offset } = problem!;
   return (
     <ProblemNote problem={problem!} write={outcome.problem!.outcome !== 'not-applied'}>
       {offset !== undefined && offset >= 0 && offset < sql.length && (
-        <Place sql={sql} offset={offset} />
+        <ErrorPosition sql={sql} offset={offset} />
       )}
       {again !== null && (
         <p class="row">
@@ -143,8 +138,8 @@ function Failure({ outcome }: { readonly outcome: Outcome }): JSX.Element {
   );
 }
 
-/** The line in question and a mark below it. */
-function Place(props: { readonly sql: string; readonly offset: number }): JSX.Element {
+/** Shows the line of the error, with the offending token highlighted. */
+function ErrorPosition(props: { readonly sql: string; readonly offset: number }): JSX.Element {
   const { sql, offset } = props;
   const begin = sql.lastIndexOf('\n', offset - 1) + 1;
   const end = sql.indexOf('\n', offset);
@@ -160,7 +155,6 @@ function Place(props: { readonly sql: string; readonly offset: number }): JSX.El
   );
 }
 
-/** The steps of a plan below each other. */
 function Plan({ steps }: { readonly steps: readonly PlanStep[] }): JSX.Element {
   return (
     <ul class="plan mono">

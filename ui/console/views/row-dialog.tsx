@@ -1,17 +1,16 @@
-/** One row of a table in a window of its own, each value whole, and from which length on a text is cut. */
+/** A dialog that shows the full values of one row. */
 import type { ComponentChildren, JSX } from 'preact';
 import { Dialog } from '../../kit/dialog.tsx';
 import { count } from '../../kit/format.ts';
 import { fullText, type JsonValue, kindOf } from '../../kit/values.ts';
 
-/** Longest text that is put on the page, UTF-16 units. */
+/** In UTF-16 code units. */
 const MAX_CHARS = 100_000;
 
-/** The window. */
 export function RowDialog(props: {
   readonly title: string;
   readonly columns: readonly string[];
-  /** As declared, '' without. */
+  /** The declared types, with '' for none. */
   readonly types: readonly string[];
   readonly row: readonly JsonValue[];
   readonly close: () => void;

@@ -1,4 +1,4 @@
-/** The list of tables, views and columns beside the SQL editor; a click puts a name into it. */
+/** The schema tree beside the SQL editor. A click inserts a name into the editor. */
 
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
@@ -16,7 +16,6 @@ import {
 import { offerFirstTable } from '../state/sql.ts';
 import { ProblemNote } from './problem.tsx';
 
-/** The tree. */
 export function SchemaTree({ insert }: { readonly insert: (text: string) => void }): JSX.Element {
   return (
     <div class="schema">
@@ -121,7 +120,7 @@ function describe({ type, required, fallback, key, generated }: SchemaColumn): s
   ].join(' ');
 }
 
-/** In quotes only where it must be. */
+/** Quotes a name unless it is a simple identifier. */
 function bare(name: string): string {
   return /^[a-z_]\w*$/i.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
 }

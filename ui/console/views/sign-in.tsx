@@ -1,4 +1,4 @@
-/** The form that asks for a token, and whether it is kept until the tab is closed: this tab has it and nobody else. */
+/** The sign-in form. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -6,10 +6,9 @@ import type { Problem } from '../logic/api-types.ts';
 import { problemIn, refusal, signIn } from '../state/session.ts';
 import { ProblemNote } from './problem.tsx';
 
-/** The form. */
 export function SignIn(): JSX.Element {
   const token = useSignal('');
-  const keep = useSignal(true);
+  const persist = useSignal(true);
   const busy = useSignal(false);
   const problem = useSignal<Problem | null>(null);
   const field = useRef<HTMLInputElement>(null);
@@ -21,7 +20,7 @@ export function SignIn(): JSX.Element {
     busy.value = true;
     problem.value = null;
     try {
-      await signIn(candidate, keep.value);
+      await signIn(candidate, persist.value);
     } catch (error) {
       problem.value = problemIn(error);
       field.current?.select();
@@ -65,9 +64,9 @@ export function SignIn(): JSX.Element {
         <label class="choice">
           <input
             type="checkbox"
-            checked={keep.value}
+            checked={persist.value}
             onChange={(event) => {
-              keep.value = event.currentTarget.checked;
+              persist.value = event.currentTarget.checked;
             }}
           />
           Stay signed in until this tab is closed

@@ -1,4 +1,4 @@
-/** The SQL view: its editor, how fresh a read shall be, plans, and what was run before. */
+/** The SQL view: editor, consistency level, results and history. */
 import { computed, type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
@@ -30,7 +30,6 @@ const LEVELS: readonly (readonly [level: Level, means: string])[] = [
 const several = computed(() => statementsIn(sqlText.value).length > 1);
 const side: Signal<'schema' | 'history'> = signal('schema');
 
-/** The view. */
 export function SqlView(): JSX.Element {
   return (
     <section class="view sql" aria-label="SQL">

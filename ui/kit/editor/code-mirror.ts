@@ -1,7 +1,4 @@
-/**
- * What the SQL editor of console and demo does while somebody types: its keys, colours, and completion of tables and
- * columns (CodeMirror).
- */
+/** The CodeMirror setup of the SQL editor: key bindings, theme and schema completion. */
 import {
   acceptCompletion,
   autocompletion,
@@ -18,7 +15,7 @@ import { EditorView, type KeyBinding, keymap } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
 import type { MountedEditor, MountOptions, Schema } from './contract.ts';
 
-/** Weight and one accent; colours of their own would mean something here. */
+/** Only weight and one accent, because other colours have a meaning in this UI. */
 const HIGHLIGHT = HighlightStyle.define([
   { tag: tags.keyword, fontWeight: '600' },
   { tag: [tags.string, tags.number, tags.bool, tags.null], color: 'var(--accent)' },
@@ -70,7 +67,6 @@ function language(schema: Schema): Extension {
 
 const NOTHING = { anchorNode: null, anchorOffset: 0, focusNode: null, focusOffset: 0 } as const;
 
-/** Puts an editor into its host. */
 export function mountEditor(options: MountOptions): MountedEditor {
   const { host, text, schema, selection } = options;
   const root = host.shadowRoot ?? host.attachShadow({ mode: 'open' });
@@ -82,12 +78,12 @@ export function mountEditor(options: MountOptions): MountedEditor {
       doc: text,
       selection: { anchor: selection.from, head: selection.to },
       extensions: [
-        // Before the rest: Control and Enter would begin a line.
+        // First, so that Ctrl+Enter does not insert a line.
         keymap.of(keysOf(options)),
         history(),
         bracketMatching(),
         closeBrackets(),
-        // All that is offered is in sight: a list that scrolls could not be reached but by arrows.
+        // Few enough to avoid a scrolling list, which only the arrow keys could reach.
         autocompletion({ icons: false, maxRenderedOptions: 8 }),
         keymap.of([...closeBracketsKeymap, ...historyKeymap, ...defaultKeymap]),
         dialect.of(language(schema)),
@@ -122,8 +118,8 @@ export function mountEditor(options: MountOptions): MountedEditor {
 }
 
 /**
- * Typing over a selection: left to Chromium, it styles a place holder inline for a moment, which a strict policy refuses
- * and reports.
+ * Handles typing over a selection. Chromium's default handling briefly adds an inline style, which
+ * violates a strict content security policy.
  */
 function replaceSelected(event: InputEvent, view: EditorView): boolean {
   const { inputType, data: text, isComposing } = event;
@@ -144,8 +140,8 @@ function replaceSelected(event: InputEvent, view: EditorView): boolean {
 }
 
 /**
- * What is selected at this very moment: the view hears of it a little later. Only Chromium, whose fault this is about,
- * tells the selection of a shadow root so.
+ * Reads the DOM selection, because the view's selection lags behind it. `ShadowRoot.getSelection`
+ * exists only in Chromium, the only browser that needs this.
  */
 function selectedIn(view: EditorView): { readonly from: number; readonly to: number } {
   const root = view.root as { getSelection?(): Selection | null };
@@ -160,7 +156,7 @@ function selectedIn(view: EditorView): { readonly from: number; readonly to: num
   return { from: Math.min(anchor, focus), to: Math.max(anchor, focus) };
 }
 
-/** Tab only takes what completion offers: else it leads out of the editor, as everywhere. */
+/** Tab accepts a completion. Otherwise it moves the focus, as usual. */
 function keysOf({ run }: MountOptions): KeyBinding[] {
   return [
     {

@@ -1,6 +1,6 @@
 /**
- * When the SQL editor is loaded: there is a plain text area at first, and for good where scripts fail; CodeMirror once
- * somebody goes into it.
+ * The SQL editor. It starts as a plain text area and loads CodeMirror on first focus. The text area
+ * remains if loading fails.
  */
 import { effect, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -11,7 +11,7 @@ type Loaded = typeof import('./code-mirror.ts');
 
 let loading: Promise<Loaded> | null = null;
 
-/** Loads the editor once; a failed attempt is made again the next time. */
+/** Caches the import. A failed import is retried on the next call. */
 function load(): Promise<Loaded> {
   loading ??= import('./code-mirror.ts').catch((error: unknown) => {
     loading = null;
@@ -20,7 +20,6 @@ function load(): Promise<Loaded> {
   return loading;
 }
 
-/** The editor; see `SqlEditorProps`. */
 export function SqlEditor(props: SqlEditorProps): JSX.Element {
   const { value, schema, label, id = 'sql-text', control } = props;
   const host = useRef<HTMLDivElement>(null);
@@ -85,7 +84,8 @@ export function SqlEditor(props: SqlEditorProps): JSX.Element {
       run: (sql) => latest.current.onRun(sql),
     });
     rich.value = true;
-    // Not only with the next drawing: what is hidden cannot have the focus, and somebody is typing.
+    // Unhide before the next render: a hidden element cannot take the focus, and the user is
+    // typing.
     host.current.hidden = false;
     if (focused) mounted.current.focus();
   }
@@ -103,7 +103,7 @@ export function SqlEditor(props: SqlEditorProps): JSX.Element {
           aria-label={label}
           value={value.value}
           onFocus={() => void enrich()}
-          // What is being composed must not be torn away.
+          // Swapping editors would interrupt an IME composition.
           onCompositionStart={() => {
             composing.current = true;
           }}

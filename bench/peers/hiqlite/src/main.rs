@@ -84,12 +84,12 @@ async fn until_three_vote(client: &Client) {
     }
 }
 
-async fn closed_loop(client: &Client, load: &str, outstanding: usize, time: Duration) {
+async fn closed_loop(client: &Client, load: &str, concurrency: usize, time: Duration) {
     let leads = client.is_leader_db().await && client.is_leader_cache().await;
     assert!(leads, "node 1 no longer leads");
     let started = Instant::now();
     let mut callers = tokio::task::JoinSet::new();
-    for _ in 0..outstanding {
+    for _ in 0..concurrency {
         let (client, load) = (client.clone(), load.to_string());
         callers.spawn(async move {
             let mut latencies = Vec::new();

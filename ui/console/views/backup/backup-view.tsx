@@ -1,4 +1,4 @@
-/** The backup view: backups, export and import, and a checkpoint on this node's disk. */
+/** The backup view: import, backups, export and local checkpoints. */
 
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -24,7 +24,7 @@ async function takeSnapshot(): Promise<void> {
   snapshotProblem.value = null;
   try {
     taken.value = await send<{ index: number; bytes: number }>('v1/snapshot', {});
-    // What stands above the button is what it changed.
+    // The figures above the button come from the metrics.
     await refreshMetrics().catch(() => {});
   } catch (error) {
     snapshotProblem.value = problemIn(error);
@@ -33,7 +33,6 @@ async function takeSnapshot(): Promise<void> {
   }
 }
 
-/** The view. */
 export function BackupView(): JSX.Element {
   return (
     <section class="view backup" aria-label="Backup">

@@ -1,4 +1,4 @@
-/** What the console shows of backups: how they are doing, which there are, and how often the store is asked for that. */
+/** The backups card: status, stored backups and "Back up now". */
 
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -15,21 +15,20 @@ import { Table } from '../modules/lists.tsx';
 import { ProblemNote } from '../problem.tsx';
 import { DownloadRow } from './parts.tsx';
 
-/** Listing is paid for at most stores. */
+/** Most object stores charge for list requests. */
 const LIST_MS = 60_000;
 
 const archives = new Download();
-const asked: Signal<boolean> = signal(false);
+const isRequested: Signal<boolean> = signal(false);
 const failure: Signal<Problem | null> = signal(null);
 
 async function backUp(): Promise<void> {
-  asked.value = true;
+  isRequested.value = true;
   failure.value = null;
   failure.value = await send('v1/backups', {}).then(() => null, problemIn);
-  asked.value = false;
+  isRequested.value = false;
 }
 
-/** The card. */
 export function BackupsCard(): JSX.Element {
   const status = cluster.value?.backup;
   return (
@@ -88,7 +87,7 @@ function State(status: BackupStatus): JSX.Element {
 function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
   const version = copiedAt === null ? 0 : Date.parse(copiedAt);
   const { value, problem } = useAnswer<{ backups: BackupEntry[] }>('v1/backups', version, LIST_MS);
-  const isBusy = asked.value || copying;
+  const isBusy = isRequested.value || copying;
   return (
     <>
       <Table<BackupEntry>
@@ -127,7 +126,7 @@ function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
   );
 }
 
-/** In UTC, as schedules are. */
+/** Uses UTC, like backup schedules. */
 function moment(time: string | null): JSX.Element {
   if (time === null) return <span class="soft">none</span>;
   return <time dateTime={time}>{time.slice(0, 19).replace('T', ' ')} UTC</time>;

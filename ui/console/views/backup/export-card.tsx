@@ -1,4 +1,4 @@
-/** Which exports the console offers as downloads, and what it says of each format. */
+/** The export card. */
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -22,7 +22,6 @@ const FORMS = {
 
 const exports = new Download();
 
-/** The card. */
 export function ExportCard(): JSX.Element {
   const [form, setForm] = useState<keyof typeof FORMS>('sqlite');
   const [chosen, setChosen] = useState('');

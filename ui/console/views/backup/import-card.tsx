@@ -1,4 +1,4 @@
-/** The console's import button: which options it offers, and how plan, preview and counted rows are shown. */
+/** The import card: options, plan, preview and progress. */
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { ImportFormat, ImportResult, ImportTable } from '../../../../src/import/contract.ts';
@@ -11,7 +11,7 @@ import { Table } from '../modules/lists.tsx';
 import { ProblemNote } from '../problem.tsx';
 import { Choice, UnderWay } from './parts.tsx';
 
-/** A parameter of the route: what can be chosen, or what an empty field means. */
+/** A route parameter. `values` is a set of choices, or the placeholder of a text field. */
 type Option = readonly [name: string, label: string, values: string | { [value: string]: string }];
 
 const ROW_OPTIONS: readonly Option[] = [
@@ -44,7 +44,6 @@ const EXTENSIONS: readonly (readonly [RegExp, ImportFormat])[] = [
 ];
 const RESTART: Option = ['restart', 'Unfinished import', { '': 'Resume', true: 'Restart' }];
 
-/** The card. */
 export function ImportCard(): JSX.Element {
   const picker = useRef<HTMLInputElement>(null);
   const state = importing.value;
@@ -64,7 +63,7 @@ export function ImportCard(): JSX.Element {
           hidden
           onChange={({ currentTarget }) => {
             const file = currentTarget.files?.[0];
-            // The same file can be chosen again when it was mended.
+            // Allow choosing the same file again after fixing it.
             currentTarget.value = '';
             if (file) void sendImport(file, {}, true);
           }}
@@ -89,7 +88,7 @@ export function ImportCard(): JSX.Element {
   );
 }
 
-/** The options for a format. Before the node has read the file, its name decides. */
+/** Guesses the format from the file name until the node has detected it. */
 function optionsFor(name: string, detected: ImportFormat | undefined): readonly Option[] {
   const byName = EXTENSIONS.find(([extension]) => extension.test(name))?.[1];
   const names = FORMAT_OPTIONS[detected ?? byName ?? 'sql'];

@@ -1,11 +1,10 @@
-/** What the cards of the backup view share: a choice among some words, and work that is under way. */
+/** Controls shared by the cards of the backup view. */
 
 import type { ComponentChildren, JSX } from 'preact';
 import { bytes } from '../../../kit/format.ts';
 import type { Download } from '../../state/save.ts';
 import { ProblemNote } from '../problem.tsx';
 
-/** A list to choose from. */
 export function Choice(props: {
   readonly label: string;
   readonly value: string;
@@ -27,7 +26,7 @@ export function Choice(props: {
   );
 }
 
-/** How far something is; `total` is 0 where that is not known. */
+/** `total` is 0 if unknown. */
 export function UnderWay(props: {
   readonly label: string;
   readonly done: number;
@@ -51,7 +50,7 @@ export function UnderWay(props: {
   );
 }
 
-/** Buttons and what became of the last download; while one runs, how far it is. */
+/** Shows the buttons and the last result, or the progress while a download runs. */
 export function DownloadRow(props: {
   readonly of: Download;
   readonly children: ComponentChildren;

@@ -1,4 +1,7 @@
-/** The caches view, durable or volatile: their names, the keys of one, a value. Lists look at every entry, so they are asked for on request only. */
+/**
+ * The caches view: caches, their keys and values. Listing scans every entry, so lists are not
+ * polled.
+ */
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -31,7 +34,7 @@ interface Entry {
   readonly bytes?: string;
 }
 
-/** The view; its address ends in `kind/cache`. */
+/** The route's detail is `kind/cache`. */
 export function CachesView(): JSX.Element {
   const { detail } = route.value;
   const [first, ...rest] = detail.split('/');
@@ -51,7 +54,7 @@ export function CachesView(): JSX.Element {
 function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
   const { version, dialog, button } = useRemovals();
   const { label, about, metrics: of } = KINDS[kind];
-  // A read would start the group of volatile caches.
+  // Avoid listing unused volatile caches, because a read would start their Raft group.
   const isUnused =
     kind === 'volatile' && !(reading.value && sampleOf(reading.value, 'quorlite_volatile_epoch'));
   const figures = {

@@ -1,4 +1,4 @@
-/** The changes view: the change feed from now on, row by row, and how far webhooks are. */
+/** The changes view: the live change feed and the progress of webhooks. */
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -22,7 +22,7 @@ interface Change {
   readonly sql?: string;
 }
 
-/** A change in words. */
+/** A change, formatted for display. */
 type Line = {
   readonly [field in 'id' | 'time' | 'index' | 'op' | 'table' | 'key' | 'values']: string;
 };
@@ -46,7 +46,6 @@ interface Webhook {
   readonly error: string | null;
 }
 
-/** The view. */
 export function ChangesView(): JSX.Element {
   const [{ tables, asked }, setFilter] = useState({ tables: '', asked: 0 });
   const named = tables || (hasAllTables() ? '' : ownTables());
@@ -72,7 +71,7 @@ export function ChangesView(): JSX.Element {
   );
 }
 
-/** A narrowed token has to name them. */
+/** A token with a table scope must list its tables in the request. */
 function ownTables(): string {
   return schema.value
     .flatMap(({ name, kind }) => (kind === 'table' && !name.includes(',') ? [name] : []))
@@ -156,7 +155,7 @@ function withChanges(before: readonly Line[], { event, id, data }: StreamEvent):
   return [...lines.reverse(), ...before].slice(0, PAGE);
 }
 
-/** Of an update, only the columns that differ. */
+/** For an update, shows only the changed columns. */
 function valuesOf({ before, after }: Change): string {
   if (before === undefined || after === undefined) return rowText(after ?? before);
   const differing = Object.keys(after).filter(

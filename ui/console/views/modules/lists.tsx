@@ -1,4 +1,4 @@
-/** How the views of modules show lists: how long a page is, how one is searched, and that rows become cards on a phone. */
+/** Tables and paginated, filterable lists for the module views. */
 
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -7,21 +7,20 @@ import { may, prefixesOf, rowsAllowed } from '../../state/rights.ts';
 import { useAnswer, type Watched } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 
-/** Rows of a page, and the newest events of a stream that are kept. */
+/** Rows per result page, and the number of stream events retained. */
 export const PAGE = 100;
 
-/** What a table shows. */
 export interface TableProps<T> {
   readonly label: string;
-  /** Cells by their headings; that of buttons is '', and is for tokens that may write. */
+  /**
+   * Cell renderers by heading. The heading '' is the actions column, which requires write access.
+   */
   readonly columns: { readonly [heading: string]: (entry: T) => ComponentChildren };
-  /** Tells a row from all others. */
   readonly keyOf: (entry: T) => string | number;
-  /** What is said when there are no rows. */
+  /** The message for an empty table. */
   readonly none: string;
 }
 
-/** Entries, or why there are none. */
 export function Table<T>(props: TableProps<T> & Watched<readonly T[]>): JSX.Element {
   const { label, keyOf, none, value, problem } = props;
   const columns = Object.entries(props.columns).filter(
@@ -59,21 +58,20 @@ export function Table<T>(props: TableProps<T> & Watched<readonly T[]>): JSX.Elem
   );
 }
 
-/** What a list of the API is asked with. Its `label`, in lower case, is the field of the answer. */
+/** `label` in lower case must be the response field that holds the entries. */
 export interface ListProps<T> extends TableProps<T> {
   /** Ends in `?` or `&`. */
   readonly path: string;
-  /** What the list is sorted by, where that is not `keyOf`. */
+  /** The sort key for pagination. Defaults to `keyOf`. */
   readonly nameOf?: (entry: T) => string;
-  /** Asked for again when this changes. */
+  /** The list reloads when this changes. */
   readonly version: number;
-  /** Absent: it is asked for again on request. */
+  /** The polling interval. Without it, the list has a refresh button. */
   readonly everyMs?: number;
-  /** The list of a token that says by which beginnings it may ask. */
+  /** The token scope that restricts which prefixes may be listed. */
   readonly scope?: ScopeName;
 }
 
-/** A list of the API, a page at a time. */
 export function List<T>(props: ListProps<T>): JSX.Element {
   const prefixes = props.scope ? prefixesOf(props.scope) : [''];
   const [within, setWithin] = useState(prefixes[0] ?? '');
@@ -164,10 +162,9 @@ export function List<T>(props: ListProps<T>): JSX.Element {
   );
 }
 
-/** Longest text of an event or a change that is shown, UTF-16 units. */
+/** In UTF-16 code units. */
 const SHOWN_CHARS = 1000;
 
-/** A text that may be of any length, for a cell. */
 export function shorten(text: string): string {
   return text.length > SHOWN_CHARS ? `${text.slice(0, SHOWN_CHARS)}…` : text;
 }

@@ -1,4 +1,4 @@
-/** The live view: the rows of one query, kept up to date as its tables change. */
+/** The live query view. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count, plural } from '../../../kit/format.ts';
@@ -23,13 +23,14 @@ interface Update {
   readonly index: number;
   readonly added: Rows;
   readonly changed: Rows;
-  /** Runs among the rows of before, followed by the added and the changed ones. */
+  /**
+   * The new row order, as ranges into the concatenation of the previous, added and changed rows.
+   */
   readonly order: readonly (readonly [start: number, length: number])[];
 }
 
 const EMPTY: Result = { index: 0, columns: [], rows: [], updates: 0 };
 
-/** The view. */
 export function LiveView(): JSX.Element {
   const [{ sql, asked }, setQuery] = useState({ sql: '', asked: 0 });
   return (

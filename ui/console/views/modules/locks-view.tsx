@@ -1,4 +1,4 @@
-/** The locks view: who holds what, since when, who waits; and the release of a lock whose holder hangs. */
+/** The locks view: holders, waiters and forced release. */
 import type { JSX } from 'preact';
 import { count, timeOfDay } from '../../../kit/format.ts';
 import { List } from './lists.tsx';
@@ -15,7 +15,6 @@ interface Holder {
   readonly waiters: readonly string[];
 }
 
-/** The view. */
 export function LocksView(): JSX.Element {
   const { version, dialog, button } = useRemovals();
   return (
@@ -53,7 +52,7 @@ export function LocksView(): JSX.Element {
   );
 }
 
-/** The time of day, with the date unless that is today. */
+/** Omits the date if it is today. */
 function momentOf(wallMs: number): JSX.Element {
   const date = new Date(wallMs);
   const day =

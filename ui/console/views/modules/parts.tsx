@@ -1,4 +1,4 @@
-/** What the views of modules share: their head with figures, a form of one field, and the question before something is destroyed. */
+/** Components shared by the module views: header, one-line form and delete confirmation. */
 
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -12,7 +12,7 @@ import { granted } from '../../state/rights.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { ProblemNote } from '../problem.tsx';
 
-/** The title of a view, a sentence about it, and figures of this node: metrics by their labels. */
+/** `figures` maps labels to metric names of this node. */
 export function Head(props: {
   readonly title: string;
   readonly figures?: { readonly [label: string]: string };
@@ -46,7 +46,7 @@ function figureOf(metric: string): string {
   );
 }
 
-/** The names that a narrowed token has, which it may not ask the node to list. */
+/** Shows a scoped token's names, since it may not list them from the node. */
 export function Granted(props: {
   readonly list: 'caches' | 'topics';
   readonly linkOf: (name: string) => string;
@@ -64,7 +64,6 @@ export function Granted(props: {
   );
 }
 
-/** A field and its button. */
 export function LineForm(props: {
   readonly label: string;
   readonly action: string;
@@ -98,7 +97,6 @@ export function LineForm(props: {
   );
 }
 
-/** Stops a stream so that it can be read, and lets it go on. */
 export function PauseButton(props: {
   readonly isPaused: boolean;
   readonly set: (isPaused: boolean) => void;
@@ -111,7 +109,7 @@ export function PauseButton(props: {
   );
 }
 
-/** Something that `DELETE path` destroys. */
+/** A destructive action, performed with `DELETE path`. */
 export interface Removal {
   readonly action: string;
   readonly name: string;
@@ -119,29 +117,32 @@ export interface Removal {
   readonly path: string;
 }
 
-/** Removals of one view. The question stays with what was chosen, whatever becomes of its row. */
+/** A view's delete buttons and their dialog. The dialog stays open even if its row disappears. */
 export interface Removals {
-  /** Grows with each one that was done. */
+  /** Incremented after each removal. */
   readonly version: number;
   readonly dialog: JSX.Element | null;
   button(removal: Removal): JSX.Element;
 }
 
-/** See `Removals`. */
 export function useRemovals(): Removals {
-  const [asked, setAsked] = useState<Removal | null>(null);
+  const [pending, setPending] = useState<Removal | null>(null);
   const [version, setVersion] = useState(0);
   return {
     version,
-    dialog: asked && (
-      <Question removal={asked} close={() => setAsked(null)} done={() => setVersion(version + 1)} />
+    dialog: pending && (
+      <ConfirmDialog
+        removal={pending}
+        close={() => setPending(null)}
+        done={() => setVersion(version + 1)}
+      />
     ),
     button: (removal) => (
       <button
         type="button"
         class="button"
         aria-label={`${removal.action} ${removal.name}`}
-        onClick={() => setAsked(removal)}
+        onClick={() => setPending(removal)}
       >
         {removal.action}
       </button>
@@ -149,7 +150,7 @@ export function useRemovals(): Removals {
   };
 }
 
-function Question(props: {
+function ConfirmDialog(props: {
   readonly removal: Removal;
   readonly close: () => void;
   readonly done: () => void;

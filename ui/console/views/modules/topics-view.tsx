@@ -1,4 +1,4 @@
-/** The topics view: what topics keep and what their groups have left to do; the events of one topic as they come, and a new one. */
+/** The topics view: topics, consumer groups, and the live events of one topic. */
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -36,7 +36,6 @@ interface Group {
   readonly gaps: number;
 }
 
-/** The view. */
 export function TopicsView(): JSX.Element {
   const topic = route.value.detail;
   return (
@@ -183,7 +182,10 @@ function Events({
   );
 }
 
-/** Where the last page of a topic begins if its events are spread evenly: all of them may be many megabytes. */
+/**
+ * Estimates the start of the last result page, assuming evenly spread events. A whole topic can be
+ * many megabytes.
+ */
 function lastPageOf(kept: Topic | undefined): number {
   if (kept === undefined || kept.events <= PAGE || kept.oldest === kept.newest) return 0;
   return Math.floor(kept.newest - ((kept.newest - kept.oldest) * PAGE) / kept.events);

@@ -1,4 +1,4 @@
-/** The views that the console loads late, with the first of them. */
+/** The lazily loaded views, which share one chunk. */
 export { BackupView } from '../backup/backup-view.tsx';
 export { TablesView } from '../tables/tables-view.tsx';
 export { TokensView } from '../tokens/tokens-view.tsx';

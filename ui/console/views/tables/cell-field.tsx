@@ -1,4 +1,7 @@
-/** One column in the form of a row: its value and its type. Typing over NULL or a default takes the type that the column prefers. */
+/**
+ * The value and type of one column in the row editor. Typing over NULL or a default selects the
+ * column's preferred type.
+ */
 import type { JSX } from 'preact';
 import { bytes } from '../../../kit/format.ts';
 import { type Cell, faultOf, preferredKind, withLineEndsOf } from '../../logic/cells.ts';
@@ -6,7 +9,6 @@ import type { SchemaColumn } from '../../state/schema.ts';
 
 const KINDS = ['text', 'integer', 'real', 'blob', 'null'] as const;
 
-/** The field. */
 export function CellField(props: {
   readonly column: SchemaColumn;
   readonly stored: Cell;

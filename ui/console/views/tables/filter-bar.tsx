@@ -1,10 +1,9 @@
-/** The filters above the rows of a table: a form for another one, and those in force. */
+/** The table browser's filter form and active filters. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
 import { type Filter, OPERATORS, type Operator, takesValue } from '../../logic/filters.ts';
 
-/** The bar. */
 export function FilterBar(props: {
   readonly columns: readonly Filter['column'][];
   readonly filters: readonly Filter[];

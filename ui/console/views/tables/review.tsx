@@ -1,4 +1,7 @@
-/** A change of a row as its statement, before it runs. It changes exactly one row or nothing, and once, however often it is sent. */
+/**
+ * Shows the statement for a row change, then runs it. It affects exactly one row or none, and an
+ * idempotency key makes retries safe.
+ */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Problem, TxnAnswer } from '../../logic/api-types.ts';
@@ -7,7 +10,7 @@ import { problemIn, send } from '../../state/session.ts';
 import { newKey } from '../../state/sql.ts';
 import { ProblemNote } from '../problem.tsx';
 
-/** The statement and its buttons; `missed`: it changed no row. */
+/** `missed` is called if the statement affected no row. */
 export function Review(props: {
   readonly statement: Statement;
   readonly destroys: boolean;
@@ -31,7 +34,7 @@ export function Review(props: {
     } catch (error) {
       const found = problemIn(error);
       if (found.code === 'EXPECTATION_FAILED') return missed();
-      // An attempt that did not get through says nothing of the one before.
+      // A retry that fails transiently leaves the outcome of the earlier attempt unknown.
       setProblem(isInDoubt && found.retryable ? { ...found, outcome: 'unknown' } : found);
       setBusy(false);
     }
@@ -61,7 +64,7 @@ export function Review(props: {
           type="button"
           class={destroys ? 'button danger' : 'button primary'}
           disabled={isBusy || (problem?.retryable === false && !isInDoubt)}
-          // The second half of a double click was meant for the button that stood here.
+          // Ignore the second click of a double click on the button that was here before.
           onClick={(event) => event.detail < 2 && void run()}
         >
           {isInDoubt ? 'Retry' : 'Run'}

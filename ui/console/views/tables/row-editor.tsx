@@ -1,4 +1,7 @@
-/** The steps by which a row is added, edited or deleted: read it anew, a form, the statement. After a conflict what was typed is kept. */
+/**
+ * The dialog that adds, edits or deletes a row: reread it, edit it, then review the statement.
+ * Edits survive a conflict.
+ */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
@@ -24,7 +27,6 @@ import { ProblemNote } from '../problem.tsx';
 import { CellField } from './cell-field.tsx';
 import { Review } from './review.tsx';
 
-/** What somebody wants to do. */
 export type RowChange =
   | { readonly verb: 'Add' }
   | {
@@ -38,7 +40,7 @@ const GONE =
   'This row no longer exists: another client deleted it or changed its key. Nothing was written.';
 const IGNORED = 'Nothing was written: a trigger or a conflict clause may have ignored the change.';
 
-/** The window; `close` gets the answer when something was written. */
+/** `close` receives the response if a write was made. */
 export function RowEditor(props: {
   readonly table: SchemaTable;
   readonly change: RowChange;
@@ -70,8 +72,12 @@ export function RowEditor(props: {
       const now = rowIn(rows, change.key);
       const seen = change.seen.filter((_, i) => !props.table.columns[i]!.generated);
       if (now === null) setNote(GONE);
-      else if (row === null) setNote(newsOf(table, now, (cell, i) => looksLike(cell, seen[i]!)));
-      else setNote(newsOf(table, now, (cell, i) => isSameCell(cell, row.cells[i]!)) || IGNORED);
+      else if (row === null)
+        setNote(describeConflict(table, now, (cell, i) => looksLike(cell, seen[i]!)));
+      else
+        setNote(
+          describeConflict(table, now, (cell, i) => isSameCell(cell, row.cells[i]!)) || IGNORED,
+        );
       setRow(now ?? row);
       setStep(now === null ? 'gone' : deletes ? 'review' : 'form');
     } catch (error) {
@@ -85,7 +91,7 @@ export function RowEditor(props: {
   }
   function edit(column: number, cell: Cell): void {
     const next = new Map(edits).set(column, cell);
-    // What was typed back to the stored value must not be written after a conflict.
+    // A cell that was reverted to its stored value must not be written after a conflict.
     if (row && isSameCell(cell, row.cells[column]!)) next.delete(column);
     setEdits(next);
   }
@@ -151,7 +157,10 @@ export function RowEditor(props: {
   );
 }
 
-/** Without a row it adds, without edits it deletes; null while there is nothing to run. */
+/**
+ * Inserts if `row` is null, and deletes if `edits` is null. Returns null if there is nothing to
+ * run.
+ */
 function statementOf(
   table: EditedTable,
   row: StoredRow | null,
@@ -162,8 +171,8 @@ function statementOf(
   return row === null ? insertRow(table, edits) : updateRow(table, row, edits);
 }
 
-/** What somebody else has changed; ''. */
-function newsOf(
+/** Describes another client's changes to the row, or returns ''. */
+function describeConflict(
   { columns }: EditedTable,
   now: StoredRow,
   isKnown: (cell: Cell, column: number) => boolean,

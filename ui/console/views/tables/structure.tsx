@@ -1,8 +1,7 @@
-/** What the table browser says of how a table is made: its columns, its indexes and triggers, the statement. */
+/** The table browser's structure tab: columns, indexes, triggers and their SQL. */
 import type { JSX } from 'preact';
 import type { SchemaTable } from '../../state/schema.ts';
 
-/** The description. */
 export function Structure({ table }: { readonly table: SchemaTable }): JSX.Element {
   const { columns, indexes, triggers, sql } = table;
   return (

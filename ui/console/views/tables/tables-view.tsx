@@ -1,4 +1,4 @@
-/** The table browser: rows by key, page after page, filtered and sorted; which of them can be changed; how a table is made. */
+/** The table browser: paginated rows with filters, sorting and editing. */
 
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -42,7 +42,6 @@ const DONE = { Add: 'added', Edit: 'changed', Delete: 'deleted' } as const;
 
 const tab: Signal<'rows' | 'structure'> = signal('rows');
 
-/** The view. */
 export function TablesView(): JSX.Element {
   const { detail } = route.value;
   const chosen =
@@ -113,11 +112,11 @@ function Table({ table }: { readonly table: SchemaTable }): JSX.Element {
       shown?.order ?? BY_KEY,
     );
   }
-  function finish(answer?: TxnAnswer): void {
-    // Its window may have been closed, and another opened, while the write was on its way.
+  function finish(response?: TxnAnswer): void {
+    // Another dialog may have been opened while the write was in flight.
     setChange((open) => (open === change ? null : open));
-    setWritten(answer ? `Row ${DONE[change!.verb]} at index ${count(answer.index)}. ` : '');
-    if (answer) showWritten(answer);
+    setWritten(response ? `Row ${DONE[change!.verb]} at index ${count(response.index)}. ` : '');
+    if (response) showWritten(response);
     else turnTo('stay');
   }
 
@@ -249,7 +248,7 @@ function Rows(props: {
 }): JSX.Element {
   const { shown, types, change } = props;
   const { table, order, rows } = shown;
-  // It stays the row that was opened, whatever page arrives meanwhile.
+  // Store the row itself, because the page may reload while the dialog is open.
   const [open, setOpen] = useState<{ row: Page['rows'][number]; key: Position } | null>(null);
   if (rows.length === 0)
     return <p class="soft empty">{table.filter?.sql ? 'No row matches.' : 'No rows.'}</p>;

@@ -1,4 +1,4 @@
-/** The form for a new token, which starts at reading for 30 days, and the one time that the token is shown. */
+/** The dialog that creates a token and shows it once. The default is read access for 30 days. */
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
@@ -26,7 +26,7 @@ const RIGHTS: Readonly<Record<string, string>> = {
   admin: 'Full access, including tokens, membership, imports, backups and restores.',
 };
 
-/** The window; `sent` is called whenever the list may have changed. */
+/** `sent` is called whenever the token list may have changed. */
 export function NewToken({
   close,
   sent,
@@ -150,7 +150,7 @@ function Bounds({ canNarrow }: { readonly canNarrow: boolean }): JSX.Element {
   );
 }
 
-/** Name, lists and limits, as far as they are filled in. */
+/** The name, scopes and limits, without empty fields. */
 function fieldsOf(form: FormData): object {
   const textOf = (name: string): string => String(form.get(name) ?? '').trim();
   const filled = (labels: object, read: (text: string) => unknown): object =>
@@ -180,7 +180,7 @@ function ShownOnce({
       await navigator.clipboard.writeText(token);
       setNote('Copied.');
     } catch {
-      // A page without TLS has no clipboard.
+      // The clipboard API requires a secure context.
       getSelection()?.selectAllChildren(box.current!);
       setNote('The token is selected. Copy it manually.');
     }

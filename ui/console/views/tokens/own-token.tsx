@@ -1,4 +1,4 @@
-/** Who is signed in, and what that token may do. */
+/** The header button that shows the current token's name and rights. */
 import { Fragment, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
@@ -6,7 +6,6 @@ import { Dialog } from '../../../kit/dialog.tsx';
 import { boundsOf, dateOf } from '../../logic/grant-words.ts';
 import { holder } from '../../state/session.ts';
 
-/** A button with its name, which tells the rest. */
 export function OwnToken(): JSX.Element | null {
   const [isOpen, setOpen] = useState(false);
   const own = holder.value;

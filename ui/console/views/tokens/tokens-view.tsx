@@ -1,4 +1,4 @@
-/** The tokens view: those in force, and their revocation. A list goes through the log, so it is not asked for by the clock. */
+/** The tokens view: lists and revokes tokens. Listing goes through the log, so it is not polled. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
@@ -11,7 +11,6 @@ import { NewToken } from './new-token.tsx';
 
 type Entry = Omit<TokenHolder, 'kind'> & { readonly createdAt: number };
 
-/** The view. */
 export function TokensView(): JSX.Element {
   const { version, dialog, button } = useRemovals();
   const [isMaking, setMaking] = useState(false);
