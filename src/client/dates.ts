@@ -4,19 +4,8 @@
  */
 import { type DateForm, dateText } from '../wire/date-text.ts';
 import type { Statement } from '../wire/operation.ts';
-import { mapParams, type Params } from '../wire/value.ts';
+import { holdsDate, mapParams, type Params } from '../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery } from './driver.ts';
-
-/** The parameters have not been validated yet. */
-export function holdsDate(params: unknown): boolean {
-  if (typeof params !== 'object' || params === null) return false;
-  const values: readonly unknown[] = Array.isArray(params) ? params : Object.values(params);
-  for (let i = 0; i < values.length; i++) {
-    const value = values[i];
-    if (typeof value === 'object' && value instanceof Date) return true;
-  }
-  return false;
-}
 
 function paramsIn<P extends Params<unknown> | undefined>(params: P, form: DateForm): P {
   if (!holdsDate(params)) return params;

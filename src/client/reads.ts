@@ -1,9 +1,9 @@
 /** The read path of a client: `query` and its variants, and `stream`. */
 import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
-import type { Params, SqlValue } from '../wire/value.ts';
+import { holdsDate, type Params, type SqlValue } from '../wire/value.ts';
 import { driverQuery, type FillLimits } from './call-options.ts';
 import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';
-import { type Dates, holdsDate } from './dates.ts';
+import type { Dates } from './dates.ts';
 import { type Decode, decodeRows } from './decode.ts';
 import type { Driver, DriverResult, DriverStream } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';

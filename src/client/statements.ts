@@ -1,6 +1,6 @@
 /**
- * Public types of statements: SQL, options, rows and results. The clients of modules import these
- * rather than `contract.ts`, which imports them.
+ * Public types of statements: SQL, options, rows and results. They are separate from `contract.ts`
+ * so that the clients of modules can import them without a cycle.
  */
 import type { Consistency } from '../node/contract.ts';
 import type { Column } from '../wire/result.ts';

@@ -17,7 +17,7 @@ import {
   writeOperation,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
-import type { Params } from '../wire/value.ts';
+import { holdsDate, type Params } from '../wire/value.ts';
 import { type FillLimits, statementText } from './call-options.ts';
 import type {
   BatchOptions,
@@ -30,7 +30,7 @@ import type {
   Sql,
   TxnOptions,
 } from './contract.ts';
-import { type Dates, holdsDate } from './dates.ts';
+import type { Dates } from './dates.ts';
 import type { Driver } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
 import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
