@@ -37,8 +37,9 @@ import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
 import { isCrowdedOut, withOwnKey } from './transactions/crowded-commit.ts';
-import { codeOf, operationBytes } from './writes/encode-command.ts';
+import { operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
+import { codeOf } from './writes/proposals.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
 export function openNode(options: NodeOptions): NodeService {
@@ -67,17 +68,12 @@ class Service implements NodeService {
   readonly #applied: AppliedListeners;
   /** Made when somebody reads what a module has. */
   #moduleReads: ModuleReads | null = null;
-  /** Reads of durable caches that are not yet in the log. */
-  readonly #touches: CacheTouches;
+  /** Created by the first read of a durable cache. */
+  #touches: CacheTouches | null = null;
 
   constructor(node: Node) {
     this.#node = node;
     this.#applied = new AppliedListeners(node.options, node.watchers, () => this.#machine());
-    this.#touches = new CacheTouches(node, {
-      operation: TOUCH,
-      store: () => (this.#machine().acting?.section('cache') as DurableCaches | undefined)?.store,
-      write: (request, done) => this.write(request, done),
-    });
   }
 
   get id(): number {
@@ -113,12 +109,25 @@ class Service implements NodeService {
     done: (outcome: CommandOutcome) => void,
     isFirstTry: boolean = true,
   ): () => void {
+    const node = this.#node;
     try {
-      this.#refuseWhenClosing();
-      if (codeOf(request) >= VOLATILE_CODES)
-        return this.#node.operators.volatile.write(request, done);
-      this.#touches.flush();
-      return this.#submit(request, done);
+      if (node.shuttingDown) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
+      if (node.removedAt !== null) throw removed();
+      const code = codeOf(request);
+      if (code >= VOLATILE_CODES) return node.operators.volatile.write(request, done);
+      this.#touches?.flush();
+      const { session, key } = request;
+      // A write that cannot be deduplicated on its own uses the node's session.
+      if (!session && !key && code !== STEP_CODE) {
+        const handle = node.session.write(request, done);
+        return () => node.session.abandon(handle, aborted);
+      }
+      const { proposals } = node.replica;
+      const header = session
+        ? { session: session.id, sequence: session.sequence, acknowledged: session.acknowledged, key }
+        : { session: 0, sequence: 0, acknowledged: 0, key };
+      const write = proposals.submit(request, header, done);
+      return () => proposals.abandon(write, aborted);
     } catch (thrown) {
       const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
       if (isFirstTry && isPremature(this.#node, error)) return this.#writeWhenFresh(request, done);
@@ -134,44 +143,21 @@ class Service implements NodeService {
     const deadline = this.now() + timeoutMs;
     // The bytes of a frame are used again.
     const operation = operationBytes(given.operation).slice();
-    let giveUp: (() => void) | undefined;
+    let abort: (() => void) | undefined;
     const refuse = (error: QuorliteError): void => {
-      giveUp = () => {};
+      abort = () => {};
       done({ ok: false, index: 0, error: amendError(error, { outcome: 'not-applied' }) });
     };
     const leave = this.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
       if (error) refuse(error);
       else
-        giveUp = this.write({ ...given, operation, timeoutMs: deadline - this.now() }, done, false);
+        abort = this.write({ ...given, operation, timeoutMs: deadline - this.now() }, done, false);
     });
     return () => {
       leave();
-      if (giveUp) giveUp();
-      else refuse(gaveUp('not-applied'));
+      if (abort) abort();
+      else refuse(aborted('not-applied'));
     };
-  }
-
-  #refuseWhenClosing(): void {
-    if (this.#node.shuttingDown) {
-      throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
-    }
-    if (this.#node.removedAt !== null) {
-      throw new QuorliteError('NOT_READY', 'this node was removed from the cluster');
-    }
-  }
-
-  #submit(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
-    const { session, key } = request;
-    if (!session && !key && codeOf(request) !== STEP_CODE) {
-      const handle = this.#node.session.write(request, done);
-      return () => this.#node.session.abandon(handle, gaveUp);
-    }
-    const { proposals } = this.#node.replica;
-    const header = session
-      ? { session: session.id, sequence: session.sequence, acknowledged: session.acknowledged, key }
-      : { session: 0, sequence: 0, acknowledged: 0, key };
-    const write = proposals.submit(request, header, done);
-    return () => proposals.abandon(write, gaveUp);
   }
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
@@ -191,7 +177,7 @@ class Service implements NodeService {
       return () => {};
     }
     return moduleReads.run(request, (error, result) => {
-      if (result && request.sql === GET.name) this.#touches.noteGet(request.params);
+      if (result && request.sql === GET.name) this.#cacheTouches()?.noteGet(request.params);
       if (error?.code === 'NOT_SUPPORTED' && isPremature(this.#node, error)) {
         done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
       } else done(error && this.#node.features.explain(error), result);
@@ -203,8 +189,18 @@ class Service implements NodeService {
     if (replica.stopped || this.#machine().level < GET.since) return undefined;
     if (inMemory) return volatile?.peek(cache, key, true);
     const value = this.#machine().acting?.peek(cache, key);
-    if (value) this.#touches.noteRead(cache, key);
+    if (value) this.#cacheTouches()?.noteRead(cache, key);
     return value;
+  }
+
+  #cacheTouches(): CacheTouches | null {
+    if (this.#node.shuttingDown) return null;
+    this.#touches ??= new CacheTouches(this.#node, {
+      operation: TOUCH,
+      store: () => (this.#machine().acting?.section('cache') as DurableCaches | undefined)?.store,
+      write: (request, done) => this.write(request, done),
+    });
+    return this.#touches;
   }
 
   #readsOfModules(): ModuleReads {
@@ -229,7 +225,7 @@ class Service implements NodeService {
   /** A removed node shows what it had, and says no more than that. */
   #refuseRead({ consistency }: FreshRequest): QuorliteError | null {
     if (this.#node.removedAt === null || consistency === 'stale') return null;
-    return new QuorliteError('NOT_READY', 'this node was removed from the cluster');
+    return removed();
   }
 
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
@@ -335,7 +331,7 @@ class Service implements NodeService {
   }
 
   whenFailed(run: (error: QuorliteError) => void): () => void {
-    return this.#node.watchers.until(() => this.#failure, run);
+    return this.#node.stopWatchers.until(() => this.#failure, run);
   }
 
   onApplied(
@@ -352,7 +348,7 @@ class Service implements NodeService {
   shutdown(done: (error: Error | null) => void): void {
     this.#applied.close();
     this.#moduleReads?.close();
-    this.#touches.close();
+    this.#touches?.close();
     if (this.#ended !== undefined) {
       done(this.#ended);
       return;
@@ -366,6 +362,10 @@ class Service implements NodeService {
   }
 }
 
-function gaveUp(outcome: 'unknown' | 'not-applied'): QuorliteError {
+function removed(): QuorliteError {
+  return new QuorliteError('NOT_READY', 'this node was removed from the cluster');
+}
+
+function aborted(outcome: 'unknown' | 'not-applied'): QuorliteError {
   return new QuorliteError('ABORTED', 'the caller aborted the request', { outcome });
 }

@@ -82,19 +82,16 @@ export class LagMeter {
     const wanted = Math.floor(voters.length / 2) + 1;
     let newest = -1;
     for (let i = 0; i < voters.length; i++) {
-      const time = this.#echoTime(voters[i]!, now, self);
+      const time = voters[i] === self ? now : (this.#echoed.get(voters[i]!) ?? -1);
       if (time <= newest) continue;
       let reached = 0;
       for (let k = 0; k < voters.length; k++) {
-        if (this.#echoTime(voters[k]!, now, self) >= time) reached++;
+        const other = voters[k] === self ? now : (this.#echoed.get(voters[k]!) ?? -1);
+        if (other >= time) reached++;
       }
       if (reached >= wanted) newest = time;
     }
     return newest;
-  }
-
-  #echoTime(voter: ReplicaId, now: number, self: ReplicaId): number {
-    return voter === self ? now : (this.#echoed.get(voter) ?? -1);
   }
 
   /** How long ago a peer answered, as a leader sees it; null when never. */

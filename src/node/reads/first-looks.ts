@@ -32,6 +32,8 @@ const NOBODY: object = {};
 export class FirstLooks {
   readonly #host: ReadsHost;
   readonly #queues = new ClientQueues<object, Look>();
+  /** False if `#queues` is known to be empty. */
+  #hasQueued = false;
   #spent = false;
   #scheduled = false;
   /** Looks since the last turn, and when the first of them were over. */
@@ -53,7 +55,7 @@ export class FirstLooks {
       ++this.#looks === timed || this.#looks === 2 * timed || this.#looks % LOOKS_TIMED === 0;
     if (isTimed && this.#isLate(timed)) this.#spent = true;
     if (this.#spent) return false;
-    return !this.#queues.has(client ?? NOBODY);
+    return !this.#hasQueued || !this.#queues.has(client ?? NOBODY);
   }
 
   /**
@@ -83,6 +85,7 @@ export class FirstLooks {
     }
     const key = look.client ?? NOBODY;
     this.#queues.add(key, look);
+    this.#hasQueued = true;
     this.#schedule();
     return () => this.#queues.remove(key, look);
   }
@@ -102,7 +105,8 @@ export class FirstLooks {
     for (let look = this.#queues.next(); look; look = this.#queues.next()) {
       if (!this.#isAnswered(look) || now() >= end) break;
     }
-    if (this.#queues.length > 0) this.#schedule();
+    this.#hasQueued = this.#queues.length > 0;
+    if (this.#hasQueued) this.#schedule();
   };
 
   #isAnswered(look: Look): boolean {

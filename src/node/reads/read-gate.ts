@@ -1,7 +1,10 @@
 /**
- * When a read may run: at once, after a round to a majority, or when enough is applied here (`linearizable`, `session`,
- * `stale`, `maxLagMs`). All linearizable reads that wait at the same moment share one quorum round (rules L1 to L4,
- * L7).
+ * The read path of a node: holds each read until its consistency level is met, then runs it.
+ *
+ * 1. `whenFresh` admits a `stale` read immediately, and a `session` or `maxLagMs` read when enough of the log is applied.
+ * 2. A linearizable read first needs a read index. `flush` requests one quorum round for all reads that wait, and
+ *    `granted` receives its result (rules L1 to L4, L7).
+ * 3. `#run` executes the query inline. A query that exceeds one time slice restarts as a long read.
  */
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
@@ -52,15 +55,15 @@ export function lateRead(leaderKnown: boolean): QuorliteError {
 
 /** All reads of a node that are not answered yet. */
 export class ReadGate {
+  /** Reads that wait for the next quorum round. */
+  nextRound: Waiting[] = [];
   readonly #host: ReadsHost;
-  /** Waiting for the next quorum round. */
-  #gathering: Waiting[] = [];
   readonly #rounds = new Map<number, Waiting[]>();
   /** Everything behind a gate, for deadlines. */
   readonly #waiting = new Set<Waiting>();
-  #nextRound = 1;
+  #nextRoundId = 1;
   #closed: QuorliteError | null = null;
-  readonly #looks: FirstLooks;
+  readonly #inline: FirstLooks;
   readonly #long: LongReads;
   readonly streams: ReadStreams;
   /** What live queries count. */
@@ -78,7 +81,7 @@ export class ReadGate {
       lagNow: () => this.lagNow(),
       readOf: (request) => this.#request(request, host.limits.readDeadlineMs),
     };
-    this.#looks = new FirstLooks(host);
+    this.#inline = new FirstLooks(host);
     this.streams = new ReadStreams(long);
     this.#long = new LongReads(long, this.streams);
   }
@@ -98,7 +101,7 @@ export class ReadGate {
   }
 
   get pending(): number {
-    return this.#waiting.size + this.#looks.waiting;
+    return this.#waiting.size + this.#inline.waiting;
   }
 
   /** Runs a read to its end. Returns how to give up: before the gate, or between two slices. */
@@ -128,70 +131,80 @@ export class ReadGate {
    */
   whenFresh(request: FreshRequest, pass: (error: QuorliteError | null) => void): () => void {
     const { consistency } = request;
-    const first = this.#firstIndex();
-    const minIndex = Math.max(request.minIndex ?? 0, first);
-    const problem =
-      this.#closed ?? this.#refuseEmpty(request, minIndex) ?? this.#checkHistory(request);
-    if (problem) {
-      pass(problem);
-      return () => {};
+    const host = this.#host;
+    // A new single-node database is about to write its first entry, so even stale reads wait for it.
+    const isStarting = host.applyWaiters.applied === 0 && host.isAlone?.() === true;
+    const minIndex = Math.max(request.minIndex ?? 0, isStarting ? 1 : 0);
+    const refusal = this.#closed ?? this.#refusal(request, minIndex);
+    if (refusal || (consistency === 'stale' && !isStarting)) {
+      pass(refusal);
+      return nothing;
     }
-    if (consistency === 'stale' && first === 0) {
-      pass(null);
-      return () => {};
-    }
-    if (this.#waiting.size >= this.#host.limits.maxPendingReads) {
+    if (this.#waiting.size >= host.limits.maxPendingReads) {
       pass(overloaded('too many reads are waiting on this node', 'maxPendingReads'));
-      return () => {};
+      return nothing;
     }
     const maxLagMs = typeof consistency === 'object' ? consistency.maxLagMs : Infinity;
-    const isFresh = this.#refuseLag(maxLagMs) === null;
+    const isFresh = maxLagMs === Infinity || this.#refuseLag(maxLagMs) === null;
     // A quorum round tells how fresh this node is, if it takes less than the bound.
-    const patience = isFresh ? Infinity : Math.min(maxLagMs, this.#host.electionMs);
-    const deadline = this.#host.now() + Math.min(request.timeoutMs, patience);
+    const maxWaitMs = isFresh ? Infinity : Math.min(maxLagMs, this.#host.electionMs);
+    const deadline = this.#host.now() + Math.min(request.timeoutMs, maxWaitMs);
     const waiting: Waiting = { deadline, minIndex, maxLagMs, pass, withdraw: null };
     this.#waiting.add(waiting);
-    if (consistency === 'linearizable' || !isFresh) this.#gather(waiting);
-    else this.#whenApplied(waiting, minIndex);
+    if (consistency === 'linearizable' || !isFresh) {
+      this.nextRound.push(waiting);
+      host.wake();
+    } else this.#whenApplied(waiting, minIndex);
     return () => this.#settle(waiting, null, true);
   }
 
-  /** A database on its own that was just started writes its first entry now: reads wait for that. */
-  #firstIndex(): LogIndex {
-    return this.#host.applyWaiters.applied === 0 && this.#host.isAlone?.() ? 1 : 0;
-  }
-
-  /** A node that has nothing yet has no old state to show either: another one may answer. */
-  #refuseEmpty({ consistency, history }: FreshRequest, minIndex: LogIndex): QuorliteError | null {
+  /** Returns the error for a read that this node cannot serve, however long it waits. */
+  #refusal({ consistency, history }: FreshRequest, minIndex: LogIndex): QuorliteError | null {
+    const host = this.#host;
     const mayWait = consistency === 'linearizable' || minIndex > 0;
-    const isStranger = history !== undefined && this.#host.history() === '';
-    if (!isStranger && (mayWait || this.#host.applyWaiters.applied > 0)) return null;
-    return new QuorliteError(
-      'NOT_READY',
-      'this node has not received any data from its cluster yet',
-    );
-  }
-
-  #checkHistory({ history }: FreshRequest): QuorliteError | null {
-    if (history === undefined || history === this.#host.history()) return null;
+    const isEmpty = !mayWait && host.applyWaiters.applied === 0;
+    // A node without data cannot serve even a stale read. The client may try another node.
+    if (isEmpty || (history !== undefined && host.history() === '')) {
+      return new QuorliteError(
+        'NOT_READY',
+        'this node has not received any data from its cluster yet',
+      );
+    }
+    if (history === undefined || history === host.history()) return null;
     return new QuorliteError(
       'CLUSTER_MISMATCH',
-      `minIndex belongs to cluster ${history}, but this is cluster ${this.#host.history()}`,
+      `minIndex belongs to cluster ${history}, but this is cluster ${host.history()}`,
     );
   }
 
-  #gather(waiting: Waiting): void {
-    this.#gathering.push(waiting);
-    this.#host.wake();
+  /** Asks for one round for all that gathered. Called once per turn of the loop. */
+  flush(raft: Raft): void {
+    if (this.nextRound.length === 0 || (raft.leader === 0 && raft.role !== 'leader')) return;
+    const round = this.#nextRoundId++;
+    this.#rounds.set(round, this.nextRound);
+    this.nextRound = [];
+    raft.readIndex(round);
+  }
+
+  granted({ context, index }: ReadGrant): void {
+    const round = this.#rounds.get(context);
+    this.#rounds.delete(context);
+    if (!round) return;
+    for (const waiting of round) this.#whenApplied(waiting, index);
   }
 
   #whenApplied(waiting: Waiting, index: LogIndex): void {
     if (!waiting.pass) return;
-    const least = Math.max(index, waiting.minIndex);
-    waiting.withdraw = this.#host.applyWaiters.wait(least, () => {
-      if (this.#refuseLag(waiting.maxLagMs) === null) this.#settle(waiting, null);
-      else this.#gather(waiting);
-    });
+    const { applyWaiters } = this.#host;
+    const needed = Math.max(index, waiting.minIndex);
+    if (needed > applyWaiters.applied) {
+      waiting.withdraw = applyWaiters.wait(needed, () => this.#whenApplied(waiting, needed));
+    } else if (waiting.maxLagMs === Infinity || this.#refuseLag(waiting.maxLagMs) === null) {
+      this.#settle(waiting, null);
+    } else {
+      this.nextRound.push(waiting);
+      this.#host.wake();
+    }
   }
 
   /** Null when what is here is at most so far behind the leader. */
@@ -213,69 +226,56 @@ export class ReadGate {
     if (!silently) pass(error);
   }
 
-  /** Asks for one round for all that gathered. Called once per turn of the loop. */
-  flush(raft: Raft): void {
-    if (this.#gathering.length === 0 || (raft.leader === 0 && raft.role !== 'leader')) return;
-    const round = this.#nextRound++;
-    this.#rounds.set(round, this.#gathering);
-    this.#gathering = [];
-    raft.readIndex(round);
-  }
-
-  granted({ context, index }: ReadGrant): void {
-    const round = this.#rounds.get(context);
-    this.#rounds.delete(context);
-    if (!round) return;
-    for (const waiting of round) this.#whenApplied(waiting, index);
-  }
-
-  /** The round will never be granted: gather again for the next leader. */
-  dropped(context: number): void {
-    const round = this.#rounds.get(context);
-    this.#rounds.delete(context);
-    for (const waiting of round ?? []) if (waiting.pass) this.#gathering.push(waiting);
-  }
-
-  /** All rounds in flight go to the next leader. */
-  leaderChanged(): void {
-    for (const context of [...this.#rounds.keys()]) this.dropped(context);
-  }
-
-  expire(leaderKnown: boolean): void {
-    this.streams.expire();
-    this.#long.expire();
-    const now = this.#host.now();
-    for (const waiting of this.#waiting) {
-      if (waiting.deadline > now) continue;
-      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? lateRead(leaderKnown));
+  #run(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    const { client } = request;
+    if (this.#inline.isFree(client)) {
+      if (this.#tryInline(request, done)) return nothing;
+      this.#inline.spent();
+      return this.#long.run(request, done);
     }
-    this.#gathering = this.#gathering.filter((waiting) => waiting.pass !== null);
+    return this.#runQueued(request, done);
   }
 
-  close(error: QuorliteError): void {
-    this.#closed = error;
-    this.answerAll(error);
-    this.#looks.refuseAll(error);
-    this.#long.close(error);
-    this.streams.endAll(error);
-    this.#host.threads?.close();
+  /** Answers a read that fits into a slice, or cannot be. */
+  #tryInline(request: QueryRequest, done: Callback<QueryResult>): boolean {
+    try {
+      const read = this.#request(request, this.#host.limits.readDeadlineMs);
+      const result = this.#host.stateMachine().readNow(read);
+      if (!result) return false;
+      const { columns, rows, index } = result;
+      done(null, { columns, rows, index, lagMs: this.lagNow() });
+    } catch (error) {
+      done(asQuorliteError(error, 'not-applied'), null);
+    }
+    return true;
   }
 
-  /** Answers everything that waits behind a gate with `error`. */
-  answerAll(error: QuorliteError): void {
-    for (const waiting of [...this.#waiting]) this.#settle(waiting, error);
-    this.#gathering = [];
-    this.#rounds.clear();
-  }
-
-  /** Another state takes the place of the one that open readers see: they end before it is closed. */
-  stateReplaced(): void {
-    const error = new QuorliteError(
-      'SNAPSHOT_TOO_OLD',
-      'this node installed a snapshot during the read: retry the read',
-    );
-    this.#long.endRunning(error);
-    this.streams.endAll(error);
+  #runQueued(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    const { threads } = this.#host;
+    const deadline = this.#host.now() + request.timeoutMs;
+    const read: DueRead = {
+      request,
+      done,
+      here: (answer) => {
+        if (this.#tryInline(request, answer)) return true;
+        read.stop = this.#long.run(request, answer);
+        return false;
+      },
+      inThread: (...then) => this.#long.inThread(threads!, request, deadline, ...then),
+      stop: this.#inline.wait({
+        client: request.client,
+        deadline,
+        look: () => {
+          if (!threads?.isUsable || this.#inline.waiting === 0) return read.here(done);
+          if (threads.overflow.run(read, threads)) return true;
+          // Those that come meanwhile stand in line, too.
+          this.#inline.spent();
+          return false;
+        },
+        refuse: (error) => done(error, null),
+      }),
+    };
+    return () => read.stop();
   }
 
   /** Lag that a result of now carries: a bound, so whole milliseconds, rounded up. */
@@ -298,58 +298,6 @@ export class ReadGate {
     };
   }
 
-  #run(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    const { client } = request;
-    if (this.#looks.isFree(client)) {
-      if (this.#isAnswered(request, done)) return nothing;
-      this.#looks.spent();
-      return this.#long.run(request, done);
-    }
-    return this.#runInTurn(request, done);
-  }
-
-  #runInTurn(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    const { threads } = this.#host;
-    const deadline = this.#host.now() + request.timeoutMs;
-    const read: DueRead = {
-      request,
-      done,
-      here: (answer) => {
-        if (this.#isAnswered(request, answer)) return true;
-        read.stop = this.#long.run(request, answer);
-        return false;
-      },
-      inThread: (...then) => this.#long.inThread(threads!, request, deadline, ...then),
-      stop: this.#looks.wait({
-        client: request.client,
-        deadline,
-        look: () => {
-          if (!threads?.isUsable || this.#looks.waiting === 0) return read.here(done);
-          if (threads.overflow.run(read, threads)) return true;
-          // Those that come meanwhile stand in line, too.
-          this.#looks.spent();
-          return false;
-        },
-        refuse: (error) => done(error, null),
-      }),
-    };
-    return () => read.stop();
-  }
-
-  /** Answers a read that fits into a slice, or cannot be. */
-  #isAnswered(request: QueryRequest, done: Callback<QueryResult>): boolean {
-    try {
-      const read = this.#request(request, this.#host.limits.readDeadlineMs);
-      const fast = this.#host.stateMachine().readNow(read);
-      if (!fast) return false;
-      const { columns, rows, index } = fast;
-      done(null, { columns, rows, index, lagMs: this.lagNow() });
-    } catch (error) {
-      done(asQuorliteError(error, 'not-applied'), null);
-    }
-    return true;
-  }
-
   #open(request: QueryRequest, done: Callback<QueryStream>): void {
     const { maxRows = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = request;
     try {
@@ -367,5 +315,56 @@ export class ReadGate {
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
     }
+  }
+
+  // Leader changes, timeouts and shutdown.
+
+  /** The round will never be granted: gather again for the next leader. */
+  dropped(context: number): void {
+    const round = this.#rounds.get(context);
+    this.#rounds.delete(context);
+    for (const waiting of round ?? []) if (waiting.pass) this.nextRound.push(waiting);
+  }
+
+  /** All rounds in flight go to the next leader. */
+  leaderChanged(): void {
+    for (const context of [...this.#rounds.keys()]) this.dropped(context);
+  }
+
+  expire(leaderKnown: boolean): void {
+    this.streams.expire();
+    this.#long.expire();
+    const now = this.#host.now();
+    for (const waiting of this.#waiting) {
+      if (waiting.deadline > now) continue;
+      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? lateRead(leaderKnown));
+    }
+    this.nextRound = this.nextRound.filter((waiting) => waiting.pass !== null);
+  }
+
+  close(error: QuorliteError): void {
+    this.#closed = error;
+    this.answerAll(error);
+    this.#inline.refuseAll(error);
+    this.#long.close(error);
+    this.streams.endAll(error);
+    this.#host.threads?.close();
+  }
+
+  /** Answers everything that waits behind a gate with `error`. */
+  answerAll(error: QuorliteError): void {
+    for (const waiting of [...this.#waiting]) this.#settle(waiting, error);
+    this.nextRound = [];
+    this.#rounds.clear();
+  }
+
+  /** Another state takes the place of the one that open readers see: they end before it is closed. */
+  stateReplaced(): void {
+    const error = new QuorliteError(
+      'SNAPSHOT_TOO_OLD',
+      'this node installed a snapshot during the read: retry the read',
+    );
+    this.#long.endRunning(error);
+    this.streams.endAll(error);
   }
 }

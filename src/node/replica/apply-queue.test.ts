@@ -6,7 +6,7 @@ import { ApplyQueue } from './apply-queue.ts';
 const GATHER_MS = 10;
 
 let now: number;
-let hurried: boolean;
+let isAwaited: boolean;
 let applied: number[];
 let due: { at: number; run: () => void }[];
 let queue: ApplyQueue;
@@ -17,7 +17,7 @@ let costMs: number;
 beforeEach(() => {
   now = 1000;
   costMs = 0;
-  hurried = false;
+  isAwaited = false;
   applied = [];
   due = [];
   last = 0;
@@ -33,7 +33,7 @@ beforeEach(() => {
       soon: () => expect.unreachable(),
     },
     gatherMs: GATHER_MS,
-    hurried: () => hurried,
+    isAwaited: () => isAwaited,
     apply(entry, done) {
       applied.push(entry.index);
       now += costMs;
@@ -85,7 +85,7 @@ test('those close behind it are applied together, without another turn', () => {
 test('nothing is gathered where somebody waits', () => {
   commit();
   expect(queue.ready()).toBe(false);
-  hurried = true;
+  isAwaited = true;
   expect(queue.ready()).toBe(true);
 });
 
@@ -108,7 +108,7 @@ test('many entries do not wait', () => {
 });
 
 test('S11: nothing is applied while a snapshot takes the place of the state, and then what is behind it', () => {
-  hurried = true;
+  isAwaited = true;
   queue.paused = true;
   for (let i = 0; i < 3; i++) commit();
   expect(queue.run()).toBe(false);
@@ -119,7 +119,7 @@ test('S11: nothing is applied while a snapshot takes the place of the state, and
 });
 
 test('a rest that is ended leaves no timer, which could keep a process for minutes', () => {
-  hurried = true;
+  isAwaited = true;
   costMs = 1000;
   queue.rest(60);
   commit();

@@ -17,13 +17,13 @@ const GATHERED_ENTRIES = 64;
 const GATHERED_BYTES = 64 * 1024;
 
 /** What the queue needs of its replica. */
-export interface ApplyHost {
+export interface ApplyQueueOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   /** How long entries are gathered, milliseconds; 0: not at all. */
   readonly gatherMs: number;
   /** Whether entries are applied as they come: this replica leads, or somebody waits for an index or follows a query. */
-  hurried(): boolean;
+  isAwaited(): boolean;
   /** Applies one entry and calls `done` after it, at once or later. */
   apply(entry: Entry, done: () => void): void;
   readonly durations?: { observe(ms: number): void } | undefined;
@@ -33,8 +33,8 @@ export interface ApplyHost {
 
 /** Committed and not yet applied. */
 export class ApplyQueue {
-  readonly #host: ApplyHost;
-  readonly #entries = new Fifo<Entry>();
+  readonly entries: Fifo<Entry> = new Fifo();
+  readonly #options: ApplyQueueOptions;
   #bytes = 0;
   /** One is among them that others wait for: it changes the membership, or takes long. */
   #urgent = false;
@@ -53,12 +53,8 @@ export class ApplyQueue {
   #rests = 0;
   #restsUntil = 0;
 
-  constructor(host: ApplyHost) {
-    this.#host = host;
-  }
-
-  get length(): number {
-    return this.#entries.length;
+  constructor(options: ApplyQueueOptions) {
+    this.#options = options;
   }
 
   /** Whether an entry is being applied. */
@@ -67,14 +63,14 @@ export class ApplyQueue {
   }
 
   push(entry: Entry): void {
-    this.#entries.push(entry);
+    this.entries.push(entry);
     this.#bytes += entry.bytes.length;
     if (entry.kind === EntryKind.membership || entryIsSlow(entry)) this.#urgent = true;
   }
 
   /** Forgets entries up to `index`, which a snapshot contains. */
   skip(index: LogIndex): void {
-    this.#entries.filter((entry) => entry.index > index);
+    this.entries.filter((entry) => entry.index > index);
   }
 
   /** Sets how long applying rests after each slice, in times of the slice; 0 ends it at once. */
@@ -83,45 +79,45 @@ export class ApplyQueue {
     this.#rests = times;
     if (!ended) return;
     // A rest may be minutes long, and a process does not end before its timers.
-    if (this.#timer !== null) this.#host.timers.cancel(this.#timer);
+    if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
     this.#timer = null;
-    if (this.#entries.length > 0) this.#host.wake();
+    if (this.entries.length > 0) this.#options.wake();
   }
 
   /** Whether a turn would apply something now. When entries are being gathered, a timer asks for the turn that will. */
   ready(): boolean {
-    if (this.#entries.length === 0 || this.#applying || this.paused) return false;
-    const { clock, gatherMs, hurried } = this.#host;
+    if (this.entries.length === 0 || this.#applying || this.paused) return false;
+    const { clock, gatherMs, isAwaited } = this.#options;
     if (this.#rests > 0) {
       const restMs = this.#restsUntil - clock.monotonicMs();
       if (restMs > 0) this.#wakeAfter(restMs);
       if (restMs > 0) return false;
     }
-    if (gatherMs === 0 || this.#urgent || hurried()) return true;
-    if (this.#entries.length >= GATHERED_ENTRIES || this.#bytes >= GATHERED_BYTES) return true;
+    if (gatherMs === 0 || this.#urgent || isAwaited()) return true;
+    if (this.entries.length >= GATHERED_ENTRIES || this.#bytes >= GATHERED_BYTES) return true;
     const leftMs = this.#gatheredAt - clock.monotonicMs();
     if (leftMs > 0) this.#wakeAfter(leftMs);
     return leftMs <= 0;
   }
 
   #wakeAfter(ms: number): void {
-    this.#timer ??= this.#host.timers.after(ms, () => {
+    this.#timer ??= this.#options.timers.after(ms, () => {
       this.#timer = null;
-      if (this.#entries.length > 0) this.#host.wake();
+      if (this.entries.length > 0) this.#options.wake();
     });
   }
 
   /** Applies for a slice; false when nothing could be done, or its time is over. */
   run(): boolean {
     if (!this.ready()) return false;
-    const { clock, gatherMs } = this.#host;
+    const { clock, gatherMs } = this.#options;
     const from = clock.monotonicMs();
     const until = from + SLICE_MS;
     this.#now = from;
     do this.#next();
-    while (this.#entries.length > 0 && !this.#applying && this.#now < until);
+    while (this.entries.length > 0 && !this.#applying && this.#now < until);
     if (!this.#applying) this.#restFrom(from);
-    if (this.#entries.length > 0) return this.#now < until;
+    if (this.entries.length > 0) return this.#now < until;
     this.#bytes = 0;
     this.#urgent = false;
     this.#gatheredAt = this.#now + gatherMs;
@@ -131,11 +127,11 @@ export class ApplyQueue {
   #next(): void {
     const from = this.#now;
     this.#applying = true;
-    this.#host.apply(this.#entries.shift()!, () => {
+    this.#options.apply(this.entries.shift()!, () => {
       this.#applying = false;
-      this.#now = this.#host.clock.monotonicMs();
+      this.#now = this.#options.clock.monotonicMs();
       this.spentMs += this.#now - from;
-      this.#host.durations?.observe(this.#now - from);
+      this.#options.durations?.observe(this.#now - from);
       // An entry that was applied in several turns has outlived the slice that began it.
       this.#restFrom(from);
     });

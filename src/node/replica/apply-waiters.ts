@@ -8,19 +8,16 @@ interface Waiter {
 
 /** Callbacks ordered by the index they wait for; callers of equal index run in the order they came. */
 export class ApplyWaiters {
+  /** Changed only by `advance`. */
+  applied: LogIndex;
   /** Ascending by index. Most waiters arrive in order, so insertion is usually a push. */
   #waiters: Waiter[] = [];
-  #applied: LogIndex;
   readonly #awaited: () => void;
 
   /** `awaited` is called when somebody begins to wait for an index. */
   constructor(applied: LogIndex, awaited: () => void = () => {}) {
-    this.#applied = applied;
+    this.applied = applied;
     this.#awaited = awaited;
-  }
-
-  get applied(): LogIndex {
-    return this.#applied;
   }
 
   get length(): number {
@@ -29,7 +26,7 @@ export class ApplyWaiters {
 
   /** Calls `run` at once when `index` is applied already, else when it is. Returns a function that withdraws it. */
   wait(index: LogIndex, run: () => void): () => void {
-    if (index <= this.#applied) {
+    if (index <= this.applied) {
       run();
       return () => {};
     }
@@ -46,7 +43,7 @@ export class ApplyWaiters {
 
   /** Tells that everything up to `index` is applied. */
   advance(index: LogIndex): void {
-    this.#applied = index;
+    this.applied = index;
     let due = 0;
     while (due < this.#waiters.length && this.#waiters[due]!.index <= index) due++;
     if (due === 0) return;

@@ -1,20 +1,29 @@
 /**
- * The loop of a node, which joins consensus core, log and state machine.
+ * The main loop of a node, which connects the Raft core, the log store and the state machine.
  *
- * A turn: deliver what arrived, propose what waits, then take effects until there are none: send first, then write, and
- * apply what is committed. Whatever completes at once (a blocking sync, an apply) is taken up in the same turn.
+ * One iteration (`#iterate`) delivers incoming messages and ticks to Raft, proposes the queued writes, and requests a
+ * read index for the queued reads. It then executes Raft's effects until none are left: it sends messages, appends to
+ * the log, and applies committed entries. Work that completes synchronously, such as a blocking fsync, continues in the
+ * same iteration.
  */
 
+import type { NodeLimits } from '../../config/limits.ts';
+import type { Platform } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { needsOwnEntry } from '../../state-machine/own-entry.ts';
+import type { LogStore } from '../../storage/contract.ts';
+import type { Probes } from '../../telemetry/monitor.ts';
 import type { NodeTracing } from '../../telemetry/tracing/contract.ts';
 import { assert } from '../../wire/assert.ts';
+import { SEED_BYTES } from '../../wire/command.ts';
 import {
   type Entry,
   EntryKind,
   entryIsSlow,
   LONG_ENTRY_BYTES,
+  type LogIndex,
   type ReplicaId,
   verifyEntry,
   verifyInSteps,
@@ -22,76 +31,113 @@ import {
 import { QuorliteError } from '../../wire/error.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
 import { inTurns } from '../in-turns.ts';
 import { ReadGate } from '../reads/read-gate.ts';
-import { Proposals } from '../writes/proposals.ts';
-import { newStamper } from '../writes/stamps.ts';
+import type { ThreadPool } from '../reads/thread-pool.ts';
+import { Proposals, type ProposalsOptions } from '../writes/proposals.ts';
+import { IdleTime, newStamper } from '../writes/stamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
-import { IdleTime } from './idle-time.ts';
-import { Inbox } from './inbox.ts';
 import { Pacer } from './pacer.ts';
-import type { ReplicaOptions } from './replica-options.ts';
 import { SlowHold } from './slow-hold.ts';
+import type { Timing } from './timing.ts';
 import { TurnClock } from './turn-clock.ts';
 
-/** One group's member. */
+export interface ReplicaOptions {
+  readonly platform: Platform;
+  readonly limits: NodeLimits;
+  readonly timing: Timing;
+  readonly monitor?: Probes | undefined;
+  readonly log: LogStore;
+  readonly stateMachine: StateMachine;
+  readonly start: RaftStart;
+  /** Threads for long reads, if the runtime has any. The replica closes them. */
+  readonly threads?: ThreadPool | undefined;
+  readonly hooks: ReplicaHooks;
+}
+
+/** Callbacks from the replica to its node. */
+export interface ReplicaHooks extends Required<Pick<ProposalsOptions, 'forward' | 'openGate'>> {
+  send(message: Message): void;
+  lagMs(): number | null;
+  /** The cluster id as clients see it. */
+  history(): string;
+  /** Whether this is a single-node database. */
+  isAlone(): boolean;
+  roleChanged(state: SoftState): void;
+  membershipChanged(membership: Membership, index: LogIndex): void;
+  applied(index: LogIndex): void;
+  snapshotWanted(to: ReplicaId, index: LogIndex): void;
+  removed(index: LogIndex): void;
+  recovered(): void;
+  /** The replica has stopped because of an error. */
+  failed(error: Error): void;
+}
+
 export class Replica {
   raft: Raft;
+  stateMachine: StateMachine;
   readonly proposals: Proposals;
   readonly reads: ReadGate;
   readonly applyWaiters: ApplyWaiters;
   readonly clock: TurnClock;
-  readonly inbox: Inbox;
-  stateMachine: StateMachine;
+  /** Number of incoming messages that were dropped because of `maxInboxBytes`. */
+  droppedMessages = 0;
   readonly #options: ReplicaOptions;
-  readonly #mark: NodeTracing['mark'] | undefined;
+  readonly #trace: NodeTracing['mark'] | undefined;
+  /** Created by the first message from a peer. */
   #pacer: Pacer | undefined;
+  readonly #inbox: Message[] = [];
+  #inboxBytes = 0;
   #ticks = 0;
   #scheduled = false;
   #running = false;
   #stopped = false;
-  /** Writes that are durable, by token, in order. */
-  #written: number[] = [];
-  readonly #toApply: ApplyQueue;
+  /** Tokens of log writes that are durable but not yet reported to Raft, in order. */
+  #durable: number[] = [];
+  readonly #applyQueue: ApplyQueue;
   readonly #slow: SlowHold;
   readonly #idle: IdleTime;
   #leader: ReplicaId = 0;
   #term = 0;
-  /** The term that a start would find. */
+  /** The term that is durable in the log store. */
   #storedTerm: number;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
-    this.#mark = options.monitor?.tracing?.mark;
+    this.#trace = options.monitor?.tracing?.mark;
     const { platform, limits, timing, hooks } = options;
+    const wake = this.wake.bind(this);
     this.clock = new TurnClock(platform.clock);
-    this.inbox = new Inbox(limits.maxInboxBytes);
     this.#slow = new SlowHold(platform.clock, timing);
     this.#idle = new IdleTime(timing.electionMs);
     this.stateMachine = options.stateMachine;
     this.raft = createRaft(options.start);
     this.#storedTerm = options.start.hardState.term;
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
-      if (this.#toApply.length > 0) this.wake();
+      if (this.applyBacklog > 0) wake();
     });
-    this.#toApply = new ApplyQueue({
+    this.#applyQueue = new ApplyQueue({
       clock: platform.clock,
       timers: platform.timers,
       durations: options.monitor?.applies,
       gatherMs: limits.applyGatherMs,
-      hurried: () => this.raft.role === 'leader' || this.#isAwaited(),
-      apply: (entry, done) => this.#apply(entry, done),
-      wake: () => this.wake(),
+      isAwaited: () => this.raft.role === 'leader' || this.#hasReaders(),
+      apply: this.#apply.bind(this),
+      wake,
     });
-    const now = (): number => this.clock.now();
     this.proposals = new Proposals({
       limits,
-      now,
-      seed: hooks.seed,
-      wake: () => this.wake(),
+      clock: this.clock,
+      seed() {
+        const seed = new Uint8Array(SEED_BYTES);
+        platform.entropy.fill(seed);
+        return seed;
+      },
+      wake,
       openGate: hooks.openGate,
-      needsOwnEntry: hooks.needsOwnEntry,
+      needsOwnEntry,
       validate: (body) => this.stateMachine.validate(body),
       level: () => this.stateMachine.level,
       maxEntryBytes: () => this.stateMachine.settings()['entryBytes'] ?? Number.POSITIVE_INFINITY,
@@ -105,9 +151,9 @@ export class Replica {
       applyWaiters: this.applyWaiters,
       threads: options.threads,
       stateMachine: () => this.stateMachine,
-      // Not the turn's: slices and looks end when their time is over.
-      now: () => platform.clock.monotonicMs(),
-      wake: () => this.wake(),
+      // Not the cached clock: time slices must see time advance.
+      now: platform.clock.monotonicMs.bind(platform.clock),
+      wake,
       soon: (run) => platform.timers.soon(run),
       lagMs: hooks.lagMs,
       history: hooks.history,
@@ -115,23 +161,7 @@ export class Replica {
     });
   }
 
-  #newPacer(): Pacer {
-    const { limits, platform, hooks } = this.#options;
-    return new Pacer({
-      limits,
-      timers: platform.timers,
-      now: () => this.clock.now(),
-      membership: () => this.raft.membership,
-      isAwaited: () => this.#isAwaited() || this.proposals.pending > 0,
-      send: hooks.send,
-    });
-  }
-
-  #isAwaited(): boolean {
-    return this.reads.live.queries > 0 || this.applyWaiters.length > 0;
-  }
-
-  /** What the first core was started from. */
+  /** The recovered state that Raft started from. */
   get start(): RaftStart {
     return this.#options.start;
   }
@@ -140,22 +170,22 @@ export class Replica {
     return this.#stopped;
   }
 
-  /** Whether a snapshot is being put in place of log and state. */
+  /** Whether a snapshot is being installed. */
   get installing(): boolean {
-    return this.#toApply.paused;
+    return this.#applyQueue.paused;
   }
 
-  /** Whether an entry is being applied, in slices: the state is between two. */
+  /** Whether an entry is partly applied. */
   get applying(): boolean {
-    return this.#toApply.applying;
+    return this.#applyQueue.applying;
   }
 
-  /** Whether committed entries wait to be applied. */
+  /** Number of committed entries that wait to be applied. */
   get applyBacklog(): number {
-    return this.#toApply.length;
+    return this.#applyQueue.entries.length;
   }
 
-  /** How much is applied of what the log held at the start behind the checkpoint; null when all that is committed is. */
+  /** Progress of the log replay after startup, or null if it has reached the commit index. */
   get replay(): { readonly applied: number; readonly entries: number } | null {
     const { applied, compacted, entries } = this.#options.start;
     const { index } = this.stateMachine.applied;
@@ -163,34 +193,36 @@ export class Replica {
     return index < to ? { applied: index - applied.index, entries: to - applied.index } : null;
   }
 
-  /** Time that applying took since the start, milliseconds. */
+  /** Total time spent applying entries since startup. */
   get appliedMs(): number {
-    return this.#toApply.spentMs;
+    return this.#applyQueue.spentMs;
   }
 
-  /** Lets applying rest after each slice, `times` as long as it took: what is overdue must come to its end. */
-  restApplying(times: number): void {
-    this.#toApply.rest(times);
+  /** Whether elections are suspended because the leader may be busy with a command marked `slow`. */
+  get awaitsSlow(): boolean {
+    return this.#slow.active;
   }
 
-  /** A pristine core has no state worth keeping: a founder starts over with its first entry. */
-  restart(start: RaftStart): void {
-    assert(this.raft.lastIndex === 0, 'only a pristine core is replaced');
-    this.raft = createRaft(start);
-    this.wake();
-  }
+  // Inputs. Each one schedules an iteration.
 
-  /** Schedules a turn, after pending I/O had its chance to add to it. */
+  /** Schedules an iteration. It runs after pending I/O callbacks, so that their work is batched into it. */
   wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
     if (!this.#running) this.clock.begin();
-    this.#options.platform.timers.soon(() => this.#turn());
+    this.#options.platform.timers.soon(this.#iterate);
   }
 
-  /** Takes in a message that came in a frame of `bytes`, in the next turn, if there is room for it. */
+  /** Queues a message from a frame of `bytes`. A full inbox drops it, which Raft tolerates; an empty one never does. */
   step(message: Message, bytes: number): void {
-    if (!this.#stopped && this.inbox.put(message, bytes)) this.wake();
+    if (this.#stopped) return;
+    if (this.#inboxBytes > 0 && this.#inboxBytes + bytes > this.#options.limits.maxInboxBytes) {
+      this.droppedMessages++;
+      return;
+    }
+    this.#inboxBytes += bytes;
+    this.#inbox.push(message);
+    this.wake();
   }
 
   tick(count: number): void {
@@ -198,33 +230,39 @@ export class Replica {
     this.wake();
   }
 
-  /** Calls into the core outside a turn; effects follow in the next one. */
+  /** Calls into Raft from outside the loop. The effects are executed in the next iteration. */
   withRaft<T>(run: (raft: Raft) => T): T {
     const result = run(this.raft);
     this.wake();
     return result;
   }
 
-  /** Whether a command marked slow, which may keep the leader from saying anything, holds elections back. */
-  get awaitsSlow(): boolean {
-    return this.#slow.active;
-  }
-
-  /** The connection to the leader closed; `stops`: since the leader stops. */
+  /** The connection to the leader closed. `stops` is true if the leader is shutting down. */
   leaderLost(stops: boolean): void {
     this.#slow.end();
     this.withRaft((raft) => raft.leaderLost(stops));
   }
 
-  #turn(): void {
+  /** Replaces a Raft core with an empty log, when the node bootstraps a cluster. */
+  restart(start: RaftStart): void {
+    assert(this.raft.lastIndex === 0, 'only a pristine core is replaced');
+    this.raft = createRaft(start);
+    this.wake();
+  }
+
+  // The loop.
+
+  readonly #iterate = (): void => {
     this.#scheduled = false;
     if (this.#stopped || this.#running) return;
+    const { proposals, reads } = this;
     this.#running = true;
     this.clock.begin();
     try {
-      this.#deliver();
-      this.proposals.flush(this.raft);
-      this.reads.flush(this.raft);
+      if (this.#inbox.length > 0) this.#deliverMessages();
+      if (this.#ticks > 0) this.#deliverTicks();
+      if (!proposals.isIdle) proposals.flush(this.raft);
+      if (reads.nextRound.length > 0) reads.flush(this.raft);
       this.#drain();
       if (this.#pacer?.endTurn()) this.wake();
     } catch (error) {
@@ -234,58 +272,60 @@ export class Replica {
       if (this.#scheduled) this.clock.begin();
       else this.clock.end();
     }
-    if (this.#toApply.ready() || this.proposals.canPropose) this.wake();
-  }
+    const canApply = this.#applyQueue.entries.length > 0 && this.#applyQueue.ready();
+    if (canApply || (!proposals.isIdle && proposals.canPropose)) this.wake();
+  };
 
-  #deliver(): void {
-    this.inbox.empty((message) => {
-      const isOfLeader = message.from === this.raft.leader;
-      if (isOfLeader) this.#slow.leaderSpoke();
-      if (isOfLeader || this.raft.role === 'leader') this.#idle.heard(this.clock.now());
-      this.#idle.appended(message.entries);
+  #deliverMessages(): void {
+    for (const message of this.#inbox) {
+      const isFromLeader = message.from === this.raft.leader;
+      if (isFromLeader) this.#slow.leaderSpoke();
+      if (isFromLeader || this.raft.role === 'leader') this.#idle.heard(this.clock.now());
+      for (const { kind } of message.entries) if (kind === EntryKind.commands) this.#idle.reset();
       (this.#pacer ??= this.#newPacer()).heard(message);
       this.raft.step(message);
-    });
-    const ticks = this.#ticks;
-    this.#ticks = 0;
-    if (ticks > 0) this.#tick(ticks);
+    }
+    this.#inbox.length = 0;
+    this.#inboxBytes = 0;
   }
 
-  #tick(ticks: number): void {
+  #deliverTicks(): void {
     const { log, timing } = this.#options;
-    // A disk that hangs ends a leadership (rule P7).
+    const ticks = this.#ticks;
+    this.#ticks = 0;
+    // A leader with a stalled disk steps down (rule P7).
     this.raft.setStorageStalled(log.stalledMs() > timing.diskMs);
-    const heldBack = this.awaitsSlow && this.raft.role !== 'leader';
-    if (!heldBack) for (let i = 0; i < ticks; i++) this.raft.tick();
+    const isSuspended = this.awaitsSlow && this.raft.role !== 'leader';
+    if (!isSuspended) for (let i = 0; i < ticks; i++) this.raft.tick();
     const leaderKnown = this.raft.leader !== 0;
     this.proposals.expire(leaderKnown);
     this.reads.expire(leaderKnown);
   }
 
-  /** Takes effects until there are none. */
+  /** Executes effects and applies entries until nothing is left, or the time slice for applying is used up. */
   #drain(): void {
-    for (;;) {
-      this.#takeWritten();
-      if (this.raft.hasEffects()) this.#act(this.raft.takeEffects());
-      else if (this.#written.length === 0 && !this.#toApply.run()) return;
-      // What was just proposed by answers and grants may go out with what comes next.
-      if (this.#stopped) return;
-    }
+    const queue = this.#applyQueue;
+    do {
+      if (this.#durable.length > 0) {
+        const tokens = this.#durable;
+        this.#durable = [];
+        for (const token of tokens) this.raft.storageDone(token);
+      }
+      if (this.raft.hasEffects()) this.#execute(this.raft.takeEffects());
+      else if (queue.entries.length === 0 || !queue.run()) return;
+    } while (!this.#stopped);
   }
 
-  #takeWritten(): void {
-    if (this.#written.length === 0) return;
-    const tokens = this.#written;
-    this.#written = [];
-    for (const token of tokens) this.raft.storageDone(token);
-  }
-
-  #act(effects: Effects): void {
+  #execute(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
     for (const message of effects.messages) (this.#pacer ?? hooks).send(message);
-    for (const write of effects.writes) this.#write(write);
-    for (const entry of effects.committed) this.#committed(entry);
+    for (const write of effects.writes) this.#append(write);
+    for (const entry of effects.committed) {
+      this.#trace?.('committed', [entry]);
+      this.#applyQueue.push(entry);
+      if (entryIsSlow(entry)) this.#slowEntryCommitted();
+    }
     for (const grant of effects.reads) this.reads.granted(grant);
     for (const context of effects.readsDropped) this.reads.dropped(context);
     for (const { to, index } of effects.snapshots) hooks.snapshotWanted(to, index);
@@ -293,39 +333,84 @@ export class Replica {
     if (effects.removedAt !== null) hooks.removed(effects.removedAt);
   }
 
-  #write(write: StorageWrite): void {
-    const { token, hardState } = write;
-    this.#mark?.('appended', write.entries);
-    this.#idle.appended(write.entries);
+  #append(write: StorageWrite): void {
+    const { token, hardState, entries } = write;
+    this.#trace?.('appended', entries);
+    for (const { kind } of entries) if (kind === EntryKind.commands) this.#idle.reset();
     this.#options.log.append(write, (error) => {
       if (error) {
         this.fail(error);
         return;
       }
-      this.#mark?.('stored', write.entries);
-      this.#written.push(token);
+      this.#trace?.('stored', entries);
+      this.#durable.push(token);
       if (hardState) this.#storedTerm = hardState.term;
-      // A turn that is under way takes it up itself.
+      // A running iteration picks the token up itself.
       if (!this.#running) this.wake();
     });
   }
 
-  #committed(entry: Entry): void {
-    this.#mark?.('committed', [entry]);
-    this.#toApply.push(entry);
-    if (!entryIsSlow(entry)) return;
-    // Followers hold their elections back from its commit on, so they must hear of that before it keeps us busy.
+  /** Verifies a committed entry, applies it, and completes the writes that this node proposed in it. */
+  #apply(entry: Entry, done: () => void, isIntact?: boolean): void {
+    const { index, term } = entry;
+    if (isIntact === undefined) {
+      this.#trace?.('applying', [entry]);
+      if (entry.bytes.length >= LONG_ENTRY_BYTES) {
+        this.#verifyLongEntry(entry, done);
+        return;
+      }
+    }
+    assert(isIntact ?? verifyEntry(entry), () => `entry ${index} was damaged in memory`);
+    const writes = this.proposals.takeWaiters(index, term);
+    const onOutcome =
+      writes &&
+      ((ordinal: number, outcome: CommandOutcome): void => {
+        this.proposals.answer(writes[ordinal]!, outcome);
+      });
+    this.stateMachine.apply(entry, onOutcome, (error) => {
+      done();
+      if (this.#stopped) return;
+      this.clock.renew();
+      if (error) {
+        this.fail(error);
+        return;
+      }
+      const { hooks } = this.#options;
+      if (entry.kind === EntryKind.membership) {
+        hooks.membershipChanged(this.raft.applyMembership(entry), index);
+      }
+      this.raft.applied(index);
+      this.applyWaiters.advance(index);
+      hooks.applied(index);
+      if (!this.#running) this.wake();
+    });
+  }
+
+  /** Computes the checksum in time slices, then resumes `#apply` with the result. */
+  #verifyLongEntry(entry: Entry, done: () => void): void {
+    inTurns(this.#options.platform, verifyInSteps(entry), (_, isIntact) => {
+      if (this.#stopped) return;
+      try {
+        this.#apply(entry, done, isIntact === true);
+      } catch (error) {
+        this.fail(error as Error);
+      }
+    });
+  }
+
+  /** Followers suspend elections once they learn of the commit, so the leader reports it before it becomes busy. */
+  #slowEntryCommitted(): void {
     if (this.raft.role === 'leader') this.#pacer?.flush();
     else if (this.raft.leader !== 0) this.#slow.begin();
   }
 
   #roleChanged(state: SoftState): void {
-    const moved = state.leader !== this.#leader || state.term !== this.#term;
+    const hasNewLeader = state.leader !== this.#leader || state.term !== this.#term;
     this.#leader = state.leader;
     this.#term = state.term;
     this.#pacer?.flush();
-    if (moved) this.#slow.end();
-    if (moved || state.role !== 'leader') {
+    if (hasNewLeader) this.#slow.end();
+    if (hasNewLeader || state.role !== 'leader') {
       this.proposals.leaderChanged();
       this.reads.leaderChanged();
     }
@@ -338,67 +423,48 @@ export class Replica {
     this.#options.hooks.roleChanged(state);
   }
 
-  #apply(entry: Entry, done: () => void): void {
-    this.#mark?.('applying', [entry]);
-    if (entry.bytes.length < LONG_ENTRY_BYTES) {
-      this.#applyWhole(entry, verifyEntry(entry), done);
-      return;
-    }
-    inTurns(this.#options.platform, verifyInSteps(entry), (_, isWhole) => {
-      if (this.#stopped) return;
-      try {
-        this.#applyWhole(entry, isWhole === true, done);
-      } catch (error) {
-        this.fail(error as Error);
-      }
+  #newPacer(): Pacer {
+    const { limits, platform, hooks } = this.#options;
+    return new Pacer({
+      limits,
+      timers: platform.timers,
+      now: () => this.clock.now(),
+      membership: () => this.raft.membership,
+      isAwaited: () => this.#hasReaders() || this.proposals.pending > 0,
+      send: hooks.send,
     });
   }
 
-  #applyWhole(entry: Entry, isWhole: boolean, done: () => void): void {
-    assert(isWhole, () => `entry ${entry.index} was damaged in memory`);
-    const { index, term } = entry;
-    const writes = this.proposals.takeWaiters(index, term);
-    const listener = writes
-      ? (ordinal: number, outcome: Parameters<Proposals['answer']>[1]): void => {
-          this.proposals.answer(writes[ordinal]!, outcome);
-        }
-      : null;
-    this.stateMachine.apply(entry, listener, (error) => {
-      done();
-      if (this.#stopped) return;
-      this.clock.renew();
-      if (error) this.fail(error);
-      else this.#appliedEntry(entry);
-    });
+  #hasReaders(): boolean {
+    return this.reads.live.queries > 0 || this.applyWaiters.length > 0;
   }
 
-  #appliedEntry(entry: Entry): void {
-    if (entry.kind === EntryKind.membership) {
-      const membership = this.raft.applyMembership(entry);
-      this.#options.hooks.membershipChanged(membership, entry.index);
-    }
-    this.raft.applied(entry.index);
-    this.applyWaiters.advance(entry.index);
-    this.#options.hooks.applied(entry.index);
-    if (!this.#running) this.wake();
+  // Checkpoints and snapshots.
+
+  /** Pauses applying after each slice for `factor` times its duration, so that an overdue checkpoint can finish. */
+  restApplying(factor: number): void {
+    this.#applyQueue.rest(factor);
   }
 
-  /** Stops applying until `installed` or `installFailed` (rule S11); not before the snapshot's `term` is stored (rule S13). */
+  /**
+   * Pauses applying until `installed` or `installFailed` (rule S11). Returns false if the replica is busy, or has not
+   * stored the snapshot's `term` yet (rule S13).
+   */
   beginInstall(term: number): boolean {
-    if (this.#toApply.paused || this.#toApply.applying || this.#stopped) return false;
+    if (this.#applyQueue.paused || this.#applyQueue.applying || this.#stopped) return false;
     if (this.#storedTerm < term) return false;
-    this.#toApply.paused = true;
+    this.#applyQueue.paused = true;
     this.raft.setInstalling(true);
     return true;
   }
 
-  /** A snapshot is in place of log and state. */
+  /** A snapshot has replaced the log and the state machine. */
   installed(machine: StateMachine, membership: Membership): void {
     const { index, term } = machine.applied;
     this.stateMachine = machine;
     this.#idle.reset();
-    this.#toApply.skip(index);
-    this.#toApply.paused = false;
+    this.#applyQueue.skip(index);
+    this.#applyQueue.paused = false;
     this.raft.installed({ index, term, membership });
     this.raft.setInstalling(false);
     this.proposals.skipped(index);
@@ -409,12 +475,14 @@ export class Replica {
   }
 
   installFailed(): void {
-    this.#toApply.paused = false;
+    this.#applyQueue.paused = false;
     this.raft.setInstalling(false);
     this.wake();
   }
 
-  /** Stops at once and says why; everything that waits is answered honestly. */
+  // Stopping.
+
+  /** Stops the replica after a fatal error, and notifies the node. */
   fail(error: Error): void {
     if (this.#stopped) return;
     this.stop(
@@ -426,13 +494,13 @@ export class Replica {
     this.#options.hooks.failed(error);
   }
 
-  /** This replica is no member any more: nothing that waits for an entry will see it here. */
+  /** Fails the pending requests of a replica that was removed from the cluster, and will receive no more entries. */
   dismiss(error: QuorliteError): void {
     this.proposals.answerAll(error);
     this.reads.answerAll(error);
   }
 
-  /** Ends the loop; what waits is answered with `error`. */
+  /** Stops the loop, and fails all pending requests with `error`. */
   stop(error: QuorliteError): void {
     if (this.#stopped) return;
     this.#stopped = true;

@@ -85,7 +85,7 @@ export class VolatileReplica implements TransferHost {
     this.proposals = new Proposals({
       limits,
       electionMs: node.timing.electionMs,
-      now: () => this.clock.now(),
+      clock: this.clock,
       forward(leader, writes) {
         links.begin(Says.calls);
         return links.send(leader, Lane.bulk, writesFrame(writes));

@@ -23,17 +23,10 @@ export interface Batch {
   sealed: boolean;
 }
 
-/** How a command wants to be proposed. */
-export interface Manner {
-  readonly slow: boolean;
-  /** It must have an entry to itself. */
-  readonly alone: boolean;
-}
-
 /** Batches that are not proposed yet, in order; only the last one is open. */
 export class Batches {
+  queue: Batch[] = [];
   readonly #limits: Pick<NodeLimits, 'maxBatchBytes' | 'maxBatchCommands'>;
-  #batches: Batch[] = [];
   readonly #slabs = new Slabs();
   #lastBytes = FIRST_BYTES;
   #spare: BatchBuilder | null = null;
@@ -44,13 +37,9 @@ export class Batches {
     this.#limits = limits;
   }
 
-  get length(): number {
-    return this.#batches.length;
-  }
-
   /** The batch that takes `extra` more bytes. */
   open(extra: number = 0): Batch {
-    const last = this.#batches[this.#batches.length - 1];
+    const last = this.queue[this.queue.length - 1];
     const { maxBatchBytes, maxBatchCommands } = this.#limits;
     if (
       last &&
@@ -67,16 +56,16 @@ export class Batches {
     const builder = this.#spare ?? new BatchBuilder(this.#lastBytes, this.#slabs);
     this.#spare = null;
     const batch: Batch = { builder, writes: [], leftOut: 0, slow: false, sealed: false };
-    this.#batches.push(batch);
+    this.queue.push(batch);
     return batch;
   }
 
   /** The write that was just encoded into `batch` belongs to it, or gets one of its own. */
-  enter(batch: Batch, write: PendingWrite, { slow, alone }: Manner): void {
+  enter(batch: Batch, write: PendingWrite, slow: boolean, alone: boolean): void {
     if (alone && batch.writes.length > 0) {
       this.takeOut(batch, write);
       batch.sealed = true;
-      this.push(write, { slow, alone });
+      this.push(write, slow, alone);
       return;
     }
     batch.writes.push(write);
@@ -89,11 +78,11 @@ export class Batches {
   takeOut(batch: Batch, write: PendingWrite): void {
     write.command = batch.builder.copy(write);
     batch.builder.cancelLast(write.start);
-    this.refused(batch);
+    this.dropIfEmpty(batch);
   }
 
   /** Adds a write whose command stands alone, and ends with `body`. */
-  push(write: PendingWrite, { slow, alone }: Manner, body?: Uint8Array): void {
+  push(write: PendingWrite, slow: boolean, alone: boolean, body?: Uint8Array): void {
     const command = commandBytes(write);
     const batch = this.open(command.length);
     const target = alone && batch.writes.length > 0 ? this.#add() : batch;
@@ -105,9 +94,9 @@ export class Batches {
   }
 
   /** Nothing could be encoded into `batch`, the open one. */
-  refused(batch: Batch): void {
+  dropIfEmpty(batch: Batch): void {
     if (batch.writes.length > 0) return;
-    this.#batches.pop();
+    this.queue.pop();
     if (batch.builder.writer.bytes.length <= SPARE_BYTES) this.#spare = batch.builder;
     else this.#lastBytes = FIRST_BYTES;
   }
@@ -120,24 +109,24 @@ export class Batches {
   /** The batch to propose next; undefined when there is none. */
   next(): Batch | undefined {
     if (this.#withdrawn) this.#dropWithdrawn();
-    return this.#batches[0];
+    return this.queue[0];
   }
 
   #dropWithdrawn(): void {
     this.#withdrawn = false;
-    for (const [at, batch] of this.#batches.entries()) {
+    for (const [at, batch] of this.queue.entries()) {
       if (batch.writes.every(({ done }) => done !== null)) continue;
       const live = batch.writes.filter(({ done }) => done !== null);
       const builder = new BatchBuilder(batch.builder.bytes);
       for (const write of live) builder.append(commandBytes(write));
-      this.#batches[at] = { ...batch, builder, writes: live, leftOut: 0 };
+      this.queue[at] = { ...batch, builder, writes: live, leftOut: 0 };
     }
-    this.#batches = this.#batches.filter(({ writes }) => writes.length > 0);
+    this.queue = this.queue.filter(({ writes }) => writes.length > 0);
   }
 
   /** The next batch was proposed, as a record of so many bytes. */
   proposed(bytes: number): void {
-    this.#batches.shift();
+    this.queue.shift();
     this.#lastBytes = bytes + (bytes >> 2);
   }
 
@@ -145,8 +134,8 @@ export class Batches {
   drain(): PendingWrite[] {
     const writes: PendingWrite[] = [];
     // `flatMap` takes as long as encoding them did.
-    for (const batch of this.#batches) for (const write of batch.writes) writes.push(write);
-    this.#batches = [];
+    for (const batch of this.queue) for (const write of batch.writes) writes.push(write);
+    this.queue = [];
     this.#withdrawn = false;
     return writes;
   }

@@ -5,27 +5,33 @@
  */
 import type { ReplicaId } from '../../wire/entry.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
-import type { ProposalsHost } from './proposals-host.ts';
 
 /** Commands in one frame to the leader. */
 const MAX_FRAME_WRITES = 512;
 /** Bytes of commands in one frame, beyond which the next one begins. */
 const MAX_FRAME_BYTES = 1024 * 1024;
 /** Election timeouts after which a write that was not answered is sent again for the first time. */
-const PATIENCE = 2;
+const RESEND_ELECTIONS = 2;
 /** The wait doubles so often. */
 const MAX_DOUBLINGS = 5;
 
+export interface ForwardingOptions {
+  readonly electionMs: number;
+  readonly clock: { now(): number };
+  /** Sends commands to the leader. Returns false if there is no connection, or its buffer is full. */
+  forward(leader: ReplicaId, writes: readonly { id: number; command: Uint8Array }[]): boolean;
+}
+
 /** Writes that the leader was asked to propose. */
 export class Forwarding {
-  readonly #host: ProposalsHost;
+  readonly #options: ForwardingOptions;
   readonly #sent = new Map<number, PendingWrite>();
   /** By the ids of attempts that were not answered in time: the leader may only be slow. */
   readonly #overdue = new Map<number, PendingWrite>();
   #nextId = 1;
 
-  constructor(host: ProposalsHost) {
-    this.#host = host;
+  constructor(options: ForwardingOptions) {
+    this.#options = options;
   }
 
   /** Sends writes in order; returns those that could not be sent. */
@@ -40,30 +46,30 @@ export class Forwarding {
 
   #sendFrame(leader: ReplicaId, writes: readonly PendingWrite[]): boolean {
     const items = writes.map((write) => ({ id: this.#nextId++, command: commandBytes(write) }));
-    if (!this.#host.forward(leader, items)) return false;
-    const now = this.#host.now();
+    if (!this.#options.forward(leader, items)) return false;
+    const now = this.#options.clock.now();
     writes.forEach((write, i) => {
       write.attempts++;
       write.forwardedAs = items[i]!.id;
-      write.resendAt = now + this.#patience(write);
+      write.resendAt = now + this.#resendDelay(write);
       this.#sent.set(write.forwardedAs, write);
     });
     return true;
   }
 
-  #patience({ attempts }: PendingWrite): number {
-    return PATIENCE * this.#host.electionMs * 2 ** Math.min(attempts - 1, MAX_DOUBLINGS);
+  #resendDelay({ attempts }: PendingWrite): number {
+    return RESEND_ELECTIONS * this.#options.electionMs * 2 ** Math.min(attempts - 1, MAX_DOUBLINGS);
   }
 
   /** The leader answered `id`: the write that it was, if it still waits. */
-  answered(id: number): PendingWrite | undefined {
+  takeCurrent(id: number): PendingWrite | undefined {
     const write = this.#sent.get(id);
     if (write) this.forget(write);
     return write?.done ? write : undefined;
   }
 
   /** The same for an attempt after which it was sent again. */
-  answeredLate(id: number): PendingWrite | undefined {
+  takeSuperseded(id: number): PendingWrite | undefined {
     const write = this.#overdue.get(id);
     this.#overdue.delete(id);
     return write?.done ? write : undefined;
@@ -77,7 +83,7 @@ export class Forwarding {
 
   /** Takes what should have been answered by now. */
   overdue(): PendingWrite[] {
-    const now = this.#host.now();
+    const now = this.#options.clock.now();
     for (const [id, { done }] of this.#overdue) if (done === null) this.#overdue.delete(id);
     for (const [id, write] of this.#sent) if (write.resendAt <= now) this.#overdue.set(id, write);
     return this.#take((write) => write.resendAt <= now);

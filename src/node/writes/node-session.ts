@@ -9,10 +9,8 @@ import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
-import { NO_SESSION } from './no-session.ts';
-import { OwnSession } from './own-session.ts';
-import type { PendingWrite } from './pending-write.ts';
-import type { Proposals } from './proposals.ts';
+import { NO_SESSION } from './encode-command.ts';
+import type { PendingWrite, SessionCursor } from './pending-write.ts';
 import { noAnswer } from './write-errors.ts';
 
 /** Waiting for the session to open; beyond this, `OVERLOADED`. */
@@ -33,6 +31,25 @@ export interface WriteHandle {
   abandoned: boolean;
 }
 
+/** Assigns the sequence numbers of a session, and tracks which of them are acknowledged (rule C1). */
+export class OwnSession implements SessionCursor {
+  readonly session: number;
+  sequence = 1;
+  acknowledged = 1;
+  /** Completed sequence numbers above `acknowledged`. */
+  readonly #completed = new Set<number>();
+
+  constructor(session: number) {
+    this.session = session;
+  }
+
+  settle(sequence: number): void {
+    if (sequence !== this.acknowledged) this.#completed.add(sequence);
+    else if (this.#completed.size === 0) this.acknowledged++;
+    else while (this.#completed.delete(++this.acknowledged));
+  }
+}
+
 /** The node's own session and the writes that wait for it to open. */
 export class NodeSession {
   readonly #node: NodeInside;
@@ -44,10 +61,6 @@ export class NodeSession {
 
   constructor(node: NodeInside) {
     this.#node = node;
-  }
-
-  #proposals(): Proposals {
-    return this.#node.replica.proposals;
   }
 
   /** Opens the session ahead of the first write. */
@@ -62,7 +75,7 @@ export class NodeSession {
       timeoutMs: limits.requestTimeoutMs,
     };
     try {
-      this.#proposals().submit(operation, NO_SESSION, (outcome) => {
+      this.#node.replica.proposals.submit(operation, NO_SESSION, (outcome) => {
         this.#opened(session, outcome);
       });
     } catch (error) {
@@ -72,7 +85,7 @@ export class NodeSession {
 
   #opened(session: number, outcome: CommandOutcome): void {
     this.#opening = false;
-    if (!outcome.ok && isTimely(outcome.error)) {
+    if (!outcome.ok && isLeaderOrTimeoutError(outcome.error)) {
       // Whoever has time left waits on: opening the same session twice does no harm.
       this.expire(false);
       if (this.#waiting.length > 0) this.open();
@@ -127,7 +140,7 @@ export class NodeSession {
     if (handle.abandoned) return;
     handle.abandoned = true;
     if (handle.write) {
-      this.#proposals().abandon(handle.write, error);
+      this.#node.replica.proposals.abandon(handle.write, error);
       return;
     }
     const at = this.#waiting.findIndex((waiting) => waiting.handle === handle);
@@ -142,7 +155,7 @@ export class NodeSession {
     if (session.sequence - session.acknowledged >= sessionWindow) {
       throw overloaded('writes of this node are pending (cluster setting sessionWindow)');
     }
-    const write = this.#proposals().submit(request, session, (outcome) => {
+    const write = this.#node.replica.proposals.submit(request, session, (outcome) => {
       if (outcome.ok || outcome.error.code !== 'SESSION_EXPIRED') done(outcome);
       else this.#expired(request, write, done, handle);
     });
@@ -172,7 +185,7 @@ export class NodeSession {
 }
 
 /** Whether opening failed for want of a leader or of time. */
-function isTimely({ code }: QuorliteError): boolean {
+function isLeaderOrTimeoutError({ code }: QuorliteError): boolean {
   return (
     code === 'TIMEOUT' || code === 'NO_QUORUM' || code === 'NOT_LEADER' || code === 'LEADER_CHANGED'
   );

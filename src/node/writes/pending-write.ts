@@ -1,7 +1,13 @@
 /** What a node knows of a write that waits for its outcome: deadline, attempts, where its bytes are. */
-import { type BatchBuilder, decodeCommand } from '../../wire/command.ts';
+import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import type { OwnSession } from './own-session.ts';
+
+/** A session of this node, as the header of its next command. */
+export interface SessionCursor extends CommandHeader {
+  sequence: number;
+  /** Records that the write with this sequence number has its outcome. */
+  settle(sequence: number): void;
+}
 
 /** One write that waits for its outcome. */
 export interface PendingWrite {
@@ -10,7 +16,7 @@ export interface PendingWrite {
   /** Monotonic milliseconds; Infinity for those that another node watches over. */
   deadline: number;
   /** The session of this node that it took its sequence of. */
-  readonly own: OwnSession | null;
+  readonly own: SessionCursor | null;
   readonly sequence: number;
   /** Bytes that may have left this process, or entered the log, how often: decides whether the outcome is unknown. */
   attempts: number;
@@ -32,30 +38,14 @@ export interface PendingWrite {
   next: PendingWrite | null;
 }
 
-/** A write that has no bytes yet. */
-export function pendingWrite(
-  done: (outcome: CommandOutcome) => void,
-  deadline: number,
-  own: OwnSession | null,
-  sequence: number,
-): PendingWrite {
-  return {
-    done,
-    deadline,
-    own,
-    sequence,
-    attempts: 0,
-    builder: null,
-    start: 0,
-    end: 0,
-    textAt: 0,
-    command: null,
-    forwardedAs: 0,
-    resendAt: 0,
-    bytes: 0,
-    previous: null,
-    next: null,
-  };
+/** Holds writes back from the leader's log while interactive transactions are open. */
+export interface WriteGate {
+  /** Whether operations with this code must wait. */
+  holds(code: number): boolean;
+  /** Takes over a write that must wait, or a step of a transaction. */
+  take(write: PendingWrite): void;
+  /** Aborts all transactions, and returns the writes that are still held. */
+  close(): PendingWrite[];
 }
 
 /** The command's bytes as it stands alone. */
@@ -69,34 +59,4 @@ export function commandBytes(write: PendingWrite): Uint8Array {
 /** The operation in it. */
 export function bodyOf(write: PendingWrite): Uint8Array {
   return decodeCommand(commandBytes(write)).body;
-}
-
-/** A doubly linked list in arrival order; O(1) to add and to remove. */
-export class PendingList {
-  head: PendingWrite | null = null;
-  #tail: PendingWrite | null = null;
-  length = 0;
-  /** Bytes of all commands in the list. */
-  bytes = 0;
-
-  push(write: PendingWrite): void {
-    this.bytes += write.bytes;
-    write.previous = this.#tail;
-    write.next = null;
-    if (this.#tail) this.#tail.next = write;
-    else this.head = write;
-    this.#tail = write;
-    this.length++;
-  }
-
-  remove(write: PendingWrite): void {
-    if (write.previous) write.previous.next = write.next;
-    else this.head = write.next;
-    if (write.next) write.next.previous = write.previous;
-    else this.#tail = write.previous;
-    write.previous = null;
-    write.next = null;
-    this.length--;
-    this.bytes -= write.bytes;
-  }
 }

@@ -10,8 +10,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { NodeInside } from '../inside.ts';
-import { encodeCommand } from './encode-command.ts';
-import { NO_SESSION } from './no-session.ts';
+import { encodeCommand, NO_SESSION } from './encode-command.ts';
 import { NodeSession } from './node-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
@@ -37,7 +36,7 @@ class Stage {
   constructor(limits: Partial<typeof DEFAULT_LIMITS> = {}) {
     this.proposals = new Proposals({
       limits: { ...DEFAULT_LIMITS, ...limits },
-      now: () => this.now,
+      clock: { now: () => this.now },
       electionMs: 500,
       seed: () => new Uint8Array(32),
       wake: () => {},

@@ -1,10 +1,16 @@
 /**
- * What becomes of a write in a node: proposed while it leads, forwarded or kept while it does not, or refused as
- * `OVERLOADED` (`maxPendingWrites`, `maxPendingBytes`). Every command carries a session and a sequence, so whatever is
- * in doubt after a change of leaders is sent again, and takes effect once (rules C1 to C3).
+ * The write path of a node, from submission to outcome.
+ *
+ * 1. `submit` checks the node's limits and encodes the write into the open batch.
+ * 2. `flush` runs in the replica's loop. A leader proposes each batch as one log entry; a follower forwards the writes.
+ * 3. When the entry is applied, the replica calls `takeWaiters`, and then `answer` for each write.
+ *
+ * Every command carries a session and a sequence number. A write that is in doubt after a leader change is therefore
+ * resent, and still takes effect once (rules C1 to C3).
  */
+import type { NodeLimits } from '../../config/limits.ts';
 import type { Raft } from '../../raft/contract.ts';
-import { type CommandHeader, decodeCommand } from '../../wire/command.ts';
+import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import {
   ENTRY_SLOW,
   EntryKind,
@@ -12,269 +18,315 @@ import {
   type ReplicaId,
   type Term,
 } from '../../wire/entry.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import { isStep, writeOperation } from '../../wire/operation.ts';
+import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
+import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches } from './batches.ts';
-import { codeOf, encodeCommand, operationBytes } from './encode-command.ts';
-import { Forwarding } from './forwarding.ts';
-import { InFlight, underWay } from './in-flight.ts';
-import { mannerOf, refuseOverload, writeBody } from './intake.ts';
-import { NO_SESSION } from './no-session.ts';
-import { OwnSession } from './own-session.ts';
-import { bodyOf, PendingList, type PendingWrite, pendingWrite } from './pending-write.ts';
-import type { ProposalsHost, WriteGate } from './proposals-host.ts';
+import { encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
+import { Forwarding, type ForwardingOptions } from './forwarding.ts';
+import {
+  bodyOf,
+  commandBytes,
+  type PendingWrite,
+  type SessionCursor,
+  type WriteGate,
+} from './pending-write.ts';
 import type { Stamper } from './stamps.ts';
-import { isPassing, noAnswer, notDone, refusedInDoubt } from './write-errors.ts';
+import { isPassing, noAnswer, notDone, refusedInDoubt, tooLarge } from './write-errors.ts';
 
-/** Entries in flight beyond which arriving writes gather in the next batch: what makes group commit. */
+/** With this many entries in flight, new writes accumulate in the next batch (group commit). */
 const MAX_BATCHES_IN_FLIGHT = 4;
 
-/** All writes of a node that are not answered yet. */
+type Done = (outcome: CommandOutcome) => void;
+
+/** Supplied by the replica of the main group, or of the volatile group. */
+export interface ProposalsOptions extends ForwardingOptions {
+  readonly limits: NodeLimits;
+  /** Returns the random seed of a new entry. */
+  seed(): Uint8Array;
+  /** Returns the gate for interactive transactions. Absent if the group has none. */
+  openGate?(write: PendingWrite): WriteGate | null;
+  /** Schedules an iteration of the replica's loop. */
+  wake(): void;
+  needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
+  /** Throws if an operation is invalid. Absent if it is cheap enough to detect that when the entry is applied. */
+  validate?(body: Uint8Array): void;
+  /** The cluster's feature level. */
+  level(): number;
+  maxEntryBytes(): number;
+  whenApplied(index: LogIndex, run: () => void): void;
+}
+
+/** An entry that this node proposed and has not applied yet. */
+interface Proposed {
+  readonly term: Term;
+  readonly writes: PendingWrite[];
+  /** The leadership that proposed it has ended, so its writes were also queued for the next leader. */
+  requeued: boolean;
+}
+
+/** The operation code of a request, or 0 if it is unknown until the request is encoded. */
+export function codeOf({ operation, code }: WriteRequest): number {
+  return code ?? (typeof operation === 'function' ? 0 : operation[0]!);
+}
+
 export class Proposals {
-  readonly #host: ProposalsHost;
-  /** Encoded and not proposed yet. */
+  /** Number of accepted writes that have no outcome yet. */
+  pending = 0;
+  /** True if no write was pending or queued at the last `flush`, and none has arrived since. */
+  isIdle = true;
+  readonly #options: ProposalsOptions;
+  /** The pending writes, as a doubly linked list in arrival order. */
+  #head: PendingWrite | null = null;
+  #tail: PendingWrite | null = null;
+  #pendingBytes = 0;
   readonly #batches: Batches;
-  readonly #inFlight = new InFlight();
-  /** Who waits for the entry applied last, or being applied. */
-  #applied: readonly PendingWrite[] = [];
-  /** Waiting for a leader, or to be sent again. */
+  readonly #proposed = new Map<LogIndex, Proposed>();
+  /** Number of entries in `#proposed` that belong to the current leadership. */
+  #inFlight = 0;
+  /** Writes of the entry that is being applied, or was applied last. */
+  #applying: readonly PendingWrite[] = [];
+  /** Writes that wait for a leader, or to be resent. */
   #unsent: PendingWrite[] = [];
-  /** Some write was given up that may still stand in `#unsent`. */
-  #abandoned = false;
+  /** `#unsent` may contain abandoned writes. */
+  #hasAbandoned = false;
   readonly #forwarding: Forwarding;
-  /** All that are not answered, in the order they came. */
-  readonly #waiting = new PendingList();
-  #leading = false;
+  #isLeader = false;
   #gate: WriteGate | null = null;
-  /** The core refused a batch: it is tried again in the next turn, whatever brings it. */
-  #held = false;
+  /** Raft rejected a batch. It is retried in the next iteration, but does not schedule one. */
+  #wasRejected = false;
   #stamper: Stamper | null = null;
-  /** Why nothing is accepted any more, or null. */
   #closed: QuorliteError | null = null;
 
-  constructor(host: ProposalsHost) {
-    this.#host = host;
-    this.#batches = new Batches(host.limits);
-    this.#forwarding = new Forwarding(host);
+  constructor(options: ProposalsOptions) {
+    this.#options = options;
+    this.#batches = new Batches(options.limits);
+    this.#forwarding = new Forwarding(options);
   }
 
-  /** Writes accepted and not yet answered. */
-  get pending(): number {
-    return this.#waiting.length;
-  }
-
-  /** Whether a turn of the loop could propose something that the last one had no room for. */
+  /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
-    return this.#leading && !this.#held && this.#batches.length > 0 && this.#hasRoom();
+    const hasBatch = this.#isLeader && !this.#wasRejected && this.#batches.queue.length > 0;
+    return hasBatch && this.#inFlight < MAX_BATCHES_IN_FLIGHT;
   }
 
-  /** Whether writes wait for the next entry. */
+  /** Whether writes are queued for the next entry. */
   get isGathering(): boolean {
-    return this.#batches.length > 0;
+    return this.#batches.queue.length > 0;
   }
 
-  /** On the leader: the time that SQL sees now. */
+  /** The current time as SQL sees it. Leader only. */
   wall(): number {
     return this.#stamper!.wall();
   }
 
-  #hasRoom(): boolean {
-    return this.#inFlight.current < MAX_BATCHES_IN_FLIGHT;
-  }
+  // Step 1: accepting writes.
 
-  /** Takes a write in; `header` names its session, and goes on to its next sequence if it is one of this node. Throws `OVERLOADED`, `BAD_REQUEST` and the like: nothing was taken then. */
-  submit(
-    request: WriteRequest,
-    header: CommandHeader,
-    done: (outcome: CommandOutcome) => void,
-  ): PendingWrite {
-    this.#admit(codeOf(request));
+  /**
+   * Accepts a local write. If `header` is a session of this node, its sequence number advances. Throws `OVERLOADED`,
+   * `BAD_REQUEST`, `ENTRY_TOO_LARGE` and the like, in which case nothing was accepted.
+   */
+  submit(request: WriteRequest, header: CommandHeader | SessionCursor, done: Done): PendingWrite {
+    const options = this.#options;
+    this.#checkCapacity(codeOf(request));
     const batch = this.#batches.open();
     const { builder } = batch;
+    const { writer } = builder;
     builder.begin(header.session, header.sequence, header.acknowledged, header.key, request.scope);
-    const bodyAt = builder.writer.length;
+    const bodyAt = writer.length;
     try {
-      writeBody(this.#host, builder, request, this.#leading);
-      return this.#enter(batch, bodyAt, header, request.timeoutMs, done);
+      this.#encode(builder, request);
+      const code = writer.bytes[bodyAt]!;
+      const slow = operationIsSlow(writer.bytes, bodyAt);
+      const alone = options.needsOwnEntry(writer.bytes, bodyAt, writer.length);
+      const deadline = options.clock.now() + request.timeoutMs;
+      const own = 'settle' in header ? header : null;
+      const start = builder.end();
+      const bytes = builder.bytes - start + builder.textBytes;
+      const write = this.#addPending(done, deadline, own, header.sequence, bytes);
+      if (own) own.sequence++;
+      write.builder = builder;
+      write.start = start;
+      write.end = builder.bytes;
+      write.textAt = builder.textAt;
+      if (this.#isForGate(code)) {
+        this.#batches.takeOut(batch, write);
+        this.route(write, write.command!.subarray(bodyAt - start));
+      } else {
+        this.#batches.enter(batch, write, slow, alone);
+        options.wake();
+      }
+      return write;
     } catch (error) {
       builder.cancel();
-      this.#batches.refused(batch);
+      this.#batches.dropIfEmpty(batch);
       throw error;
     }
   }
 
-  #admit(code: number): void {
+  #checkCapacity(code: number): void {
     if (this.#closed) throw this.#closed;
-    refuseOverload(this.#host.limits, this.#waiting, code);
+    const { maxPendingWrites, maxPendingBytes } = this.#options.limits;
+    // Writes that wait for a transaction must not prevent it from finishing.
+    const factor = isStep(code) ? 2 : 1;
+    if (this.pending >= maxPendingWrites * factor) {
+      throw overloaded(`${this.pending} writes are waiting on this node`, 'maxPendingWrites');
+    }
+    const bytes = this.#pendingBytes;
+    if (bytes >= maxPendingBytes * factor) {
+      throw overloaded(`writes of ${bytes} bytes are waiting on this node`, 'maxPendingBytes');
+    }
   }
 
-  #enter(
-    batch: Batch,
-    bodyAt: number,
-    header: CommandHeader,
-    timeoutMs: number,
-    done: (outcome: CommandOutcome) => void,
-  ): PendingWrite {
-    const { builder } = batch;
-    const manner = mannerOf(this.#host, builder.writer.bytes, bodyAt, builder.writer.length);
-    const own = header instanceof OwnSession ? header : null;
-    const write = pendingWrite(done, this.#host.now() + timeoutMs, own, header.sequence);
-    if (own) own.sequence++;
-    write.builder = builder;
-    write.start = builder.end();
-    write.end = builder.bytes;
-    write.textAt = builder.textAt;
-    write.bytes = write.end - write.start + builder.textBytes;
-    this.#waiting.push(write);
-    if (this.#isForGate(builder.writer.bytes[bodyAt]!)) {
-      this.#batches.takeOut(batch, write);
-      this.route(write, write.command!.subarray(bodyAt - write.start));
+  /** Appends the operation to the command that `builder` has begun, and checks its form and size. */
+  #encode(builder: BatchBuilder, { operation, scope }: WriteRequest): void {
+    const options = this.#options;
+    const { writer } = builder;
+    const bodyAt = writer.length;
+    if (typeof operation === 'function') {
+      operation(writer);
+      // Validating locally encoded bytes would cost a third of a write, so it is limited to two cases. Invalid module
+      // calls must stay out of the log, and at feature level 1 some scripts would lose rows.
+      const code = writer.bytes[bodyAt];
+      const isScript = code === Op.batch || isStep(code);
+      if (hasCalls(writer.bytes, bodyAt) || (isScript && options.level() === 1)) {
+        options.validate?.(writer.bytes.subarray(bodyAt, writer.length));
+      }
     } else {
-      this.#batches.enter(batch, write, manner);
-      this.#host.wake();
+      options.validate?.(operation);
+      // A forwarded command cannot refer to the SQL of an earlier command in the batch.
+      if (this.#isLeader) builder.writeEncoded(operation);
+      else writer.raw(operation);
     }
+    const bytes = writer.length - bodyAt + builder.textBytes;
+    if (bytes + 1024 + 3 * (scope?.length ?? 0) > options.maxEntryBytes()) throw tooLarge(bytes);
+  }
+
+  #addPending(
+    done: Done,
+    deadline: number,
+    own: SessionCursor | null,
+    sequence: number,
+    bytes: number,
+  ): PendingWrite {
+    const write: PendingWrite = {
+      done,
+      deadline,
+      own,
+      sequence,
+      attempts: 0,
+      builder: null,
+      start: 0,
+      end: 0,
+      textAt: 0,
+      command: null,
+      forwardedAs: 0,
+      resendAt: 0,
+      bytes,
+      previous: this.#tail,
+      next: null,
+    };
+    if (this.#tail) this.#tail.next = write;
+    else this.#head = write;
+    this.#tail = write;
+    this.pending++;
+    this.#pendingBytes += bytes;
+    this.isIdle = false;
     return write;
+  }
+
+  /** Accepts a command that a follower forwarded. The follower enforces its deadline. */
+  submitForwarded(command: Uint8Array, done: Done): void {
+    if (!this.#isLeader) {
+      done(notDone('NOT_LEADER', 'this node is not the leader', 'not-applied'));
+      return;
+    }
+    try {
+      const { body, session, sequence } = decodeCommand(command);
+      this.#checkCapacity(body[0]!);
+      const original = this.#findApplying(command, session, sequence);
+      if (original !== null) {
+        original.done = done;
+        return;
+      }
+      this.#options.validate?.(body);
+      this.#submitEncoded(command, sequence, body, done);
+    } catch (error) {
+      done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
+    }
+  }
+
+  /**
+   * Finds the first attempt of a resent write in an entry that is slow to apply. The retry takes over that attempt's
+   * outcome, which may be too large for the session to retain for a duplicate.
+   */
+  #findApplying(command: Uint8Array, session: number, sequence: number): PendingWrite | null {
+    // Almost always, all writes of the entry already have their outcome.
+    if (!this.#applying.at(-1)?.done) return null;
+    for (const write of this.#applying) {
+      // Only forwarded writes qualify: a local caller still waits for its own.
+      if (write.sequence !== sequence || write.builder !== null || !write.done) continue;
+      const other = commandBytes(write);
+      // Writes without a session all have the same numbers, and differ in their idempotency keys.
+      if (session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session)
+        return write;
+    }
+    return null;
+  }
+
+  #submitEncoded(command: Uint8Array, sequence: number, body: Uint8Array, done: Done): void {
+    const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, sequence, command.length);
+    write.command = command;
+    this.route(write, body);
+  }
+
+  /** Sends a write that is in no batch to the leader, to the transaction gate, or into the next entry. */
+  route(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
+    if (!write.done) return;
+    if (!this.#isLeader) {
+      // Earlier writes go first.
+      this.#unsent.push(...this.#batches.drain());
+      this.#requeue(write);
+      this.#options.wake();
+    } else if (this.#isForGate(body[0]!)) {
+      (this.#gate ??= this.#options.openGate!(write))?.take(write);
+    } else this.enqueue(write, body);
   }
 
   #isForGate(code: number): boolean {
     return isStep(code) || this.#gate?.holds(code) === true;
   }
 
-  /** Sends a write that stands alone on its way: into the next entry, to the gate, or to the leader. */
-  route(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
-    if (!write.done) return;
-    if (!this.#leading) {
-      // Behind those that came before it.
-      this.#unsent.push(...this.#batches.drain());
-      this.#returnOrKeep(write);
-      this.#host.wake();
-    } else if (this.#isForGate(body[0]!)) (this.#gate ??= this.#host.openGate!()).take(write);
-    else this.enqueue(write, body);
-  }
-
-  /** The same into the next entry, past the gate. */
+  /** Adds a write to the next entry, bypassing the transaction gate. */
   enqueue(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
     if (!write.done) return;
-    this.#batches.push(write, mannerOf(this.#host, body, 0, body.length), body);
-    this.#host.wake();
+    const slow = operationIsSlow(body, 0);
+    this.#batches.push(write, slow, this.#options.needsOwnEntry(body, 0, body.length), body);
+    this.#options.wake();
   }
 
-  /** Ends all interactive transactions. */
-  closeGate(): void {
-    const gate = this.#gate;
-    this.#gate = null;
-    for (const write of gate?.close() ?? []) this.#returnOrKeep(write);
-  }
+  // Step 2: proposing or forwarding.
 
-  /** Commands that another node forwarded; answers go through `done` without a deadline of their own. */
-  submitForwarded(command: Uint8Array, done: (outcome: CommandOutcome) => void): void {
-    if (!this.#leading) {
-      done(notDone('NOT_LEADER', 'this node is not the leader', 'not-applied'));
-      return;
-    }
-    try {
-      const { body, session, sequence } = decodeCommand(command);
-      this.#admit(body[0]!);
-      const known = underWay(this.#applied, command, session, sequence);
-      if (known !== null) {
-        known.done = done;
-        return;
-      }
-      this.#host.validate?.(body);
-      this.#take(command, sequence, body, done);
-    } catch (error) {
-      done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
-    }
-  }
-
-  #take(
-    command: Uint8Array,
-    sequence: number,
-    body: Uint8Array,
-    done: (outcome: CommandOutcome) => void,
-  ): void {
-    const write = pendingWrite(done, Number.POSITIVE_INFINITY, null, sequence);
-    write.command = command;
-    write.bytes = command.length;
-    this.#waiting.push(write);
-    this.route(write, body);
-  }
-
-  /**
-   * Proposes a tick when something is due and no write comes to let it expire. `due` is in replicated milliseconds, by the
-   * leader's clock. Nobody waits for it. Returns how many milliseconds it is too early for that, if it is.
-   */
-  tickWhenDue(due: number): number {
-    if (!this.#leading || this.#closed || this.pending > 0) return Infinity;
-    const early = due - this.#stamper!.elapsed();
-    if (early > 0) return early;
-    this.tick(() => {});
-    return Infinity;
-  }
-
-  /** Calls back when what ended while this node slept is gone from `state`; at once, as a rule. */
-  whenAwake(state: { readonly elapsed: number; nextExpiry(): number }, run: () => void): void {
-    const wokeAt = this.#stamper?.wokeAt ?? 0;
-    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed) this.tick(run);
-    else run();
-  }
-
-  /** Calls back when all that is gathered now has been applied, or this node leads no longer. */
-  tick(done: () => void): void {
-    const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
-    this.#take(encodeCommand(NO_SESSION, operation), 0, operation, done);
-  }
-
-  /** This node leads from now on and stamps entries with `stamper`. */
-  lead(stamper: Stamper): void {
-    this.#leading = true;
-    this.#stamper = stamper;
-    this.#unsent.push(...this.#forwarding.drain());
-  }
-
-  /** Leader or term changed, or the connection to the leader was lost: whatever is in doubt will be sent again. */
-  leaderChanged(): void {
-    const wasLeading = this.#leading;
-    this.#leading = false;
-    this.#stamper = null;
-    if (wasLeading) {
-      for (const write of this.#inFlight.leadershipEnded()) this.#returnOrKeep(write);
-      for (const write of this.#batches.drain()) this.#returnOrKeep(write);
-      this.closeGate();
-    }
-    this.#unsent.push(...this.#forwarding.drain());
-    if (this.#unsent.length > 0) this.#host.wake();
-  }
-
-  /** Own writes wait for the next leader; the ones of other nodes go back to them. */
-  #returnOrKeep(write: PendingWrite): void {
-    if (!write.done) return;
-    if (write.deadline !== Number.POSITIVE_INFINITY) this.#unsent.push(write);
-    else {
-      const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
-      this.#answer(write, notDone('LEADER_CHANGED', 'the leader changed', outcome));
-    }
-  }
-
-  /** Proposes or forwards what waits. Called once per turn of the loop. */
+  /** Proposes or forwards the queued writes. */
   flush(raft: Raft): void {
-    if (this.#leading) this.#proposeAll(raft);
-    else this.#forwardAll(raft.leader);
-  }
-
-  #proposeAll(raft: Raft): void {
-    this.#held = false;
-    if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
-    while (this.#hasRoom()) {
-      const batch = this.#batches.next();
-      if (!batch) return;
-      if (!this.#propose(raft, batch)) {
-        this.#held = true;
-        return;
+    if (this.#isLeader) {
+      this.#wasRejected = false;
+      if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
+      while (!this.#wasRejected && this.#inFlight < MAX_BATCHES_IN_FLIGHT) {
+        const batch = this.#batches.next();
+        if (!batch) break;
+        this.#wasRejected = !this.#propose(raft, batch);
+      }
+    } else {
+      if (this.#batches.queue.length > 0) this.#unsent.push(...this.#batches.drain());
+      if (raft.leader !== 0 && this.#unsent.length > 0) {
+        this.#unsent = this.#forwarding.send(raft.leader, this.#takeUnsent());
       }
     }
+    this.isIdle = this.pending + this.#batches.queue.length + this.#unsent.length === 0;
   }
 
   #takeUnsent(): PendingWrite[] {
@@ -283,109 +335,195 @@ export class Proposals {
     return writes;
   }
 
-  #propose(raft: Raft, batch: Batch): boolean {
+  #propose(raft: Raft, { builder, writes, slow }: Batch): boolean {
     const { wall, elapsed } = this.#stamper!.next();
-    const record = batch.builder.finish(wall, elapsed, this.#host.seed());
-    const flags = batch.slow ? ENTRY_SLOW : 0;
-    const entry = raft.propose(record, EntryKind.commands, flags);
+    const record = builder.finish(wall, elapsed, this.#options.seed());
+    const entry = raft.propose(record, EntryKind.commands, slow ? ENTRY_SLOW : 0);
     if (typeof entry === 'string') return false;
     this.#batches.proposed(record.length);
-    for (const write of batch.writes) write.attempts++;
-    this.#inFlight.add(entry.index, entry.term, batch.writes);
+    for (const write of writes) write.attempts++;
+    this.#proposed.set(entry.index, { term: entry.term, writes, requeued: false });
+    this.#inFlight++;
     return true;
   }
 
-  #forwardAll(leader: ReplicaId): void {
-    if (this.#batches.length > 0) this.#unsent.push(...this.#batches.drain());
-    if (leader === 0 || this.#unsent.length === 0) return;
-    this.#unsent = this.#forwarding.send(leader, this.#takeUnsent());
-  }
-
-  /** The leader's answer to a forwarded write. Answered here once its entry is applied here too. */
-  forwardedOutcome(id: number, outcome: CommandOutcome): void {
-    const last = this.#forwarding.answered(id);
-    const write = last ?? this.#forwarding.answeredLate(id);
-    if (!write) return;
-    if (outcome.ok || outcome.index > 0) {
-      this.#host.whenApplied(outcome.index, () => this.#answer(write, outcome));
-      return;
-    }
-    // Nothing came of this attempt; what an earlier one did is another matter.
-    const { error } = outcome;
-    if (error.outcome === 'not-applied') write.attempts--;
-    if (last === undefined) return;
-    if (isPassing(error)) this.#unsent.push(write);
-    else this.#answer(write, write.attempts > 0 ? refusedInDoubt(error) : outcome);
-  }
+  // Step 3: outcomes.
 
   /**
-   * Who waits for the entry at `index`: null when nobody does. Called just before it is applied; that may take many turns, and
-   * an answer that is certain to come is not given up.
+   * Returns the writes of the entry that is about to be applied, or null if this node did not propose it. They no longer
+   * time out: applying may take long, but their outcome is certain to arrive.
    */
   takeWaiters(index: LogIndex, term: Term): readonly PendingWrite[] | null {
-    const writes = this.#inFlight.take(index, term);
+    const proposed = this.#proposed.get(index);
+    if (proposed) {
+      this.#proposed.delete(index);
+      if (!proposed.requeued) this.#inFlight--;
+    }
+    // A different term means that our entry was truncated. Its writes are already queued for the next leader.
+    const writes = proposed && proposed.term === term ? proposed.writes : null;
     if (writes !== null) for (const write of writes) write.deadline = Number.POSITIVE_INFINITY;
-    this.#applied = writes ?? [];
+    this.#applying = writes ?? [];
     return writes;
   }
 
-  /** A snapshot took the place of the log up to `index`: what waited there is sent again (rule S9). */
-  skipped(index: LogIndex): void {
-    this.#unsent.push(...this.#inFlight.skipped(index));
-  }
-
+  /** Completes a write. Later calls for the same write are ignored. */
   answer(write: PendingWrite, outcome: CommandOutcome): void {
-    this.#answer(write, outcome);
-  }
-
-  #answer(write: PendingWrite, outcome: CommandOutcome): void {
-    const { done } = write;
+    const { done, previous, next } = write;
     if (!done) return;
     write.done = null;
-    this.#waiting.remove(write);
+    if (previous) previous.next = next;
+    else this.#head = next;
+    if (next) next.previous = previous;
+    else this.#tail = previous;
+    write.previous = null;
+    write.next = null;
+    this.pending--;
+    this.#pendingBytes -= write.bytes;
     write.own?.settle(write.sequence);
     if (write.forwardedAs !== 0) this.#forwarding.forget(write);
     done(outcome);
   }
 
-  /** Gives up waiting (abort). What was not proposed or forwarded yet will not be; anything else may still happen. */
-  abandon(write: PendingWrite, error: (outcome: 'unknown' | 'not-applied') => QuorliteError): void {
-    if (!write.done) return;
-    this.#abandoned = true;
-    if (write.attempts === 0) this.#batches.withdrawn();
-    const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
-    this.#answer(write, { ok: false, index: 0, error: error(outcome) });
+  /** Handles the leader's response to a forwarded write. The write completes once this node has applied its entry. */
+  forwardedOutcome(id: number, outcome: CommandOutcome): void {
+    const latest = this.#forwarding.takeCurrent(id);
+    const write = latest ?? this.#forwarding.takeSuperseded(id);
+    if (!write) return;
+    if (outcome.ok || outcome.index > 0) {
+      this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
+      return;
+    }
+    // This attempt failed, but an earlier one may still take effect.
+    const { error } = outcome;
+    if (error.outcome === 'not-applied') write.attempts--;
+    if (latest === undefined) return;
+    if (isPassing(error)) this.#unsent.push(write);
+    else this.answer(write, write.attempts > 0 ? refusedInDoubt(error) : outcome);
   }
 
-  /** Answers what waited too long, and sends again what may be lost. `leaderKnown` tells whether one is known. */
-  expire(leaderKnown: boolean): void {
-    const now = this.#host.now();
-    for (let write = this.#waiting.head; write; ) {
-      const { next } = write;
-      if (write.deadline <= now) {
-        this.abandon(write, (outcome) => noAnswer(leaderKnown, outcome));
+  // Leader changes and snapshots.
+
+  /** This node became the leader. */
+  lead(stamper: Stamper): void {
+    this.#isLeader = true;
+    this.#stamper = stamper;
+    this.#unsent.push(...this.#forwarding.drain());
+  }
+
+  /** The leader or the term changed, or the connection to the leader was lost. Writes in doubt will be resent. */
+  leaderChanged(): void {
+    const wasLeader = this.#isLeader;
+    this.#isLeader = false;
+    this.#stamper = null;
+    if (wasLeader) {
+      // The entries stay in `#proposed`, because they may still commit.
+      const inDoubt: PendingWrite[] = [];
+      for (const proposed of this.#proposed.values()) {
+        if (!proposed.requeued) inDoubt.push(...proposed.writes);
+        proposed.requeued = true;
       }
+      this.#inFlight = 0;
+      for (const write of inDoubt) this.#requeue(write);
+      for (const write of this.#batches.drain()) this.#requeue(write);
+      this.closeGate();
+    }
+    this.#unsent.push(...this.#forwarding.drain());
+    if (this.#unsent.length > 0) this.#options.wake();
+  }
+
+  /** Queues a local write for the next leader. A forwarded write fails, and its follower resends it. */
+  #requeue(write: PendingWrite): void {
+    if (!write.done) return;
+    if (write.deadline !== Number.POSITIVE_INFINITY) this.#unsent.push(write);
+    else {
+      const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
+      this.answer(write, notDone('LEADER_CHANGED', 'the leader changed', outcome));
+    }
+  }
+
+  /** Aborts all interactive transactions. */
+  closeGate(): void {
+    const gate = this.#gate;
+    this.#gate = null;
+    for (const write of gate?.close() ?? []) this.#requeue(write);
+  }
+
+  /** A snapshot replaced the log up to `index`. The writes of those entries are resent (rule S9). */
+  skipped(index: LogIndex): void {
+    for (const [at, { writes, requeued }] of this.#proposed) {
+      if (at > index) continue;
+      this.#proposed.delete(at);
+      if (requeued) continue;
+      this.#unsent.push(...writes);
+      this.#inFlight--;
+    }
+  }
+
+  // Tick entries, which advance the replicated clock.
+
+  /**
+   * Proposes a tick if the replicated time `due` has passed and no write is pending that would advance the clock.
+   * Returns the milliseconds until `due`, or `Infinity` if there is nothing to wait for.
+   */
+  tickWhenDue(due: number): number {
+    if (!this.#isLeader || this.#closed || this.pending > 0) return Infinity;
+    const remainingMs = due - this.#stamper!.elapsed();
+    if (remainingMs > 0) return remainingMs;
+    this.tick(() => {});
+    return Infinity;
+  }
+
+  /** Calls `run` once the records that expired while this node was down are gone from `state`; usually immediately. */
+  whenAwake(state: { readonly elapsed: number; nextExpiry(): number }, run: () => void): void {
+    const wokeAt = this.#stamper?.wokeAt ?? 0;
+    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed) this.tick(run);
+    else run();
+  }
+
+  /** Proposes a tick. Calls `done` when it and all writes before it are applied, or when leadership is lost. */
+  tick(done: () => void): void {
+    const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
+    this.#submitEncoded(encodeCommand(NO_SESSION, operation), 0, operation, done);
+  }
+
+  // Timeouts and shutdown.
+
+  /** Aborts a write. If it was already proposed or forwarded, it may still take effect. */
+  abandon(write: PendingWrite, error: (outcome: 'unknown' | 'not-applied') => QuorliteError): void {
+    if (!write.done) return;
+    this.#hasAbandoned = true;
+    if (write.attempts === 0) this.#batches.withdrawn();
+    const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
+    this.answer(write, { ok: false, index: 0, error: error(outcome) });
+  }
+
+  /** Fails writes that have passed their deadline, and queues forwarded writes that may be lost for resending. */
+  expire(leaderKnown: boolean): void {
+    const now = this.#options.clock.now();
+    for (let write = this.#head; write; ) {
+      const { next } = write;
+      if (write.deadline <= now) this.abandon(write, (outcome) => noAnswer(leaderKnown, outcome));
       write = next;
     }
-    if (this.#abandoned) this.#unsent = this.#takeUnsent();
-    this.#abandoned = false;
+    if (this.#hasAbandoned) this.#unsent = this.#takeUnsent();
+    this.#hasAbandoned = false;
     this.#unsent.push(...this.#forwarding.overdue());
   }
 
-  /** Accepts nothing more, and answers everything that waits with `error`. */
+  /** Fails all pending and future writes with `error`. */
   close(error: QuorliteError): void {
     this.#closed = error;
     this.answerAll(error);
     this.closeGate();
   }
 
-  /** Answers everything that waits with `error`. */
+  /** Fails all pending writes with `error`. */
   answerAll(error: QuorliteError): void {
     this.#batches.withdrawn();
-    this.#abandoned = true;
-    for (let write = this.#waiting.head; write; write = this.#waiting.head) {
+    this.#hasAbandoned = true;
+    for (let write = this.#head; write; write = this.#head) {
       const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
-      this.#answer(write, notDone(error.code, error.message, outcome));
+      this.answer(write, notDone(error.code, error.message, outcome));
     }
   }
 }

@@ -88,3 +88,32 @@ export function newStamper(
   if (sleptMs > 0) return new Stamper(clock, last, sleptMs);
   return new Stamper(clock, { wall: last.wall, elapsed: last.elapsed + Math.floor(idleMs) });
 }
+
+/**
+ * Measures how long the cluster has run since the newest timestamp in this replica's log. A new leader advances the
+ * replicated clock by that much. The timestamp predates the arrival of its entry, so this never overestimates and no
+ * lease is shortened. Time without a leader does not count, because leases cannot be renewed then.
+ */
+export class IdleTime {
+  ms = 0;
+  readonly #maxGapMs: number;
+  #heardAt = -Infinity;
+
+  /** A gap of more than `maxGapMs` between messages means that there was no leader, or that this node was frozen. */
+  constructor(maxGapMs: number) {
+    this.#maxGapMs = maxGapMs;
+  }
+
+  /** A message arrived from the leader or, on the leader, from a follower. */
+  heard(now: number): void {
+    const gap = now - this.#heardAt;
+    if (gap <= this.#maxGapMs) this.ms += gap;
+    this.#heardAt = now;
+  }
+
+  /** The log or a snapshot brought a newer timestamp. */
+  reset(): void {
+    this.ms = 0;
+    this.#heardAt = -Infinity;
+  }
+}
