@@ -51,6 +51,10 @@ export interface NodeInside {
   readonly elections: number;
   /** Milliseconds of the monotonic clock. */
   now(): number;
+  /** Upper bound of this node's lag behind the leader; null if unknown. */
+  lagMs(): number | null;
+  /** Time since a quorum last confirmed this node as leader; null if it does not lead, or has no confirmation. */
+  leaderLagMs(): number | null;
   /** The cluster as this node sees it. */
   status(): ClusterStatus;
   /** What the node waits for, in a sentence; '' when it serves. */

@@ -1,13 +1,12 @@
 /** Joins the parts of a running node, and says how often membership and checkpoints are looked after. */
 
 import type { SoftState } from '../raft/contract.ts';
-import { needsOwnEntry } from '../state-machine/own-entry.ts';
 import type { Identity } from '../storage/contract.ts';
 import { type Peer, REPLACED, SILENT, STOPS } from '../transport/contract.ts';
-import { SEED_BYTES } from '../wire/command.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
+import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus } from './contract.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
@@ -17,22 +16,18 @@ import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
 import { Sleepers } from './members/sleepers.ts';
 import type { NodeOptions } from './node-options.ts';
-import { Operators } from './operators.ts';
 import type { NodeParts } from './parts.ts';
-import { Company } from './peers/company.ts';
-import { dialledPeers } from './peers/dialled-peers.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
-import { nodeLag } from './peers/node-lag.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
+import { PeerTraffic } from './peers/peer-traffic.ts';
 import { PeerRequests } from './peers/requests.ts';
 import { threadsOf } from './reads/threads-of.ts';
 import { NodeMemory } from './recovery/node-memory.ts';
 import { recover, removedBefore, wholeBoot } from './recovery/recover.ts';
 import { Arrival } from './replica/caught-up.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
-import { Replica } from './replica/replica.ts';
-import type { ReplicaHooks } from './replica/replica-options.ts';
+import { Replica, type ReplicaHooks } from './replica/replica.ts';
 import { Ticker } from './replica/ticker.ts';
 import { type Timing, timing } from './replica/timing.ts';
 import { idText } from './reports/id-text.ts';
@@ -40,7 +35,11 @@ import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
 import { waitsFor } from './reports/waits-for.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
+import type { SnapshotExchange } from './snapshots/exchange.ts';
+import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
+import { SnapshotSender } from './snapshots/snapshot-sender.ts';
 import { TransactionGate } from './transactions/gate.ts';
+import { VolatileCaches } from './volatile/caches.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import { Watchers } from './watchers.ts';
 import { NodeSession } from './writes/node-session.ts';
@@ -52,21 +51,24 @@ const LOOK_MS = 500;
 export class Node implements NodeParts {
   readonly options: NodeOptions;
   readonly timing: Timing;
+  readonly self: ReplicaId;
   readonly replica: Replica;
   readonly session: NodeSession = new NodeSession(this);
   readonly peers: PeerDirectory;
   readonly lag: LagMeter = new LagMeter();
   readonly arrival: Arrival = new Arrival();
   readonly checkpointer: Checkpointer;
-  readonly operators: Operators;
+  readonly admin: Admin = new Admin(this);
   readonly features: FeatureLevels = new FeatureLevels(this);
   #membership: MembershipManager | null = null;
   readonly requests: PeerRequests;
-  company: Company | null = null;
+  company: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
   volatile: VolatilePart | null = null;
   readonly backups: BackupPart | undefined;
   readonly memory: NodeMemory;
   readonly watchers: Watchers = new Watchers();
+  /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
+  readonly stopWatchers: Watchers = new Watchers();
   /** True while the storage holds no membership entry. */
   pristine: boolean;
   /** Set when this node was removed from the cluster. */
@@ -86,6 +88,7 @@ export class Node implements NodeParts {
   /** Why a connection was refused while there was no leader; '' when none was. */
   #refusal = '';
   #leader = 0;
+  #stopError: QuorliteError | null = null;
   readonly invitations: Invitations;
   readonly sleepers: Sleepers;
   readonly lostMajority: LostMajority;
@@ -93,9 +96,10 @@ export class Node implements NodeParts {
   constructor(options: NodeOptions) {
     this.options = options;
     this.timing = timing(options);
-    const { platform, storage, limits, logger } = options;
+    const { platform, storage, limits } = options;
     const recovered = recover({ ...options, timing: this.timing });
     const { identity } = recovered;
+    this.self = identity.replica;
     this.pristine = recovered.pristine;
     this.recovering = recovered.start.recovering;
     this.removedAt = removedBefore(recovered.start);
@@ -104,7 +108,6 @@ export class Node implements NodeParts {
       platform,
       limits,
       timing: this.timing,
-      logger,
       monitor: options.monitor,
       log: storage.log,
       stateMachine: recovered.stateMachine,
@@ -121,7 +124,6 @@ export class Node implements NodeParts {
     this.invitations = new Invitations(now, () => this.#updatePeers());
     this.sleepers = new Sleepers(this);
     this.lostMajority = new LostMajority(this);
-    this.operators = new Operators(this);
     this.checkpointer = new Checkpointer(this);
     this.joining = new Joining(this);
     this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
@@ -141,8 +143,26 @@ export class Node implements NodeParts {
     return this.memory.identity;
   }
 
-  get self(): ReplicaId {
-    return this.identity.replica;
+  lagMs(): number | null {
+    const { raft, stateMachine } = this.replica;
+    const now = this.options.platform.clock.monotonicMs();
+    if (raft.role === 'leader') {
+      const at = this.lag.confirmedAt(now, this.self, raft);
+      if (at === null) return null;
+      this.lag.known(at, raft.commit, stateMachine.applied.index);
+    }
+    return this.lag.lagMs(now);
+  }
+
+  leaderLagMs(): number | null {
+    const now = this.replica.clock.now();
+    const at = this.lag.confirmedAt(now, this.self, this.replica.raft);
+    return at === null ? null : now - at;
+  }
+
+  openVolatile(): VolatilePart {
+    if (this.#stopError !== null) throw this.#stopError;
+    return (this.volatile ??= new VolatileCaches(this));
   }
 
   get membership(): MembershipManager {
@@ -199,7 +219,13 @@ export class Node implements NodeParts {
   }
 
   #up(peer: Peer): void {
-    this.company ??= new Company(this);
+    if (this.company === null) {
+      const snapshots = {
+        sender: new SnapshotSender(this),
+        installer: new SnapshotInstaller(this),
+      };
+      this.company = { ...snapshots, traffic: new PeerTraffic(this, snapshots) };
+    }
     const { replica, node, recovering } = peer.hello;
     const known = this.peers.connected(replica) !== undefined;
     if (this.peers.up(peer)) {
@@ -245,20 +271,14 @@ export class Node implements NodeParts {
   #hooks(): ReplicaHooks {
     return {
       send: (message) => this.company?.traffic.send(message),
-      seed: () => {
-        const seed = new Uint8Array(SEED_BYTES);
-        this.options.platform.entropy.fill(seed);
-        return seed;
-      },
       forward: (leader, writes) => this.company?.traffic.forward(leader, writes) === true,
-      needsOwnEntry,
       openGate: () => new TransactionGate(this),
-      lagMs: () => nodeLag(this),
+      lagMs: this.lagMs.bind(this),
       history: () => idText(this.identity.cluster),
       isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',
       roleChanged: (state) => this.#roleChanged(state),
       membershipChanged: (membership, index) => this.#membershipChanged(membership, index),
-      applied: (index) => this.#applied(index),
+      applied: this.#applied.bind(this),
       snapshotWanted: (to) => this.company?.sender.start(to),
       removed: (index) => this.#removed(index),
       recovered: () => this.recovered(),
@@ -276,7 +296,7 @@ export class Node implements NodeParts {
     }
     if (state.leader !== 0) {
       this.#refusal = '';
-      this.operators.leaderKnown(state.leader);
+      this.admin.leaderKnown(state.leader);
       if (!this.options.mostlyReads) this.session.open();
     }
     this.watchers.changed();
@@ -303,8 +323,17 @@ export class Node implements NodeParts {
     this.watchers.changed();
   }
 
+  /** Dials all members, configured nodes and invited nodes, except hibernating learners. */
   #updatePeers(): void {
-    this.options.transport.setPeers(dialledPeers(this));
+    const { options } = this;
+    const urls = new Map<number, string>();
+    for (const { node, url } of this.replica.raft.membership.members) urls.set(node, url);
+    for (const [node, url] of options.nodes) urls.set(node, url);
+    for (const node of this.sleepers.numbers()) urls.delete(node);
+    for (const [node, url] of this.invitations.urls()) urls.set(node, url);
+    urls.delete(options.node);
+    const peers = [...urls].filter(([, url]) => url !== '').map(([node, url]) => ({ node, url }));
+    options.transport.setPeers(peers);
   }
 
   #applied(index: LogIndex): void {
@@ -397,15 +426,17 @@ export class Node implements NodeParts {
 
   /** Ends the clocks and the connections; whoever waits for something is answered. */
   #stopParts(error: QuorliteError): void {
+    this.#stopError = error;
     this.#ticker.stop();
     this.volatile?.stop(error);
     this.company?.sender.stop();
-    this.operators.stop(error);
+    this.admin.stop(error);
     this.checkpointer.stop(error);
     this.#membership?.stop(error);
     this.requests.stop(error);
     this.invitations.stop(error);
     this.options.transport.close();
+    this.stopWatchers.changed();
     this.watchers.changed();
   }
 }

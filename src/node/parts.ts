@@ -1,12 +1,13 @@
 /** A running node with all of its parts, as those see it that deal with most of them. `Node` is the one implementation. */
+import type { Admin } from './admin.ts';
 import type { FeatureLevels } from './members/feature-levels.ts';
 import type { Joining } from './members/joining.ts';
 import type { LostMajority } from './members/lost-majority.ts';
 import type { MembershipManager } from './members/membership-manager.ts';
 import type { Sleepers } from './members/sleepers.ts';
-import type { Operators } from './operators.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
+import type { VolatilePart } from './volatile/contract.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
 /** See the file's comment. */
@@ -16,7 +17,9 @@ export interface NodeParts extends ConnectedNode {
   readonly sleepers: Sleepers;
   readonly joining: Joining;
   readonly checkpointer: Checkpointer;
-  readonly operators: Operators;
+  readonly admin: Admin;
   readonly features: FeatureLevels;
   readonly membership: MembershipManager;
+  /** Returns the volatile caches, and starts them on first use. Throws if the node has stopped. */
+  openVolatile(): VolatilePart;
 }

@@ -2,9 +2,11 @@
 
 import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { DurableCaches } from '../modules/cache/state.ts';
+import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
+import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { STEP_CODE } from '../wire/operation.ts';
+import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type {
@@ -28,6 +30,7 @@ import type { NodeInside } from './inside.ts';
 import { Node } from './node.ts';
 import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
+import { NodeFeed } from './observers/feed.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import { CacheTouches } from './reads/cache-touches.ts';
 import { ModuleReads } from './reads/module-reads.ts';
@@ -36,7 +39,6 @@ import { readLogPage } from './reports/log-page.ts';
 import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
-import { isCrowdedOut, withOwnKey } from './transactions/crowded-commit.ts';
 import { operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
 import { codeOf } from './writes/proposals.ts';
@@ -70,6 +72,7 @@ class Service implements NodeService {
   #moduleReads: ModuleReads | null = null;
   /** Created by the first read of a durable cache. */
   #touches: CacheTouches | null = null;
+  #feed: FeedSource | null = null;
 
   constructor(node: Node) {
     this.#node = node;
@@ -114,7 +117,7 @@ class Service implements NodeService {
       if (node.shuttingDown) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
       if (node.removedAt !== null) throw removed();
       const code = codeOf(request);
-      if (code >= VOLATILE_CODES) return node.operators.volatile.write(request, done);
+      if (code >= VOLATILE_CODES) return node.openVolatile().write(request, done);
       this.#touches?.flush();
       const { session, key } = request;
       // A write that cannot be deduplicated on its own uses the node's session.
@@ -124,15 +127,26 @@ class Service implements NodeService {
       }
       const { proposals } = node.replica;
       const header = session
-        ? { session: session.id, sequence: session.sequence, acknowledged: session.acknowledged, key }
+        ? {
+            session: session.id,
+            sequence: session.sequence,
+            acknowledged: session.acknowledged,
+            key,
+          }
         : { session: 0, sequence: 0, acknowledged: 0, key };
       const write = proposals.submit(request, header, done);
       return () => proposals.abandon(write, aborted);
     } catch (thrown) {
-      const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
-      if (isFirstTry && isPremature(this.#node, error)) return this.#writeWhenFresh(request, done);
-      if (isCrowdedOut(request, error))
-        return this.write(withOwnKey(request, this.#node.options.platform.entropy), done, false);
+      const error = node.features.explain(asQuorliteError(thrown, 'not-applied'));
+      if (isFirstTry && isPremature(node, error)) return this.#writeWhenFresh(request, done);
+      const usesNodeSession = !request.session && !request.key;
+      if (usesNodeSession && error.code === 'OVERLOADED' && codeOf(request) === COMMIT_CODE) {
+        // Writes that wait for this commit's lock can fill the session's window, so deduplicate it by a key instead.
+        const { entropy } = node.options.platform;
+        const key = `${randomId(entropy)} ${randomId(entropy)}`;
+        const hash = new Uint8Array(KEY_HASH_BYTES);
+        return this.write({ ...request, key: { scope: '', key, hash } }, done, false);
+      }
       done({ ok: false, index: 0, error });
       return () => {};
     }
@@ -170,7 +184,7 @@ class Service implements NodeService {
     if (!request.call) return reads.query(request, done);
     let moduleReads: ModuleReads;
     try {
-      if (isVolatile(request.sql)) return this.#node.operators.volatile.query(request, done);
+      if (isVolatile(request.sql)) return this.#node.openVolatile().query(request, done);
       moduleReads = this.#readsOfModules();
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
@@ -279,7 +293,7 @@ class Service implements NodeService {
   }
 
   feed(): FeedSource {
-    return this.#node.operators.feed;
+    return (this.#feed ??= new NodeFeed(this.#node));
   }
 
   settings(): { readonly [name: string]: number } {
@@ -287,7 +301,7 @@ class Service implements NodeService {
   }
 
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
-    this.#node.operators.run(request, timeoutMs, done);
+    this.#node.admin.run(request, this.#node.now() + timeoutMs, done);
   }
 
   checkpoint(done: Callback<{ index: number; bytes: number }>, timeoutMs?: number): void {

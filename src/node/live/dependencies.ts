@@ -1,6 +1,7 @@
 /**
- * Which tables a query depends on, and whether it also depends on the clock or on chance. Both are read from the program that SQLite
- * compiles it to; where that does not tell, the query depends on every write.
+ * Finds the tables that a query depends on, and whether it also depends on the clock or on
+ * randomness, from its compiled SQLite program. If the program is inconclusive, the query depends
+ * on every write.
  */
 
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
@@ -11,48 +12,50 @@ import { contentTableOf, ownerOfShadow } from '../../wire/full-text.ts';
 import type { Rows } from '../../wire/live.ts';
 import type { QueryRequest } from '../contract.ts';
 
-/** A statement with its parameters, and the bounds of whoever asks. */
+/** A statement with its parameters and the caller's limits. */
 export type Query = Pick<ReadRequest, 'sql' | 'params'> &
   Pick<QueryRequest, 'scope' | 'deadlineMs' | 'maxRows' | 'maxBytes'>;
 
-/** What a query depends on, for as long as the schema stays. */
+/** The dependencies of a query. Valid until the schema changes. */
 export interface Sources {
-  /** Lower case; '' is the schema, null every write. */
+  /** Lower-case names. '' means the schema, and null means every write. */
   readonly tables: readonly (string | null)[];
-  /** The same tables may give other rows. */
+  /** The result may change even if the tables do not. */
   readonly isVolatile: boolean;
 }
 
-/** Texts whose sources are kept, and their greatest length. */
-const KEPT_TEXTS = 1024;
-const KEPT_UNITS = 16_384;
+/** Size of the cache of sources, and the longest SQL string that it holds. */
+const MAX_CACHED_QUERIES = 1024;
+const MAX_CACHED_SQL_LENGTH = 16_384;
 const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity };
 const UNKNOWN: Sources = { tables: [null], isVolatile: true };
-/** Every function of dates counts: its 'now' may come from a parameter or from a row. */
+/** All date functions count, because 'now' may come from a parameter or a row. */
 const VOLATILE =
   /^(random|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
 const SCHEMA =
   "SELECT rootpage, tbl_name, iif(rootpage, '', sql) FROM sqlite_schema WHERE type IN ('table', 'index')";
 
-/** Index of the last entry that may have changed a source; one that is being applied counts already. */
+/**
+ * Index of the last entry that may have changed a table, including an entry that is being applied.
+ */
 export function changedAt(machine: StateMachine, table: string | null): LogIndex {
   return table === null ? machine.applied.index : machine.tableChangedAt(table);
 }
 
-/** Whether a read of now may see another state of the source than one at `index`. */
+/** Whether a table may have changed since `index`. */
 export function hasChanged(machine: StateMachine, table: string | null, index: LogIndex): boolean {
   return machine.applied.index > index && changedAt(machine, table) > index;
 }
 
-/** Sources of queries under one schema. */
+/** Computes and caches the sources of queries for one version of the schema. */
 export class Dependencies {
   readonly #machine: StateMachine;
   readonly #index: LogIndex;
-  /** Tables by their root pages and those of their indexes. */
+  /** Table names by the root pages of the tables and their indexes. */
   readonly #byPage = new Map<unknown, string>([[1, '']]);
-  /** How virtual tables were created. */
+  /** The CREATE statement of each virtual table. */
   readonly #virtual = new Map<string, string>();
-  readonly #known = new Map<string, Sources>();
+  readonly #cache = new Map<string, Sources>();
 
   constructor(machine: StateMachine) {
     this.#machine = machine;
@@ -64,14 +67,14 @@ export class Dependencies {
     }
   }
 
-  /** Whether this is still the schema of `machine`. */
+  /** Whether `machine` still has this schema. */
   holdFor(machine: StateMachine): boolean {
     return machine === this.#machine && !hasChanged(machine, '', this.#index);
   }
 
-  /** Throws what is worth another try; what is wrong with a query is told when it runs. */
+  /** Throws only retryable errors. An invalid query reports its error when it runs. */
   of(query: Query): Sources {
-    let sources = this.#known.get(query.sql);
+    let sources = this.#cache.get(query.sql);
     if (sources) return sources;
     try {
       const tables = new Set<string | null>(['']);
@@ -81,8 +84,8 @@ export class Dependencies {
       if ((error as QuorliteError).retryable) throw error;
       return UNKNOWN;
     }
-    if (this.#known.size >= KEPT_TEXTS) this.#known.clear();
-    if (query.sql.length <= KEPT_UNITS) this.#known.set(query.sql, sources);
+    if (this.#cache.size >= MAX_CACHED_QUERIES) this.#cache.clear();
+    if (query.sql.length <= MAX_CACHED_SQL_LENGTH) this.#cache.set(query.sql, sources);
     return sources;
   }
 
@@ -95,7 +98,7 @@ export class Dependencies {
       else if (opcode === 'VOpen') virtual.add(operand);
       else if (opcode === 'OpenRead' || opcode === 'ReopenIdx') this.#addPage(page, tables);
     }
-    // A program names virtual tables by their addresses.
+    // The program identifies virtual tables only by address.
     for (const name of virtual.size > 0 ? this.#machine.tablesRead(query.sql) : []) {
       if (!this.#virtual.has(name) && !/^jsonb?_(each|tree)$/.test(name)) continue;
       const opened = this.#program({ sql: selectAllOf(name) }).find((row) => row[1] === 'VOpen');
@@ -109,7 +112,7 @@ export class Dependencies {
 
   #addPage(page: unknown, tables: Set<string | null>): void {
     const name = this.#byPage.get(page);
-    // No statement names such tables when they are written.
+    // Writes to these tables are not tracked by name.
     const isHidden =
       name === undefined ||
       /^(sqlite|quorlite)_/.test(name) ||

@@ -1,13 +1,13 @@
-/** What reads of modules, live queries and cached ones need of the node or observer around them. */
+/** The dependencies that module reads, live queries and cached queries share. */
 import type { Platform } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ReadGate } from '../reads/read-gate.ts';
 import type { Watchers } from '../watchers.ts';
 
-/** See the file's comment. */
+/** Supplied by a node or an observer. */
 export interface QueryHost {
   readonly gate: Pick<ReadGate, 'whenFresh' | 'query' | 'lagNow' | 'host' | 'live'>;
-  /** Told whenever an entry was applied. */
+  /** Notified after each applied entry. */
   readonly watchers: Watchers;
   readonly platform: Platform;
   stateMachine(): StateMachine;

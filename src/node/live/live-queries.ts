@@ -1,6 +1,6 @@
 /**
- * Which live queries a node keeps, and which of them a batch of writes concerns; `limits.ts` has the bounds. A batch costs one look
- * at each table that is watched, however many queries read it.
+ * The registry of a node's live queries. After a batch of writes it checks each watched table once,
+ * however many queries read it. The bounds are in `limits.ts`.
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -23,38 +23,40 @@ import {
 } from './limits.ts';
 import { type Follower, type LiveHost, LiveQuery } from './live-query.ts';
 
-/** All live queries together get the share of one client. */
+/** All live queries together are scheduled as one client. */
 const CLIENT: ReadClient = { bufferedBytes: 0 };
 
-/** See the file's comment. */
 export class LiveQueries implements LiveHost {
   readonly platform: Platform;
   readonly stateMachine: () => StateMachine;
-  readonly #host: QueryHost;
+  readonly #deps: QueryHost;
   readonly #sourcesOf: (query: Query) => Sources;
   readonly #runs: ListenerTurns;
   readonly #answers: ListenerTurns;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byTable = new Map<string | null, Set<LiveQuery>>();
-  /** The beginning of the names of versions. */
+  /** Random prefix of version names. */
   readonly #name: string;
   #versions = 0;
   #unwatch: (() => void) | null = null;
   #sweeper: TimerHandle | null = null;
 
-  constructor(host: QueryHost, sourcesOf: (query: Query) => Sources) {
-    this.platform = host.platform;
-    this.stateMachine = host.stateMachine;
-    this.#host = host;
+  constructor(deps: QueryHost, sourcesOf: (query: Query) => Sources) {
+    this.platform = deps.platform;
+    this.stateMachine = deps.stateMachine;
+    this.#deps = deps;
     this.#sourcesOf = sourcesOf;
-    this.#runs = new ListenerTurns(host.platform.timers);
-    this.#answers = new ListenerTurns(host.platform.timers);
+    this.#runs = new ListenerTurns(deps.platform.timers);
+    this.#answers = new ListenerTurns(deps.platform.timers);
     const name = new Uint8Array(8);
-    host.platform.entropy.fill(name);
+    deps.platform.entropy.fill(name);
     this.#name = hexOf(name);
   }
 
-  /** Lets somebody wait for news of the query that `key` stands for. Returns how to give up. Throws `OVERLOADED`. */
+  /**
+   * Subscribes to the next result of the query identified by `key`. Returns a cancel function.
+   * Throws `OVERLOADED`.
+   */
   follow(key: string, query: Query, follower: Follower): () => void {
     const live = this.#queries.get(key) ?? this.#open(key, query);
     let isWanted = true;
@@ -69,7 +71,6 @@ export class LiveQueries implements LiveHost {
     };
   }
 
-  /** Nobody waits any more. */
   close(error: QuorliteError): void {
     for (const live of this.#queries.values()) this.drop(live, error);
   }
@@ -89,7 +90,7 @@ export class LiveQueries implements LiveHost {
   }
 
   read(query: Query, done: Callback<QueryResult>): () => void {
-    const { gate } = this.#host;
+    const { gate } = this.#deps;
     const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.host.limits;
     const maxRows = Math.min(maxReadRows, LIVE_ROWS, query.maxRows ?? Infinity);
     const maxBytes = Math.min(maxReadBytes, LIVE_BYTES, query.maxBytes ?? Infinity);
@@ -106,19 +107,19 @@ export class LiveQueries implements LiveHost {
   }
 
   resized(live: LiveQuery, by: number): void {
-    this.#host.gate.live.bytes += by;
-    this.#makeRoom(0, 0, live);
+    this.#deps.gate.live.bytes += by;
+    this.#evictUntilFits(0, 0, live);
   }
 
   tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void {
     const answered = (): void =>
-      follower.done(null, { ...answer, index, lagMs: this.#host.gate.lagNow() });
+      follower.done(null, { ...answer, index, lagMs: this.#deps.gate.lagNow() });
     this.#answers.take(answered, 1 + rows / TOLD_ROWS + memoryOf(answer.rows) / TOLD_BYTES);
   }
 
   drop(live: LiveQuery, error?: QuorliteError): void {
     if (this.#queries.get(live.key) !== live) return;
-    const counts = this.#host.gate.live;
+    const counts = this.#deps.gate.live;
     this.#queries.delete(live.key);
     this.#unlist(live);
     counts.bytes -= live.versions.bytes + 2 * live.key.length;
@@ -131,8 +132,8 @@ export class LiveQueries implements LiveHost {
   }
 
   #open(key: string, query: Query): LiveQuery {
-    const counts = this.#host.gate.live;
-    this.#makeRoom(1, 2 * key.length);
+    const counts = this.#deps.gate.live;
+    this.#evictUntilFits(1, 2 * key.length);
     const live = new LiveQuery(this, key, query);
     this.#queries.set(key, live);
     counts.bytes += 2 * key.length;
@@ -143,12 +144,15 @@ export class LiveQueries implements LiveHost {
     return live;
   }
 
-  /** Looks once for all entries that are applied in one turn. Returns how to stop. */
+  /**
+   * Checks the watched tables once per event-loop tick in which entries were applied. Returns a
+   * function that stops it.
+   */
   #watchTables(): () => void {
     let known = this.stateMachine();
     let since = known.applied.index;
     let isDue = false;
-    const look = (): void => {
+    const check = (): void => {
       const machine = this.stateMachine();
       isDue = false;
       for (const [table, queries] of this.#byTable) {
@@ -158,8 +162,8 @@ export class LiveQueries implements LiveHost {
       known = machine;
       since = machine.applied.index;
     };
-    return this.#host.watchers.watch(() => {
-      if (!isDue) this.platform.timers.soon(look);
+    return this.#deps.watchers.watch(() => {
+      if (!isDue) this.platform.timers.soon(check);
       isDue = true;
     });
   }
@@ -171,14 +175,14 @@ export class LiveQueries implements LiveHost {
     }
   }
 
-  /** Forgets queries that nobody waits for until so many more fit. */
-  #makeRoom(queries: number, bytes: number, kept?: LiveQuery): void {
-    const counts = this.#host.gate.live;
+  /** Evicts queries without subscribers until `queries` more queries and `bytes` more bytes fit. */
+  #evictUntilFits(queries: number, bytes: number, spared?: LiveQuery): void {
+    const counts = this.#deps.gate.live;
     const fits = (): boolean =>
       counts.queries + queries <= NODE_QUERIES && counts.bytes + bytes <= NODE_BYTES;
     if (fits()) return;
     for (const live of this.#queries.values()) {
-      if (live !== kept && !live.isFollowed) this.drop(live);
+      if (live !== spared && !live.isFollowed) this.drop(live);
       if (fits()) return;
     }
     throw full();

@@ -1,6 +1,7 @@
 /**
- * When a live query runs again: when somebody waits for it and a table that it reads has changed. It runs once at a time, for all who
- * follow it; whoever is slow does not wait, costs nothing, and gets the newest rows when it asks again.
+ * One live query. It reruns when it has a waiting subscriber and one of its tables has changed, and
+ * all subscribers share that run. A slow subscriber costs nothing: it gets the newest rows when it
+ * polls again.
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -14,55 +15,54 @@ import { hasChanged, type Query, type Sources } from './dependencies.ts';
 import { QUICK_MS, REST_MS } from './limits.ts';
 import { Versions } from './versions.ts';
 
-/** Somebody who asks for news. */
+/** A subscriber's request for the next result. */
 export interface Follower {
-  /** What it has, '' for nothing. */
+  /** The version that the subscriber has, or '' for none. */
   readonly version: string;
   readonly waitMs: number;
   readonly timeoutMs: number;
   readonly done: Callback<QueryResult>;
 }
 
-/** What a live query needs of those who keep it. */
+/** Implemented by `LiveQueries`. A separate interface avoids an import cycle. */
 export interface LiveHost {
   readonly platform: Platform;
   stateMachine(): StateMachine;
-  /** Runs a job, one in each turn of the loop, so that writes pass between them. */
+  /** Runs one job per event-loop tick, so that writes can run in between. */
   inTurn(job: () => void): void;
-  /** Finds the query's sources, and calls its `step` from now on when one changes. */
+  /** Finds the query's sources, and calls its `step` whenever one of them changes. */
   watch(live: LiveQuery): Sources;
-  /** Runs the statement on what is applied here. Returns how to give up. */
+  /** Runs the statement on the local state. Returns a cancel function. */
   read(query: Query, done: Callback<QueryResult>): () => void;
-  /** A name that no other version has, on any node. */
+  /** Returns a version name that is unique across all nodes. */
   nameVersion(): string;
-  /** The result takes more or less memory. Throws `OVERLOADED`. */
+  /** Accounts for a change in the result's memory. Throws `OVERLOADED`. */
   resized(live: LiveQuery, by: number): void;
-  /** Answers a follower, which then has `rows` rows to deal with. */
+  /** Responds to a subscriber, whose complete result then has `rows` rows. */
   tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void;
-  /** Ends the query and forgets it. */
+  /** Closes the query and unregisters it. */
   drop(live: LiveQuery, error: QuorliteError): void;
 }
 
-/** See the file's comment. */
 export class LiveQuery {
   readonly key: string;
   readonly query: Query;
   readonly versions: Versions = new Versions();
   sources: Sources = { tables: [], isVolatile: false };
-  /** Somebody has asked since this was last cleared. */
+  /** A subscriber has polled since the last idle sweep. */
   wasAsked = true;
-  readonly #host: LiveHost;
+  readonly #registry: LiveHost;
   readonly #followers = new Map<Follower, TimerHandle>();
-  /** The state that the rows were read from, and its index; null when they must be read again. */
+  /** The state machine and index that the rows were read from. Null forces a rerun. */
   #machine: StateMachine | null = null;
   #index: LogIndex = 0;
-  /** `busy`: it waits for its turn, runs, or rests. */
+  /** `busy` means queued, running or pausing. */
   #state: 'still' | 'busy' | 'ended' = 'still';
-  #resting: TimerHandle | null = null;
+  #pauseTimer: TimerHandle | null = null;
   #stop = (): void => {};
 
-  constructor(host: LiveHost, key: string, query: Query) {
-    this.#host = host;
+  constructor(registry: LiveHost, key: string, query: Query) {
+    this.#registry = registry;
     this.key = key;
     this.query = query;
   }
@@ -71,13 +71,14 @@ export class LiveQuery {
     return this.#followers.size > 0;
   }
 
-  /** Answers when the rows are others than the follower has, or when it has waited in vain. */
+  /** Responds when the result differs from the subscriber's version, or when its wait times out. */
   add(follower: Follower): void {
     const { version, waitMs, timeoutMs } = follower;
     const isKnown = this.versions.has(version);
-    const timer = this.#host.platform.timers.after(isKnown ? waitMs : timeoutMs, () => {
+    const timer = this.#registry.platform.timers.after(isKnown ? waitMs : timeoutMs, () => {
       this.remove(follower);
-      if (isKnown) this.#host.tell(follower, withHead(JSON.stringify({ version })), this.#index, 0);
+      if (isKnown)
+        this.#registry.tell(follower, withHead(JSON.stringify({ version })), this.#index, 0);
       else
         follower.done(
           new QuorliteError('TIMEOUT', 'timed out waiting for the result of the live query'),
@@ -85,39 +86,39 @@ export class LiveQuery {
         );
     });
     this.#followers.set(follower, timer);
-    // A newcomer must not be told an old time.
+    // A new subscriber must not get a cached value of the clock.
     if (version === '' && this.sources.isVolatile) this.#machine = null;
     this.step([follower]);
   }
 
   remove(follower: Follower): void {
     const timer = this.#followers.get(follower);
-    if (timer !== undefined) this.#host.platform.timers.cancel(timer);
+    if (timer !== undefined) this.#registry.platform.timers.cancel(timer);
     this.#followers.delete(follower);
     this.wasAsked = true;
   }
 
-  /** Answers `followers` where the rows are those of now; else sees to it that they are read again. */
+  /** Responds to `followers` if the result is current, and otherwise schedules a rerun. */
   step(followers: Iterable<Follower> = this.#followers.keys()): void {
     if (!this.isFollowed || this.#state !== 'still') return;
-    const machine = this.#host.stateMachine();
+    const machine = this.#registry.stateMachine();
     const isOld =
       machine !== this.#machine ||
       this.sources.tables.some((table) => hasChanged(machine, table, this.#index));
     if (isOld) {
       this.#state = 'busy';
-      this.#host.inTurn(() => this.#attempt(() => this.#run()));
+      this.#registry.inTurn(() => this.#attempt(() => this.#run()));
     } else {
       this.#index = machine.applied.index;
       this.#answer(followers);
     }
   }
 
-  /** Tells its followers, if it has any, why it is over. */
+  /** Fails the remaining subscribers with `error`. */
   end(error: QuorliteError | null = null): void {
     this.#state = 'ended';
     this.#stop();
-    if (this.#resting !== null) this.#host.platform.timers.cancel(this.#resting);
+    if (this.#pauseTimer !== null) this.#registry.platform.timers.cancel(this.#pauseTimer);
     for (const follower of this.#followers.keys()) {
       this.remove(follower);
       follower.done(error, null);
@@ -125,26 +126,26 @@ export class LiveQuery {
   }
 
   #run(): void {
-    const host = this.#host;
-    const begun = host.platform.clock.monotonicMs();
-    const machine = host.stateMachine();
+    const registry = this.#registry;
+    const begun = registry.platform.clock.monotonicMs();
+    const machine = registry.stateMachine();
     const { index } = machine.applied;
-    // Who comes later may have seen a write that this run does not.
+    // A later subscriber may already have seen a write that this run misses.
     const early = new Set(this.#followers.keys());
-    this.sources = host.watch(this);
-    this.#stop = host.read(this.query, (error, result) => {
+    this.sources = registry.watch(this);
+    this.#stop = registry.read(this.query, (error, result) => {
       if (result === null) {
-        host.drop(this, error!);
+        registry.drop(this, error!);
         return;
       }
       const matching = matchRows(this.versions.comparable(result), result.rows);
-      inTurns(host.platform, matching, (failure, from) =>
+      inTurns(registry.platform, matching, (failure, from) =>
         this.#attempt(() => {
           if (!from) throw failure;
-          // A read that waited for its turn may have met another schema, with other sources.
+          // The schema may have changed while the read was queued, and the sources with it.
           this.#machine = hasChanged(machine, '', index) ? null : machine;
           this.#take(result, from, early);
-          this.#rest(host.platform.clock.monotonicMs() - begun);
+          this.#pause(registry.platform.clock.monotonicMs() - begun);
         }),
       );
     });
@@ -153,22 +154,22 @@ export class LiveQuery {
   #take(result: QueryResult, from: readonly number[], early: ReadonlySet<Follower>): void {
     const { versions } = this;
     const { bytes } = versions;
-    versions.add(this.#host.nameVersion(), result, from);
-    this.#host.resized(this, versions.bytes - bytes);
+    versions.add(this.#registry.nameVersion(), result, from);
+    this.#registry.resized(this, versions.bytes - bytes);
     this.#index = result.index;
     const all = [...this.#followers.keys()];
     this.#answer(all.filter((follower) => early.has(follower) || versions.has(follower.version)));
   }
 
-  #rest(tookMs: number): void {
-    const { timers } = this.#host.platform;
+  #pause(tookMs: number): void {
+    const { timers } = this.#registry.platform;
     const wake = (): void =>
       this.#attempt(() => {
-        this.#resting = null;
+        this.#pauseTimer = null;
         this.#state = 'still';
         this.step();
       });
-    if (tookMs > QUICK_MS) this.#resting = timers.after(Math.min(tookMs, REST_MS), wake);
+    if (tookMs > QUICK_MS) this.#pauseTimer = timers.after(Math.min(tookMs, REST_MS), wake);
     else wake();
   }
 
@@ -178,7 +179,7 @@ export class LiveQuery {
       if (follower.version === versions.newest) continue;
       this.remove(follower);
       const answer = versions.answerTo(follower.version);
-      this.#host.tell(follower, answer, this.#index, versions.table.rows.length);
+      this.#registry.tell(follower, answer, this.#index, versions.table.rows.length);
     }
   }
 
@@ -186,7 +187,7 @@ export class LiveQuery {
     try {
       if (this.#state !== 'ended') work();
     } catch (error) {
-      this.#host.drop(this, asQuorliteError(error, 'not-applied'));
+      this.#registry.drop(this, asQuorliteError(error, 'not-applied'));
     }
   }
 }

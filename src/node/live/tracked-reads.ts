@@ -1,4 +1,7 @@
-/** How a node answers live and cached queries, and when a client's cached rows are still those of now. */
+/**
+ * Serves live queries and cached queries, and checks whether a client's cached result is still
+ * current.
+ */
 import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
@@ -10,24 +13,23 @@ import { changedAt, Dependencies, type Query, type Sources } from './dependencie
 import type { QueryHost } from './host.ts';
 import { LiveQueries } from './live-queries.ts';
 
-/** The feature level from which every node answers them. */
+/** The first feature level at which all nodes support these reads. */
 const SINCE = 2;
 
-/** Reads whose tables are kept track of. */
 export class TrackedReads {
-  readonly #host: QueryHost;
+  readonly #deps: QueryHost;
   readonly #live: LiveQueries;
   #dependencies: Dependencies | null = null;
 
-  constructor(host: QueryHost) {
-    this.#host = host;
-    this.#live = new LiveQueries(host, (query) => this.#sourcesOf(query));
+  constructor(deps: QueryHost) {
+    this.#deps = deps;
+    this.#live = new LiveQueries(deps, (query) => this.#sourcesOf(query));
   }
 
-  /** Answers `LIVE` or `CACHED`, which the gate has let pass. Returns how to give up. */
+  /** Runs a `LIVE` or `CACHED` request that has passed the read gate. Returns a cancel function. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
-      if (this.#host.stateMachine().level < SINCE) {
+      if (this.#deps.stateMachine().level < SINCE) {
         const what = `${request.sql} needs ${releaseOf(SINCE)} on all nodes`;
         throw new QuorliteError('NOT_SUPPORTED', what);
       }
@@ -36,7 +38,7 @@ export class TrackedReads {
       if (request.sql === CACHED) return this.#cached(request, query, version, done);
       const { timeoutMs, scope, deadlineMs, maxRows, maxBytes } = request;
       const follower = { version, waitMs: Math.min(wait, timeoutMs), timeoutMs, done };
-      // Rows are shared only by those who may see the same.
+      // Only callers with the same scope and limits share a result.
       const bounds = { scope, deadlineMs, maxRows, maxBytes };
       const key = valuesText([sql, encoded, JSON.stringify(bounds)]);
       return this.#live.follow(key, { ...query, ...bounds }, follower);
@@ -56,7 +58,7 @@ export class TrackedReads {
     known: string,
     done: Callback<QueryResult>,
   ): () => void {
-    const { gate, stateMachine } = this.#host;
+    const { gate, stateMachine } = this.#deps;
     const sources = this.#sourcesOf(query);
     const version = this.#versionOf(sources);
     if (version !== '' && version === known) {
@@ -68,23 +70,28 @@ export class TrackedReads {
       return () => {};
     }
     return gate.query({ ...request, ...query, consistency: 'stale' }, (error, result) => {
-      // A read that took turns is of some moment between its beginning and now.
+      // A sliced read saw some state between its start and now, so the version holds only if it is
+      // unchanged.
       const head = version === this.#versionOf(sources) ? version : '';
       done(error, result && { ...result, ...withHead(head, result) });
     });
   }
 
-  /** Equal on all nodes where these sources give equal rows; '' when that cannot be said. */
+  /**
+   * A version that is equal on all nodes where these sources give equal rows, or '' if there is
+   * none.
+   */
   #versionOf({ tables, isVolatile }: Sources): string {
-    const machine = this.#host.stateMachine();
+    const machine = this.#deps.stateMachine();
     const { index, term } = machine.applied;
     const last = Math.max(...tables.map((table) => changedAt(machine, table)));
-    // With the term: a cluster that does not sync can lose the end of its log, and use those indexes again.
-    return isVolatile || last > index ? '' : `${this.#host.gate.host.history()}.${term}.${last}`;
+    // The term is included because a cluster without fsync can lose its log tail and reuse those
+    // indexes.
+    return isVolatile || last > index ? '' : `${this.#deps.gate.host.history()}.${term}.${last}`;
   }
 
   #sourcesOf(query: Query): Sources {
-    const machine = this.#host.stateMachine();
+    const machine = this.#deps.stateMachine();
     if (!this.#dependencies?.holdFor(machine)) this.#dependencies = new Dependencies(machine);
     return this.#dependencies.of(query);
   }

@@ -1,24 +1,29 @@
-/** Whether a node with an empty folder may restore a backup: only when it would otherwise found a cluster, as `founding.ts` has it. */
+/**
+ * Checks whether a cluster already exists. A node with an empty data directory may restore a backup
+ * only if it would otherwise bootstrap (see `bootstrap.ts`).
+ */
 import type { Peer } from '../../transport/contract.ts';
 import { type ExpendableOptions, strangerHello } from './expendable.ts';
 
-/** How often it says whom it waits for, milliseconds. */
+/** Interval for reporting which nodes have not responded. */
 const NOTICE_MS = 5000;
 
-/** Who asks. */
 export interface AnyMemberOptions extends Omit<ExpendableOptions, 'identity' | 'electionMs'> {
-  /** Numbers of the other nodes that have to answer, at least one. */
+  /** Ids of the other nodes that must respond; at least one. */
   readonly partners: readonly number[];
   waiting(reason: string): void;
 }
 
-/** `done` hears true as soon as a member of a cluster answers, false when all partners have answered and are empty, too. */
+/**
+ * Calls `done` with true as soon as a cluster member responds, or with false when all partners have
+ * responded and are pristine.
+ */
 export function askAnyMember(options: AnyMemberOptions, done: (isThere: boolean) => void): void {
   const { transport, nodes, platform } = options;
   const missing = new Set(options.partners);
   const hello = strangerHello(options);
   let refusal = '';
-  let isOver = false;
+  let isDone = false;
   let timer = platform.timers.after(NOTICE_MS, notice);
   function notice(): void {
     options.waiting(
@@ -26,10 +31,10 @@ export function askAnyMember(options: AnyMemberOptions, done: (isThere: boolean)
     );
     timer = platform.timers.after(NOTICE_MS, notice);
   }
-  function heard({ hello: { node, pristine } }: Peer): void {
+  function onHello({ hello: { node, pristine } }: Peer): void {
     missing.delete(node);
-    if (isOver || (pristine && missing.size > 0)) return;
-    isOver = true;
+    if (isDone || (pristine && missing.size > 0)) return;
+    isDone = true;
     platform.timers.cancel(timer);
     platform.timers.soon(() => {
       transport.close();
@@ -39,8 +44,8 @@ export function askAnyMember(options: AnyMemberOptions, done: (isThere: boolean)
   transport.start({
     hello: () => hello,
     admit: () => null,
-    up: heard,
-    changed: heard,
+    up: onHello,
+    changed: onHello,
     down: () => {},
     frame: () => {},
     refused: (url, reason) => {

@@ -1,8 +1,8 @@
 /**
- * How much memory for SQL a member must have, and with which limits a cluster of small nodes begins. The bounds of a
- * statement's memory are settings of the cluster, since they decide results; who cannot reserve the hard one would die
- * of a statement that others get through. So a cluster founded with such a node starts with lower bounds, and such a
- * node is not let into a cluster with higher.
+ * Memory requirements of the SQL engine. The memory limits of a statement affect its result, so
+ * they are cluster settings. A node that cannot reserve the hard limit would crash on a statement
+ * that others execute. A cluster bootstrapped with such a node therefore starts with lower limits,
+ * and a cluster with higher limits rejects it.
  */
 import { memoryMargin } from '../../../wasm/limits.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -12,15 +12,15 @@ import { QuorliteError } from '../../wire/error.ts';
 
 const MIB = 1024 * 1024;
 
-/** What a cluster's settings are at its founding, where they are not the defaults. */
 export interface MemorySettings {
   readonly softMemoryBytes: number;
   readonly hardMemoryBytes: number;
 }
 
 /**
- * Settings for a new cluster whose members can give `bounds` bytes (0: any number); null when the defaults fit. The soft
- * limit lies as far below as the two-limit rule asks. Throws `CONFIG_INVALID` when a bound is too small to work with.
+ * Settings for a new cluster whose members can provide `bounds` bytes each (0 is unlimited), or
+ * null if the defaults fit. The soft limit is below the hard one by the margin of the two-limit
+ * rule. Throws `CONFIG_INVALID` if a bound is too small.
  */
 export function foundingSettings(bounds: readonly number[]): MemorySettings | null {
   const bound = Math.min(...bounds.map((bytes) => (bytes === 0 ? Infinity : bytes)));
@@ -37,7 +37,10 @@ export function foundingSettings(bounds: readonly number[]): MemorySettings | nu
   return { softMemoryBytes, hardMemoryBytes: Math.floor(bound) };
 }
 
-/** Why a node that can give `bound` bytes (0: any number) cannot be a member under these settings, or null. */
+/**
+ * The reason why a node with `bound` bytes (0 is unlimited) cannot be a member under these
+ * settings, or null.
+ */
 export function memoryRefusal(
   node: number,
   bound: number,

@@ -1,12 +1,11 @@
 /**
- * Whether a node may set its damaged data aside, because the others are a majority without it, and how long they have
- * to show one. The member asks before it lets go of data that is damaged; it is no replica meanwhile: it has an id that
- * nobody counts, neither votes nor joins.
- *
- * Yes is: one leader, in one term, that at both ends of two election timeouts was connected to a majority of the voters
- * that leaves out this member. A leader that loses its majority steps down within one (rule P6), so a majority followed
- * it all the time, in both halves of a joint configuration; and it was elected by voters whose logs hold everything that
- * is committed.
+ * The auto-heal safety check: a member may discard its damaged data only if the others have a
+ * quorum without it. While it asks, the member uses a random replica id, and neither votes nor
+ * joins.
+ * The check passes if one leader, in one term, is connected to a majority of voters without this
+ * member at both ends of two election timeouts. A leader that loses its majority steps down within
+ * one timeout (rule P6). So a majority followed it throughout, in both halves of a joint
+ * configuration, and the voters that elected it hold all committed entries.
  */
 import { type Platform, randomId } from '../../platform/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
@@ -19,52 +18,54 @@ import { PROTOCOL } from '../peers/hello.ts';
 import { PeerRequests } from '../peers/requests.ts';
 import { idText } from '../reports/id-text.ts';
 
-/** How long one leader must have its majority, in election timeouts. */
-const STEADY = 2;
-/** How long the others have to show one, in election timeouts: they may be starting, too. */
-const PATIENCE = 20;
-/** How often they are asked within an election timeout. */
-const LOOKS = 4;
+/** Election timeouts for which one leader must keep its majority. */
+const STABLE_ELECTIONS = 2;
+/** Election timeouts to wait for such a leader. The other nodes may be starting, too. */
+const TIMEOUT_ELECTIONS = 20;
+/** Status requests per election timeout. */
+const POLLS_PER_ELECTION = 4;
 
-/** Who asks. */
 export interface ExpendableOptions {
   readonly node: number;
   readonly url: string;
-  /** Configured members: number → URL. */
+  /** URLs of the configured members, by node id. */
   readonly nodes: ReadonlyMap<number, string>;
   readonly engine: string;
   readonly electionMs: number;
-  /** Whose storage is damaged; null when even that is lost. */
+  /** The identity of the damaged storage, or null if that is lost too. */
   readonly identity: Identity | null;
   readonly platform: Platform;
-  /** Not started; closed at the end. */
+  /** Must not be started yet. It is closed when the check finishes. */
   readonly transport: Transport;
 }
 
-/** Asks the others; `done` hears null when they can do without this member's data, else why not. */
+/**
+ * Calls `done` with null if the others have a quorum without this member, and otherwise with the
+ * reason.
+ */
 export function askExpendable(
   options: ExpendableOptions,
   done: (refusal: string | null) => void,
 ): void {
-  new Question(options, done).ask();
+  new QuorumCheck(options, done).ask();
 }
 
-class Question {
+class QuorumCheck {
   readonly #options: ExpendableOptions;
   readonly #done: (refusal: string | null) => void;
   readonly #requests: PeerRequests;
   readonly #peers = new Map<number, Peer>();
   readonly #until: number;
-  /** Who leads with a majority, and since when. */
+  /** The leader that currently has a majority, and since when. */
   #steady: { readonly leader: number; readonly term: number; readonly since: number } | null = null;
   #refusal = '';
-  #answered = false;
+  #isDone = false;
 
   constructor(options: ExpendableOptions, done: (refusal: string | null) => void) {
     const { platform, transport, electionMs } = options;
     this.#options = options;
     this.#done = done;
-    this.#until = platform.clock.monotonicMs() + PATIENCE * electionMs;
+    this.#until = platform.clock.monotonicMs() + TIMEOUT_ELECTIONS * electionMs;
     this.#requests = new PeerRequests(
       (to, id, request) => transport.send(to, Lane.control, [requestFrame(id, request)]),
       () => platform.clock.monotonicMs(),
@@ -84,16 +85,16 @@ class Question {
         this.#peers.delete(replica);
         this.#requests.lost(replica);
       },
-      frame: ({ hello: { replica } }, _lane, bytes) => this.#answer(replica, bytes),
+      frame: ({ hello: { replica } }, _lane, bytes) => this.#onFrame(replica, bytes),
       refused: (url, reason) => {
         this.#refusal = `${url}: ${reason}`;
       },
     });
     transport.setPeers([...nodes].map(([node, url]) => ({ node, url })));
-    this.#look();
+    this.#poll();
   }
 
-  #answer(from: number, bytes: Uint8Array): void {
+  #onFrame(from: number, bytes: Uint8Array): void {
     try {
       const frame = readFrame(bytes);
       if (frame.kind === 'reply')
@@ -103,26 +104,26 @@ class Question {
     }
   }
 
-  #look(): void {
+  #poll(): void {
     const { platform, electionMs } = this.#options;
-    if (this.#answered) return;
+    if (this.#isDone) return;
     if (platform.clock.monotonicMs() >= this.#until) {
-      this.#end(this.#whyNot());
+      this.#end(this.#failureReason());
       return;
     }
     this.#requests.expire();
     for (const [replica, { hello }] of this.#peers) {
       if (hello.pristine) continue;
       this.#requests.ask(replica, { op: 'status' }, electionMs, (error, status) => {
-        if (error === null) this.#heard(status as ClusterStatus);
+        if (error === null) this.#onStatus(status as ClusterStatus);
       });
     }
-    platform.timers.after(electionMs / LOOKS, () => this.#look());
+    platform.timers.after(electionMs / POLLS_PER_ELECTION, () => this.#poll());
   }
 
   /** Only a leader knows whether it has a majority. */
-  #heard(status: ClusterStatus): void {
-    if (this.#answered || status.leader !== status.node) return;
+  #onStatus(status: ClusterStatus): void {
+    if (this.#isDone || status.leader !== status.node) return;
     const { node, identity, platform, electionMs } = this.#options;
     const foreign = identity !== null && identity.cluster !== 0;
     if (foreign && status.clusterId !== idText(identity.cluster)) {
@@ -138,10 +139,10 @@ class Question {
     if (!leadsWithout(status, node)) this.#steady = null;
     else if (this.#steady?.leader !== status.node || this.#steady.term !== status.term) {
       this.#steady = { leader: status.node, term: status.term, since: now };
-    } else if (now - this.#steady.since >= STEADY * electionMs) this.#end(null);
+    } else if (now - this.#steady.since >= STABLE_ELECTIONS * electionMs) this.#end(null);
   }
 
-  #whyNot(): string {
+  #failureReason(): string {
     const nodes = [...this.#peers.values()]
       .map(({ hello }) => hello)
       .filter((one) => !one.pristine);
@@ -156,13 +157,13 @@ class Question {
   }
 
   #end(refusal: string | null): void {
-    this.#answered = true;
+    this.#isDone = true;
     this.#options.transport.close();
     this.#done(refusal);
   }
 }
 
-/** A stranger that follows at most: nobody founds a cluster with it. */
+/** The hello of an unknown learner, so that no peer bootstraps a cluster with it. */
 export function strangerHello(options: Omit<ExpendableOptions, 'identity' | 'electionMs'>): Hello {
   const { node, url, nodes, engine, platform } = options;
   return {

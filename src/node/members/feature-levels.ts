@@ -1,7 +1,7 @@
 /**
- * When the feature level of a cluster rises, and which nodes are too old for it. The leader proposes a higher one when
- * every member, learners included, can apply it (`wire/feature-level.ts`). Who cannot apply the level of the cluster is
- * not let in any more (rule C8).
+ * Feature level upgrades. The leader proposes a higher level when every member, including learners,
+ * supports it (`wire/feature-level.ts`). A node that does not support the cluster's level is
+ * rejected (rule C8).
  */
 import type { Hello } from '../../transport/contract.ts';
 import { EntryKind, type LogIndex, makeEntry, type ReplicaId } from '../../wire/entry.ts';
@@ -17,14 +17,16 @@ import type { FeatureStatus } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import type { Sleepers } from './sleepers.ts';
 
-/** Levels that this node offers to apply: the newest may be held back, though not below what is in force. */
+/**
+ * The levels that this node advertises. The option `featureLevel` caps them, but not below the
+ * current level.
+ */
 export function ownLevels({ options, replica }: NodeInside): LevelRange {
   const [oldest, newest] = FEATURE_LEVELS;
   const held = Math.min(newest, options.featureLevel ?? newest);
   return [oldest, Math.max(held, replica.stateMachine.level)];
 }
 
-/** Levels that a peer can apply. */
 export function levelsOf({ levels = FIRST_LEVELS }: Hello): LevelRange {
   return levels;
 }
@@ -41,15 +43,14 @@ export function levelRefusal(
   return `NOT_SUPPORTED: the cluster has feature level ${level}, but node ${node} supports ${can}: ${fix}`;
 }
 
-/** The highest level that all of these can apply. */
+/** The highest level that all ranges support. */
 export function commonLevel(ranges: readonly LevelRange[]): number {
   return Math.min(...ranges.map(([, newest]) => newest));
 }
 
-/** Looks after the level of a running node's cluster. */
 export class FeatureLevels {
   readonly #node: NodeInside & { readonly sleepers: Sleepers };
-  /** The raise that was proposed last. */
+  /** The upgrade that was proposed last. */
   #proposed: { readonly term: number; readonly index: LogIndex; readonly level: number } | null =
     null;
 
@@ -57,7 +58,7 @@ export class FeatureLevels {
     this.#node = node;
   }
 
-  /** Proposes a raise that is due. Called on the leader, now and then. */
+  /** Proposes an upgrade if one is possible. Called periodically on the leader. */
   step(): void {
     const { raft } = this.#node.replica;
     if (!raft.ready) return;
@@ -71,7 +72,7 @@ export class FeatureLevels {
     this.#node.options.logger.info('raising feature level', { to: level, index: entry.index });
   }
 
-  /** Whoever comes in by a change that is not applied yet was not asked. */
+  /** A member added by an unapplied change has not been checked for the new level. */
   #isMembershipChanging(): boolean {
     const { raft, stateMachine } = this.#node.replica;
     const from = Math.max(raft.firstIndex, stateMachine.applied.index + 1);
@@ -79,7 +80,7 @@ export class FeatureLevels {
     return pending.some(({ kind }) => kind === EntryKind.membership);
   }
 
-  /** The level in force, or the one that is on its way: who is let in must be able to apply it. */
+  /** The current level, or the proposed one. A joining node must support it. */
   get coming(): number {
     const { raft, stateMachine } = this.#node.replica;
     const proposed = this.#proposed;
@@ -87,7 +88,7 @@ export class FeatureLevels {
     return isUnderWay ? proposed.level : stateMachine.level;
   }
 
-  /** What all members can apply; null while somebody is away of whom nobody knows. */
+  /** The highest level that all members support, or null if that is unknown for some member. */
   #common(): number | null {
     const ranges: LevelRange[] = [];
     for (const { replica } of this.#node.replica.raft.membership.members) {
@@ -105,14 +106,13 @@ export class FeatureLevels {
     return hello === undefined ? null : levelsOf(hello);
   }
 
-  /** An error that says which nodes are too old, where the feature level is the reason. */
+  /** Adds the nodes that block an upgrade to a `NOT_SUPPORTED` error. */
   explain(error: QuorliteError): QuorliteError {
     if (error.code !== 'NOT_SUPPORTED') return error;
     const { waiting } = this.status();
     return waiting === '' ? error : amendError(error, { message: `${error.message}: ${waiting}` });
   }
 
-  /** What operators are shown. */
   status(): FeatureStatus {
     const { replica, options } = this.#node;
     const { level } = replica.stateMachine;

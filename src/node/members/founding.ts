@@ -1,7 +1,7 @@
 /**
- * Whether a new node founds a cluster, waits for others, or joins one that is there (rule M14). A pristine node founds
- * only when every configured node has answered and is pristine too; the lowest number does it, with the durable promise
- * of all others. A node that meets a member of a cluster joins instead.
+ * Cluster bootstrap (rule M14). A pristine node bootstraps only if every configured node has
+ * responded and is pristine too. The node with the lowest id does it, after all others have stored
+ * a promise. A node that meets a cluster member joins instead.
  */
 import { randomId } from '../../platform/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
@@ -10,21 +10,20 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import type { NodeInside } from '../inside.ts';
 
-/** A promise must be given within this time, or it is asked for again. */
+/** Timeout of a promise request, after which it is repeated. */
 const PROMISE_MS = 2000;
 
-/** What a founder or promiser keeps in `Identity.promise`. */
+/** Stored in `Identity.promise` by the bootstrapping node and its partners. */
 export interface Promised {
   readonly cluster: number;
   readonly founder: ReplicaId;
 }
 
-/** The steps of a pristine node towards a cluster. */
 export class Founding {
   readonly #node: NodeInside;
-  /** All configured numbers, ascending. */
+  /** All configured node ids, ascending. */
   readonly #configured: readonly number[];
-  /** Numbers that must take part, ascending; fewer than configured with `--found-with`. */
+  /** The node ids that must take part, ascending. `--bootstrap-with` makes this a subset. */
   readonly #required: readonly number[];
   readonly #askJoin: () => void;
   readonly #begin: (cluster: number, members: readonly MemberInfo[]) => void;
@@ -32,7 +31,7 @@ export class Founding {
   /** Replicas that promised for the current attempt. */
   readonly #promised = new Set<ReplicaId>();
 
-  /** `begin` writes the first entry and starts to campaign. */
+  /** `begin` writes the first entries and starts an election. */
   constructor(
     node: NodeInside,
     askJoin: () => void,
@@ -46,7 +45,10 @@ export class Founding {
     this.#begin = begin;
   }
 
-  /** What the node waits for, for people. Who was refused by others is not told how to found without them. */
+  /**
+   * Describes what the node waits for. If peers `refused` it, the text does not suggest
+   * bootstrapping without them.
+   */
   waiting(refused: boolean): string {
     const { node, expectExisting, role } = this.#node.options;
     const required = this.#required;
@@ -71,7 +73,7 @@ export class Founding {
     return `waiting for node ${Math.min(...required)} to bootstrap the cluster`;
   }
 
-  /** Somebody who belongs to a cluster already. */
+  /** A peer that already belongs to a cluster. */
   #member(): Peer | undefined {
     return this.#node.peers.all().find((peer) => !peer.hello.pristine);
   }
@@ -84,7 +86,7 @@ export class Founding {
       .find((hello) => hello.pristine && hello.role === 'voter' && hello.nodes.join() !== mine);
   }
 
-  /** Does the next step; called on ticks and when peers come. */
+  /** Called on ticks and when a peer connects. */
   step(): void {
     const { node, expectExisting, role } = this.#node.options;
     if (this.#member()) {
@@ -96,7 +98,9 @@ export class Founding {
     if (partners) this.#ask(partners);
   }
 
-  /** The other required nodes, when all are here, pristine and of one mind; else null. */
+  /**
+   * The other required nodes if all are connected, pristine and configured alike; otherwise null.
+   */
   #partners(): Peer[] | null {
     const required = this.#required;
     if (this.#differing() && required.length === this.#configured.length) return null;
@@ -110,7 +114,9 @@ export class Founding {
     return partners;
   }
 
-  /** Stores the cluster id first, then asks for promises; after a crash the same id is asked for again. */
+  /**
+   * Stores the cluster id before requesting promises, so that the same id is used after a crash.
+   */
   #ask(partners: readonly Peer[]): void {
     const identity = this.#node.identity;
     let promise = readPromise(identity);
@@ -124,7 +130,7 @@ export class Founding {
     }
     const missing = partners.filter((peer) => !this.#promised.has(peer.hello.replica));
     if (missing.length === 0) {
-      this.#found(promise.cluster, partners);
+      this.#bootstrap(promise.cluster, partners);
       return;
     }
     if (this.#asking) return;
@@ -136,13 +142,14 @@ export class Founding {
         if (!error) this.#promised.add(peer.hello.replica);
         if (--open > 0) return;
         this.#asking = false;
-        // Who has not promised is asked again with the next tick: a refusal may come before `ask` returns.
+        // Missing promises are requested again on the next tick, because a refusal may arrive
+        // before `ask` returns.
         if (missing.every(({ hello }) => this.#promised.has(hello.replica))) this.step();
       });
     }
   }
 
-  #found(cluster: number, partners: readonly Peer[]): void {
+  #bootstrap(cluster: number, partners: readonly Peer[]): void {
     const { node, url } = this.#node.options;
     const self: MemberInfo = { replica: this.#node.identity.replica, node, url };
     const others = partners.map(({ hello }) => ({
@@ -153,7 +160,10 @@ export class Founding {
     this.#begin(cluster, [self, ...others]);
   }
 
-  /** A founder asks this pristine node for its promise. A later one replaces it: whoever asks has seen all nodes pristine. */
+  /**
+   * Stores this pristine node's promise. A later request may replace it, because its sender has
+   * seen all nodes pristine.
+   */
   promise(promised: Promised): boolean {
     const identity = this.#node.identity;
     return this.#node.memory.save({ ...identity, promise: JSON.stringify(promised) });
@@ -164,7 +174,6 @@ function ascending(a: number, b: number): number {
   return a - b;
 }
 
-/** The promise that an identity holds, or null. */
 export function readPromise(identity: Identity): Promised | null {
   return identity.promise === '' ? null : (JSON.parse(identity.promise) as Promised);
 }

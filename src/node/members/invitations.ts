@@ -1,20 +1,20 @@
-/** Dials a node that an operator adds, until it answers or time is over. */
+/** Dials a node that an operator is adding, until it responds or the request times out. */
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 
 interface Invitation {
-  /** The address named last. */
+  /** The address from the most recent request. */
   url: string;
   readonly guests: { readonly deadline: number; readonly done: Callback<ReplicaId> }[];
 }
 
-/** Open invitations, by number. */
+/** Pending invitations, by node id. */
 export class Invitations {
   readonly #open = new Map<number, Invitation>();
   readonly #now: () => number;
-  /** Tells that the set of nodes to dial changed. */
+  /** Called when the set of nodes to dial changes. */
   readonly #changed: () => void;
 
   constructor(now: () => number, changed: () => void) {
@@ -22,7 +22,7 @@ export class Invitations {
     this.#changed = changed;
   }
 
-  /** Dials `node` at `url`; whoever invited it before waits on. */
+  /** Dials `node` at `url`. Earlier invitations of the same node remain pending. */
   invite(node: number, url: string, timeoutMs: number, done: Callback<ReplicaId>): void {
     const guest = { done, deadline: this.#now() + timeoutMs };
     const invitation = this.#open.get(node);
@@ -35,7 +35,7 @@ export class Invitations {
     this.#changed();
   }
 
-  /** Whom to dial: number and URL. */
+  /** The nodes to dial. */
   urls(): [node: number, url: string][] {
     return [...this.#open].map(([node, { url }]) => [node, url]);
   }
@@ -50,8 +50,8 @@ export class Invitations {
   expire(): void {
     const now = this.#now();
     for (const [node, { url, guests }] of this.#open) {
-      const late = guests.filter(({ deadline }) => deadline <= now);
-      if (late.length === 0) continue;
+      const expired = guests.filter(({ deadline }) => deadline <= now);
+      if (expired.length === 0) continue;
       const left = guests.filter(({ deadline }) => deadline > now);
       if (left.length > 0) this.#open.set(node, { url, guests: left });
       else {
@@ -59,11 +59,11 @@ export class Invitations {
         this.#changed();
       }
       const error = new QuorliteError('TIMEOUT', `node ${node} did not respond at ${url}`);
-      for (const { done } of late) done(error, null);
+      for (const { done } of expired) done(error, null);
     }
   }
 
-  /** Answers everybody: the node stops. */
+  /** Fails all pending invitations. */
   stop(error: QuorliteError): void {
     const open = [...this.#open.values()];
     this.#open.clear();

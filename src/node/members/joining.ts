@@ -1,4 +1,7 @@
-/** How often a new node asks to be let in. It founds a cluster with the others, or asks a member. */
+/**
+ * Gets a new node into a cluster: it bootstraps one with its peers or asks a member to join, and
+ * then asks for promotion.
+ */
 import { LARGE_PAGE_COUNT } from '../../state-machine/settings.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
@@ -15,51 +18,48 @@ import { commonLevel, levelsOf, ownLevels } from './feature-levels.ts';
 import { Founding, type Promised } from './founding.ts';
 
 /**
- * Question or answer may be lost, so whoever wants to join asks again after so long, milliseconds; twice as long each
- * time, since catching up takes its time, up to `ASK_MAX_MS`. The leader joins equal questions.
+ * Timeout of a join request, after which it is repeated. It doubles up to `ASK_MAX_MS`, because
+ * catching up takes time. The leader merges duplicate requests.
  */
 const ASK_MS = 1000;
-/** The longest of these waits, milliseconds. */
 const ASK_MAX_MS = 8000;
 
-/** Founds, joins, and asks to be promoted. */
 export class Joining {
   readonly #node: ConnectedNode;
-  readonly #founding: Founding;
+  readonly #bootstrap: Founding;
   #asking = false;
-  /** Why the cluster does not let this node in; '' when it did not say. */
+  /** The reason why the cluster rejects this node, or ''. */
   #refusal = '';
-  /** Questions in a row that nobody answered. */
-  #unanswered = 0;
-  /** Questions that came to nothing. */
-  #inVain = 0;
-  /** The first entry is on its way to the disk. */
+  /** Consecutive requests that timed out. */
+  #timeouts = 0;
+  /** Requests that failed for any reason. */
+  #failures = 0;
+  /** The first entries are being written to the log. */
   #writing = false;
 
   constructor(node: ConnectedNode) {
     this.#node = node;
-    this.#founding = new Founding(
+    this.#bootstrap = new Founding(
       node,
       () => this.#askAnyone(),
-      (cluster, members) => this.#found(cluster, members),
+      (cluster, members) => this.#writeFirstEntries(cluster, members),
     );
   }
 
-  /** Does the next step, if one is to be done. */
   step(): void {
     const node = this.#node;
-    if (node.pristine) this.#founding.step();
+    if (node.pristine) this.#bootstrap.step();
     else if (this.#wantsPromotion()) this.#askAnyone();
   }
 
   waiting(refused: boolean): string {
-    const what = this.#founding.waiting(refused);
+    const what = this.#bootstrap.waiting(refused);
     return this.#refusal === '' ? what : `${what}; ${this.#refusal}`;
   }
 
-  /** Stores a founder's promise; false when that failed. */
+  /** Stores a bootstrap promise. Returns false if that failed. */
   promise(promised: Promised): boolean {
-    return this.#founding.promise(promised);
+    return this.#bootstrap.promise(promised);
   }
 
   #wantsPromotion(): boolean {
@@ -68,8 +68,11 @@ export class Joining {
     return options.role === 'voter' && outgoing.length === 0 && learners.includes(self);
   }
 
-  /** Writes the first entry; applying it makes this node a voter, which may then campaign (rule E6). */
-  #found(cluster: number, members: readonly MemberInfo[]): void {
+  /**
+   * Writes the first entries. Applying them makes this node a voter, which may then campaign (rule
+   * E6).
+   */
+  #writeFirstEntries(cluster: number, members: readonly MemberInfo[]): void {
     const node = this.#node;
     const { replica } = node;
     if (this.#writing || !node.pristine || replica.raft.lastIndex > 0) return;
@@ -95,8 +98,8 @@ export class Joining {
   }
 
   /**
-   * The members, the feature level when all of them can apply one above the first, and settings where theirs must not be
-   * the defaults: all or nothing is there after a crash.
+   * The membership, the feature level if all members support more than the first, and any
+   * non-default settings. They are written atomically.
    */
   #firstEntries(members: readonly MemberInfo[]): Entry[] {
     const { peers, self } = this.#node;
@@ -134,11 +137,14 @@ export class Joining {
     return stampEntry(record, 1, index, EntryKind.commands, 0);
   }
 
-  /** The nodes of one cluster in turn: one may have been removed, or be cut off from the leader. */
+  /**
+   * Rotates through the members of one cluster, because one may have been removed or be cut off
+   * from the leader.
+   */
   #askAnyone(): void {
     const known = this.#node.peers.all().filter(({ hello }) => !hello.pristine);
     const members = known.filter(({ hello }) => hello.cluster === known[0]!.hello.cluster);
-    const member = members[this.#inVain % members.length];
+    const member = members[this.#failures % members.length];
     if (member) this.#ask(member);
   }
 
@@ -155,23 +161,23 @@ export class Joining {
       voter: role === 'voter',
       levels: ownLevels(node),
     } as const;
-    node.requests.ask(hello.replica, request, this.#patienceMs(), (error) => {
+    node.requests.ask(hello.replica, request, this.#timeoutMs(), (error) => {
       this.#refusal = error?.code === 'NOT_READY' ? error.message : '';
-      // Only an operator changes that, who invites it.
+      // Only an operator can lift a refusal, by inviting the node, so retry slowly.
       if (this.#refusal === '') this.#asking = false;
       else node.options.platform.timers.after(ASK_MAX_MS, () => (this.#asking = false));
-      this.#unanswered = error?.code === 'TIMEOUT' ? this.#unanswered + 1 : 0;
+      this.#timeouts = error?.code === 'TIMEOUT' ? this.#timeouts + 1 : 0;
       if (!error) return;
-      this.#inVain++;
+      this.#failures++;
       logger.info('not joined yet', { code: error.code, reason: error.message });
     });
   }
 
-  /** How long to wait for an answer: jittered, so that nodes that start together do not ask together for ever. */
-  #patienceMs(): number {
+  /** The request timeout, with jitter so that nodes that start together do not stay in step. */
+  #timeoutMs(): number {
     const draw = new Uint8Array(1);
     this.#node.options.platform.entropy.fill(draw);
-    const ms = Math.min(ASK_MS * 2 ** this.#unanswered, ASK_MAX_MS);
+    const ms = Math.min(ASK_MS * 2 ** this.#timeouts, ASK_MAX_MS);
     return ms * (0.75 + draw[0]! / 512);
   }
 }

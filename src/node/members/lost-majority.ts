@@ -1,9 +1,9 @@
 /**
- * When replicas that lost writes in a crash stop waiting for a majority that lost none, and go on with what is left.
- * This is the last resort of the relaxed sync modes. A recovering replica waits for an entry that a quorum of whole
- * replicas commits without it. When a majority of the voters lost their boot at once, there is no such quorum and never
- * will be: they stop waiting, and the longest log among those that meet wins. That is the loss these modes document
- * (decision 0011). A whole replica has its chance first: nobody gives up before everybody had time to connect.
+ * Detects that a majority of voters lost unsynced writes: the last resort of the relaxed sync
+ * modes. A recovering replica normally waits for an entry that a quorum of intact replicas commits
+ * without it. If a majority crashed together, there will never be such a quorum. The replicas then
+ * stop waiting, and the longest log among them wins. This is the documented data loss of these
+ * modes (decision 0011). They first wait long enough for intact replicas to connect.
  */
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
@@ -11,23 +11,22 @@ import { onlyVoter } from '../../wire/membership.ts';
 import type { NodeInside } from '../inside.ts';
 
 /** Election timeouts without a leader before a majority counts as lost. */
-const PATIENCE = 2;
+const LEADERLESS_ELECTIONS = 2;
 
 /**
- * Election timeouts that a voter which lost nothing has to itself once the others vote: it asks for votes every one or
- * two, and not all of the others give up at the same moment.
+ * Election timeouts in which only intact voters campaign. They campaign every one or two, and the
+ * recovering replicas do not all give up at the same moment.
  */
-const SURVIVORS_TIMEOUTS = 4;
+const HEAD_START_ELECTIONS = 4;
 
-/** Notes who came back recovering, and tells when waiting is in vain. */
 export class LostMajority {
   readonly #node: NodeInside;
   /**
-   * Replicas that were recovering when they connected, and their numbers. One that gave up waiting meanwhile stays
-   * here: what it had lost, it has lost.
+   * Node ids of the replicas that were recovering when they connected. A replica that has since
+   * given up waiting stays listed, because its writes are still lost.
    */
   readonly #lost = new Map<ReplicaId, number>();
-  /** When a leader was last heard of, or this watch began. */
+  /** Time of the last message from a leader, or of startup. */
   #heardAt: number;
 
   constructor(node: NodeInside) {
@@ -36,14 +35,13 @@ export class LostMajority {
     this.#lost.set(node.self, node.options.node);
   }
 
-  /** A peer connected or said a fresh hello. */
+  /** A peer connected or refreshed its hello. */
   met({ recovering, replica, node }: Hello): void {
     if (recovering) this.#lost.set(replica, node);
-    // Whoever recovers while a leader is there recovered from a quorum.
+    // A replica that recovers while there is a leader has recovered from a quorum.
     else if (this.#silence() < this.#node.timing.electionMs) this.#lost.delete(replica);
   }
 
-  /** The leader said something. */
   heardLeader(): void {
     this.#heardAt = this.#node.now();
   }
@@ -53,18 +51,18 @@ export class LostMajority {
   }
 
   /**
-   * Election timeouts that a replica which gives up waits before it stands. A voter that lost nothing may hold what the others
-   * have lost, and then no other may lead; but it cannot win before they vote, and they vote only when they have given up. So
-   * it stands first, where it can be reached.
+   * Election timeouts that a replica waits before it campaigns, after giving up. An intact voter
+   * may hold the lost entries and should lead, but it cannot win until the others give up and vote.
+   * So a connected intact voter gets a head start.
    */
   patience(): number {
     const { replica, peers } = this.#node;
     const { voters } = replica.raft.membership;
     const survives = voters.some((id) => !this.#lost.has(id) && peers.connected(id) !== undefined);
-    return survives ? SURVIVORS_TIMEOUTS : 0;
+    return survives ? HEAD_START_ELECTIONS : 0;
   }
 
-  /** Whether this recovering replica waits in vain. */
+  /** Whether no quorum of intact replicas can exist, so that this replica should stop waiting. */
   inVain(): boolean {
     const { options, replica, timing } = this.#node;
     const { membership } = replica.raft;
@@ -83,13 +81,13 @@ export class LostMajority {
             ),
           );
     if (!gone) return false;
-    // The only voter has nobody to wait for.
+    // A sole voter need not wait.
     if (onlyVoter(membership) !== null) return true;
-    return this.#silence() >= PATIENCE * timing.electionMs;
+    return this.#silence() >= LEADERLESS_ELECTIONS * timing.electionMs;
   }
 }
 
-function noQuorumWithout(everybody: readonly number[], lost: readonly number[]): boolean {
-  const whole = everybody.filter((id) => !lost.includes(id)).length;
-  return everybody.length > 0 && whole * 2 <= everybody.length;
+function noQuorumWithout(voters: readonly number[], lost: readonly number[]): boolean {
+  const intact = voters.filter((id) => !lost.includes(id)).length;
+  return voters.length > 0 && intact * 2 <= voters.length;
 }

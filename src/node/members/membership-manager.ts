@@ -1,7 +1,7 @@
 /**
- * How far a new member must have caught up before it votes, and why one is refused that wants to join, come back or
- * leave. The leader carries out one change at a time: a newcomer learns first, is promoted when it has caught up, and
- * takes the place of a lost replica of the same number in one joint change (rules M1, M3, M6, M10).
+ * Membership changes on the leader, one at a time. A new node joins as a learner and is promoted
+ * when it has caught up. It replaces a lost replica with the same node id in one joint change
+ * (rules M1, M3, M6, M10).
  */
 import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
@@ -14,44 +14,44 @@ import {
   type MemberInfo,
   onlyVoter,
 } from '../../wire/membership.ts';
-import { cannotTake } from '../snapshots/cannot-take.ts';
+import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
 
 /** A learner this close to the commit index may be promoted. */
 const PROMOTION_GAP = 64;
-/** Why nothing could be proposed. */
 const BUSY = 'timed out waiting for another membership change';
 
 type Done = (error: QuorliteError | null) => void;
 
-/** Somebody who waits for a change. */
-interface Asker {
-  /** Of a join: the member is to vote. */
+/** A caller that waits for a change. */
+interface Waiter {
+  /** For a join: the member should become a voter. */
   readonly voter?: boolean;
-  /** Only a member is meant: one that is gone by its turn is not added again. */
+  /**
+   * Applies only to an existing member. One that was removed in the meantime is not added again.
+   */
   readonly isPromotion?: boolean;
-  /** Of a join: what the member has said that it can apply. */
+  /** For a join: the feature levels that the member supports. */
   readonly levels?: LevelRange | undefined;
-  /** By this node's monotonic clock: from then on nothing is proposed for it. */
+  /** Monotonic time after which nothing is proposed for this caller. */
   readonly deadline: number;
   readonly done: Done;
 }
 
-/** What is wanted of one replica, for as long as somebody waits for it. */
+/** The pending change of one replica. It exists while a caller waits for it. */
 interface Task {
   readonly member: MemberInfo;
-  askers: Asker[];
+  askers: Waiter[];
   /** The newest change that was proposed for it. */
   proposed?: MemberChange['type'];
 }
 
-/** Joins and removals in progress on the leader. */
 export class MembershipManager {
   readonly #node: ConnectedNode & { readonly features: FeatureLevels };
   readonly #joining = new Map<ReplicaId, Task>();
   readonly #removing = new Map<ReplicaId, Task>();
-  /** The entry behind the last joint membership; Infinity until it is appended. */
+  /** Index of the entry after the last joint membership; Infinity until it is appended. */
   #sealedAt: LogIndex = 0;
 
   constructor(node: ConnectedNode & { readonly features: FeatureLevels }) {
@@ -62,7 +62,7 @@ export class MembershipManager {
     return this.#node.replica.raft;
   }
 
-  /** Makes somebody who asks for it a voter or a learner, unless its number was taken out; `done` when it is one. */
+  /** Handles a node's own request to join, which fails if an operator removed its id. */
   letIn(
     member: MemberInfo,
     voter: boolean,
@@ -82,7 +82,7 @@ export class MembershipManager {
     done(new QuorliteError('NOT_READY', what));
   }
 
-  /** Makes `member` a voter or a learner; `done` when it is one. */
+  /** Makes `member` a voter or a learner. */
   join(
     member: MemberInfo,
     voter: boolean,
@@ -93,30 +93,29 @@ export class MembershipManager {
     this.#want(member, { voter, levels, deadline, done });
   }
 
-  /** Makes a member a voter. */
   promote(member: MemberInfo, deadline: number, done: Done): void {
     this.#want(member, { voter: true, isPromotion: true, deadline, done });
   }
 
-  #want(member: MemberInfo, asker: Asker): void {
+  #want(member: MemberInfo, waiter: Waiter): void {
     const refusal = this.#removing.has(member.replica)
       ? beingRemoved(member)
       : this.#refuseJoin(member);
     if (refusal) {
-      asker.done(refusal);
+      waiter.done(refusal);
       return;
     }
-    addAsker(this.#joining, member, asker);
+    addWaiter(this.#joining, member, waiter);
     this.step();
   }
 
-  /** Whether a replica is to become a member, or a voter, and has not caught up yet. */
+  /** Whether a join or promotion of this replica is pending. */
   awaits(replica: ReplicaId): boolean {
     return this.#joining.has(replica);
   }
 
   #refuseJoin({ node, replica }: MemberInfo): QuorliteError | null {
-    const holder = this.#holders(node).find((one) => one.replica !== replica && this.#lives(one));
+    const holder = this.#holders(node).find((one) => one.replica !== replica && this.#isLive(one));
     if (!holder) return null;
     return new QuorliteError(
       'CONFIG_INVALID',
@@ -124,17 +123,17 @@ export class MembershipManager {
     );
   }
 
-  /** What speaks against adding `node` at `url`: a live member that has one of the two, but not the other. */
+  /** Rejects adding `node` at `url` if a live member has the id or the URL, but not both. */
   refuseAddress(node: number, url: string): QuorliteError | null {
     for (const member of this.#raft.membership.members) {
-      if ((member.node === node) === (member.url === url) || !this.#lives(member)) continue;
+      if ((member.node === node) === (member.url === url) || !this.#isLive(member)) continue;
       const whose = `node ${member.node} is a member at ${member.url || 'another address'}`;
       return new QuorliteError('BAD_REQUEST', `${whose}: use another id and address`);
     }
     return null;
   }
 
-  #lives({ replica }: MemberInfo): boolean {
+  #isLive({ replica }: MemberInfo): boolean {
     return replica === this.#node.self || this.#node.peers.connected(replica) !== undefined;
   }
 
@@ -144,9 +143,9 @@ export class MembershipManager {
 
   /** Removes a member; the leader itself is removed by its successor (rule M8). */
   remove(node: number, deadline: number, done: Done): void {
-    // The replica that a newcomer is about to replace goes first.
+    // Prefer the lost replica to the new one that is about to replace it.
     const holders = this.#holders(node);
-    const holder = holders.find((one) => !this.#lives(one)) ?? holders[0];
+    const holder = holders.find((one) => !this.#isLive(one)) ?? holders[0];
     if (!holder) {
       done(new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`));
       return;
@@ -160,8 +159,8 @@ export class MembershipManager {
       this.#handOver(done);
       return;
     }
-    addAsker(this.#removing, holder, { deadline, done });
-    // Else it would be let in again as soon as it is out.
+    addWaiter(this.#removing, holder, { deadline, done });
+    // Otherwise it would rejoin as soon as it is removed.
     const joining = this.#joining.get(holder.replica);
     if (joining) end(this.#joining, joining, beingRemoved(holder));
     this.step();
@@ -181,7 +180,10 @@ export class MembershipManager {
     );
   }
 
-  /** Proposes the next change that is due and answers what is in force. Called on ticks and after changes. */
+  /**
+   * Completes finished tasks and proposes the next change. Called on ticks and after membership
+   * changes.
+   */
   step(): void {
     const raft = this.#raft;
     if (raft.role !== 'leader') {
@@ -207,8 +209,9 @@ export class MembershipManager {
   }
 
   /**
-   * Appends an entry behind a joint membership that was left: that it was is synced only with the next one, and who lost it
-   * waits for the votes of the old half (rule M15). False while the only voter would still need the one that was removed.
+   * Appends an empty entry after leaving a joint membership. The commit of the leave is synced only
+   * with the next entry, and a replica that lost it would wait for votes of the old half (rule
+   * M15). Returns false while a sole voter would still need the removed member.
    */
   #seal(raft: Raft): boolean {
     const { replica, self } = this.#node;
@@ -224,12 +227,15 @@ export class MembershipManager {
     return !isAlone || replica.stateMachine.applied.index >= this.#sealedAt;
   }
 
-  /** Asked until it is proposed: the level may rise while it waits (rule C8). */
-  #tooOld({ member, proposed }: Task, said: LevelRange | undefined): QuorliteError | undefined {
+  /** Checked until the change is proposed, because the level may rise in the meantime (rule C8). */
+  #tooOld(
+    { member, proposed }: Task,
+    advertised: LevelRange | undefined,
+  ): QuorliteError | undefined {
     if (proposed || known(this.#raft, member.replica)) return undefined;
     const { peers, features } = this.#node;
     const hello = peers.connected(member.replica)?.peer.hello;
-    const levels = hello ? levelsOf(hello) : said;
+    const levels = hello ? levelsOf(hello) : advertised;
     const refusal = levels && levelRefusal(features.coming, member.node, levels);
     return refusal ? new QuorliteError('NOT_SUPPORTED', refusal) : undefined;
   }
@@ -247,7 +253,7 @@ export class MembershipManager {
 
   #proposeNext(raft: Raft): void {
     for (const task of this.#removing.values()) {
-      // Whether all members can apply that a number is barred.
+      // Older feature levels cannot bar a node id from rejoining.
       const bars = this.#node.replica.stateMachine.level >= BARS_FROM_LEVEL;
       this.#propose(
         [{ type: 'remove', replica: task.member.replica, ...(bars && { bars }) }],
@@ -272,7 +278,7 @@ export class MembershipManager {
     if (task && typeof entry !== 'string') task.proposed = changes[0]!.type;
   }
 
-  /** A member that advertises another address than the one that is known: data about it, not its identity (rule M12). */
+  /** Updates a member that advertises a new URL. The URL is not part of its identity (rule M12). */
   #movedMember(raft: Raft): MemberChange[] | null {
     for (const member of raft.membership.members) {
       const url = this.#advertised(member.replica);
@@ -290,22 +296,23 @@ export class MembershipManager {
   }
 
   #changesFor(raft: Raft, { member, askers }: Task): MemberChange[] | null {
-    const voter = askers.some((asker) => asker.voter);
+    const voter = askers.some((waiter) => waiter.voter);
     const lost = this.#holders(member.node).filter((one) => one.replica !== member.replica);
     const removals = lost.map(({ replica }) => ({ type: 'remove', replica }) as const);
     const { voters } = raft.membership;
-    // Who shall vote replaces the lost replica when it is promoted; a learner that replaces a learner, at once.
+    // A future voter replaces the lost replica when it is promoted. A learner replaces a lost
+    // learner immediately.
     const replaces = !voter && lost.every(({ replica }) => !voters.includes(replica));
     if (!known(raft, member.replica)) {
       return [{ type: 'learner', member }, ...(replaces ? removals : [])];
     }
     if (!voter || !caughtUp(raft, member.replica)) return null;
-    // The lost one came back: its number is taken after all.
-    if (lost.some((one) => this.#lives(one))) return null;
+    // The lost replica is back, so its node id is in use after all.
+    if (lost.some((one) => this.#isLive(one))) return null;
     return [{ type: 'voter', member }, ...removals];
   }
 
-  /** Ends all tasks; whoever asked asks the next leader. */
+  /** Fails all tasks. Callers retry on the next leader. */
   stop(error: QuorliteError): void {
     for (const tasks of [this.#joining, this.#removing]) {
       for (const task of [...tasks.values()]) end(tasks, task, error);
@@ -313,29 +320,29 @@ export class MembershipManager {
   }
 }
 
-function addAsker(tasks: Map<ReplicaId, Task>, member: MemberInfo, asker: Asker): void {
+function addWaiter(tasks: Map<ReplicaId, Task>, member: MemberInfo, waiter: Waiter): void {
   const task = tasks.get(member.replica) ?? { member, askers: [] };
-  task.askers.push(asker);
+  task.askers.push(waiter);
   tasks.set(member.replica, task);
 }
 
-/** Answers those who wait for `task` and have a `verdict`; the task ends with the last of them. */
+/** Completes the callers that have a `verdict`, and deletes the task when none are left. */
 function answer(
   tasks: Map<ReplicaId, Task>,
   task: Task,
-  verdict: (asker: Asker) => QuorliteError | null | undefined,
+  verdict: (waiter: Waiter) => QuorliteError | null | undefined,
 ): void {
-  const judged = task.askers.map((asker) => [asker, verdict(asker)] as const);
-  task.askers = judged.filter(([, error]) => error === undefined).map(([asker]) => asker);
+  const judged = task.askers.map((waiter) => [waiter, verdict(waiter)] as const);
+  task.askers = judged.filter(([, error]) => error === undefined).map(([waiter]) => waiter);
   if (task.askers.length === 0) tasks.delete(task.member.replica);
   for (const [{ done }, error] of judged) if (error !== undefined) done(error);
 }
 
-/** Answers all with `error`; what was proposed may take effect all the same. */
+/** Fails all callers of a task. A change that was proposed may still take effect. */
 function end(tasks: Map<ReplicaId, Task>, task: Task, error: QuorliteError): void {
   const { code, message } = error;
-  const told = task.proposed ? new QuorliteError(code, message, { outcome: 'unknown' }) : error;
-  answer(tasks, task, () => told);
+  const reported = task.proposed ? new QuorliteError(code, message, { outcome: 'unknown' }) : error;
+  answer(tasks, task, () => reported);
 }
 
 function isMember(raft: Raft, replica: ReplicaId, mustVote = false): boolean {
@@ -363,7 +370,7 @@ function beingRemoved({ node }: MemberInfo): QuorliteError {
   return new QuorliteError('NOT_READY', `node ${node} is being removed from the cluster`);
 }
 
-/** `why` nothing was proposed, if that is so. */
+/** `why` is reported only if nothing was proposed. */
 function timedOut({ proposed }: Task, why: string): QuorliteError {
   if (!proposed)
     return new QuorliteError('TIMEOUT', `${why}; nothing was changed: retry the request`);

@@ -1,8 +1,8 @@
 /**
- * When a learner that sleeps is woken. An edge platform bills a node while it is in memory, so one that nobody asks
- * anything ends its connections, and whoever comes next starts it. What is committed meanwhile is gathered: the leader
- * wakes it once in the while that it named in its hello, and only when there is something new (decision 0017), or at
- * once when it shall vote. Nobody else dials it. One that is woken dials everybody itself.
+ * Tracks hibernating learners. Edge platforms bill a node while it is in memory, so an idle one
+ * closes its connections, and the next connection restarts it. The leader wakes it at most once per
+ * `wakeMs` from its hello, and only if there are new entries (decision 0017), or immediately to
+ * promote it. No other node dials it. Once awake, it dials all peers itself.
  */
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
@@ -10,15 +10,13 @@ import type { NodeInside } from '../inside.ts';
 
 type SleepersNode = NodeInside & { readonly membership: { awaits(replica: ReplicaId): boolean } };
 
-/** What is known of one that sleeps. */
 interface Sleeper {
   readonly hello: Hello;
-  /** When it may be woken. */
+  /** The earliest time to wake it. */
   readonly wakeAt: number;
   waking: boolean;
 }
 
-/** Who sleeps, and until when. */
 export class Sleepers {
   readonly #node: SleepersNode;
   readonly #asleep = new Map<ReplicaId, Sleeper>();
@@ -27,12 +25,12 @@ export class Sleepers {
     this.#node = node;
   }
 
-  /** A peer is connected; true when it slept. */
+  /** A peer connected. Returns true if it was hibernating. */
   up({ replica }: Hello): boolean {
     return this.#asleep.delete(replica);
   }
 
-  /** A peer said goodbye; true when it sleeps now. */
+  /** A peer disconnected cleanly. Returns true if it now hibernates. */
   down(hello: Hello): boolean {
     const { replica, wakeMs = 0 } = hello;
     if (wakeMs === 0 || !this.#isLearner(replica)) return false;
@@ -40,11 +38,11 @@ export class Sleepers {
     return true;
   }
 
-  /** True when somebody is to be woken since this was asked last. */
+  /** Decides which learners to wake. Returns true if that set changed. */
   look(): boolean {
     let changed = false;
     for (const [replica, sleeper] of this.#asleep) {
-      const wakes = this.#node.now() >= sleeper.wakeAt && this.#hasNewsFor(replica);
+      const wakes = this.#node.now() >= sleeper.wakeAt && this.#isLagging(replica);
       const awake = wakes || !this.#isLearner(replica) || this.#node.membership.awaits(replica);
       changed ||= awake !== sleeper.waking;
       sleeper.waking = awake;
@@ -56,25 +54,25 @@ export class Sleepers {
     return this.#node.replica.raft.membership.learners.includes(replica);
   }
 
-  /** Only a leader knows what others lack. One that has found out nothing yet about a replica assumes the worst. */
-  #hasNewsFor(replica: ReplicaId): boolean {
+  /** Only the leader knows a replica's progress. Unknown progress counts as lagging. */
+  #isLagging(replica: ReplicaId): boolean {
     const { raft } = this.#node.replica;
     if (raft.role !== 'leader') return false;
     const progress = raft.progress().find((one) => one.replica === replica);
     return progress !== undefined && progress.match < raft.lastIndex;
   }
 
-  /** Whether a replica sleeps, as far as is known here. */
+  /** Whether a replica is known to hibernate. */
   has(replica: ReplicaId): boolean {
     return this.#asleep.get(replica)?.waking === false;
   }
 
-  /** What one that sleeps said last. */
+  /** The last hello of a hibernating replica. */
   helloOf(replica: ReplicaId): Hello | undefined {
     return this.#asleep.get(replica)?.hello;
   }
 
-  /** Numbers of the nodes that are left alone. */
+  /** Ids of the nodes that must not be dialled. */
   numbers(): number[] {
     return [...this.#asleep.values()]
       .filter(({ waking }) => !waking)

@@ -1,60 +1,59 @@
-/** How often listeners of `onApplied` are called at most: once for all writes that came within a moment. */
+/**
+ * The listeners of `onApplied`. Each is called once for all entries applied within a short
+ * interval.
+ */
 import type { Timers } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AppliedChange } from '../contract.ts';
 import type { Watchers } from '../watchers.ts';
 
-/** Changes are gathered for so long, milliseconds. */
 const GATHER_MS = 10;
 
-/** What the listeners hear of. */
 export interface AppliedHost {
   readonly platform: { readonly timers: Timers };
   readonly logger: Logger;
 }
 
-/** See the file's comment. */
 export class AppliedListeners {
-  readonly #host: AppliedHost;
+  readonly #options: AppliedHost;
   readonly #watchers: Watchers;
   readonly #machine: () => StateMachine;
-  /** For each listener what tells it that of which it has not heard yet. */
+  /** One function per listener, which reports the changes since its last call. */
   readonly #all = new Set<() => void>();
   #isDue = false;
-  /** Ends the watching, which only listeners are worth. */
+  /** The node is watched only while there are listeners. */
   #unwatch = (): void => {};
 
-  /** `machine` gives the state of now: another one when a snapshot took the place of everything. */
-  constructor(host: AppliedHost, watchers: Watchers, machine: () => StateMachine) {
-    this.#host = host;
+  /** `machine` returns the current state machine, which a snapshot replaces. */
+  constructor(options: AppliedHost, watchers: Watchers, machine: () => StateMachine) {
+    this.#options = options;
     this.#watchers = watchers;
     this.#machine = machine;
   }
 
-  /** Adds one that has seen everything so far; returns a function that withdraws it. */
+  /** Adds a listener for future changes. Returns a function that removes it. */
   add(run: (change: AppliedChange) => unknown, names: readonly string[] | null): () => void {
     let known = this.#machine();
     let since = known.applied.index;
-    const tell = (): void => {
+    const notify = (): void => {
       const machine = this.#machine();
       const { index } = machine.applied;
       const changed = names?.filter((name) => machine.tableChangedAt(name) > since);
       const tables = machine === known ? (changed ?? []) : null;
-      const isNews = tables === null || (index > since && changed?.length !== 0);
+      const hasChanged = tables === null || (index > since && changed?.length !== 0);
       known = machine;
       since = index;
-      if (isNews) void this.#call(run, { index, tables });
+      if (hasChanged) void this.#call(run, { index, tables });
     };
     if (this.#all.size === 0) this.#unwatch = this.#watchers.watch(() => this.#changed());
-    this.#all.add(tell);
+    this.#all.add(notify);
     return () => {
-      this.#all.delete(tell);
+      this.#all.delete(notify);
       if (this.#all.size === 0) this.#unwatch();
     };
   }
 
-  /** Nobody is told any more. */
   close(): void {
     this.#all.clear();
     this.#unwatch();
@@ -63,18 +62,18 @@ export class AppliedListeners {
   #changed(): void {
     if (this.#isDue) return;
     this.#isDue = true;
-    this.#host.platform.timers.after(GATHER_MS, () => {
+    this.#options.platform.timers.after(GATHER_MS, () => {
       this.#isDue = false;
-      for (const tell of this.#all) tell();
+      for (const notify of this.#all) notify();
     });
   }
 
-  /** What a listener does wrong is its own affair, also when it does so later. */
+  /** Errors of a listener, including asynchronous ones, are only logged. */
   async #call(run: (change: AppliedChange) => unknown, change: AppliedChange): Promise<void> {
     try {
       await run(change);
     } catch (error) {
-      this.#host.logger.error('onApplied listener failed', { reason: String(error) });
+      this.#options.logger.error('onApplied listener failed', { reason: String(error) });
     }
   }
 }

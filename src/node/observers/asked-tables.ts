@@ -1,8 +1,11 @@
-/** What `onApplied` accepts: a function and a list of tables. */
+/** Validates the arguments of `onApplied`. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { NodeService, OnApplied } from '../contract.ts';
 
-/** The tables, lower-case, null for all. Throws `BAD_REQUEST` for what is no list of names, and for what cannot be called. */
+/**
+ * Returns the table names in lower case, or null for all tables. Throws `BAD_REQUEST` for invalid
+ * arguments.
+ */
 export function askedTables(
   listener: unknown,
   tables: readonly string[] | null = null,
@@ -17,7 +20,7 @@ export function askedTables(
   );
 }
 
-/** `onApplied` of a service, for people. */
+/** The public `onApplied` of a service. */
 export function onAppliedOf(service: Pick<NodeService, 'onApplied'>): OnApplied {
   return (listener, tables) => service.onApplied(listener, askedTables(listener, tables));
 }

@@ -1,31 +1,39 @@
-/** What a node offers to whoever feeds observers from it. */
+/** The interface through which a node replicates to observers. */
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 
-/** What observers are fed from: applied entries, stripped, and the state without what is not for them. */
+/** Provides applied entries and snapshots, both stripped of data that observers do not receive. */
 export interface FeedSource {
-  /** Name, version and hash of the engine joined by `/`: another one would come to other bytes. */
+  /**
+   * Name, version and hash of the engine, joined by `/`. Another engine would produce different
+   * pages.
+   */
   readonly engine: string;
-  /** Feature level in force. */
+  /** The current feature level. */
   readonly level: number;
-  /** The cluster id as clients see it, '' before founding. */
+  /** The cluster id as clients see it; '' before bootstrap. */
   history(): string;
-  /** The last entry that is applied here. */
   applied(): { readonly index: LogIndex; readonly term: Term };
-  /** How far behind the leader this node may be, milliseconds; null when unknown. */
+  /** Upper bound of this node's lag behind the leader; null if unknown. */
   lagMs(): number | null;
-  /** What replicas compare as of `applied`. */
+  /** The database hash as of `applied`. */
   databaseHash(): string;
-  /** Term of the applied entry at `index`; null when it is not in the log any more. */
+  /** Term of the applied entry at `index`; null if it was compacted. */
   termAt(index: LogIndex): Term | null;
-  /** Executed entries behind `index`, up to `maxBytes` but at least one if there is one; null when they are gone. */
+  /**
+   * Applied entries after `index`, up to `maxBytes` but at least one if any exist; null if they
+   * were compacted.
+   */
   entriesBehind(index: LogIndex, maxBytes: number): readonly Entry[] | null;
-  /** Whether the state can be frozen now: no entry is half applied. */
+  /** Whether the state can be frozen now, because no entry is partly applied. */
   readonly isWhole: boolean;
-  /** Pages, settings and marks of tables as of `applied`; neither sessions nor keys. Throws `NOT_READY`. */
+  /**
+   * Pages, settings and table change marks as of `applied`, without sessions or idempotency keys.
+   * Throws `NOT_READY`.
+   */
   freeze(): FrozenState;
   /** Calls `run` whenever more is applied; returns a function that stops it. */
   watch(run: () => void): () => void;
-  /** Whether the state was replaced as a whole since the last call (a snapshot came in): a frozen one is void then. */
+  /** Increases when a snapshot replaces the state, which invalidates frozen states. */
   readonly generation: number;
 }

@@ -1,7 +1,7 @@
 /**
- * What an observer is fed with: entries, or a snapshot when it is too slow for the log; how many bytes of entries are
- * kept for other observers. It is read from a running node without holding anything up. Entries that were stripped for
- * one observer are kept for a moment for the others.
+ * The observer feed of a running node: stripped log entries, or a snapshot for an observer that
+ * lags too far. Reading it never blocks the node. Recently stripped entries are cached for other
+ * observers.
  */
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { OBSERVED_SECTIONS } from '../../state-machine/modules.ts';
@@ -10,20 +10,17 @@ import { QuorliteError } from '../../wire/error.ts';
 import { executedEntry } from '../../wire/executed-entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { engineOf } from '../members/engine-name.ts';
-import { nodeLag } from '../peers/node-lag.ts';
 import { idText } from '../reports/id-text.ts';
 import type { FeedSource } from './feed-contract.ts';
 
-/** Bytes of stripped entries that are kept for other observers. */
-const MAX_KEPT_BYTES = 4 * 1024 * 1024;
+const MAX_CACHE_BYTES = 4 * 1024 * 1024;
 
-/** The feed of one node. */
 export class NodeFeed implements FeedSource {
   readonly engine: string;
   readonly #node: NodeInside;
   /** Stripped entries, oldest first. */
-  readonly #kept = new Map<LogIndex, Entry>();
-  #keptBytes = 0;
+  readonly #cache = new Map<LogIndex, Entry>();
+  #cacheBytes = 0;
   #machine: StateMachine | null = null;
   #generation = 0;
 
@@ -45,7 +42,7 @@ export class NodeFeed implements FeedSource {
   }
 
   lagMs(): number | null {
-    return nodeLag(this.#node);
+    return this.#node.lagMs();
   }
 
   databaseHash(): string {
@@ -56,7 +53,7 @@ export class NodeFeed implements FeedSource {
     return this.#state && this.#generation;
   }
 
-  /** The state machine of now; a snapshot that came in replaces it. */
+  /** The current state machine. Installing a snapshot replaces it. */
   get #state(): StateMachine {
     const { stateMachine } = this.#node.replica;
     if (stateMachine !== this.#machine) {
@@ -90,28 +87,28 @@ export class NodeFeed implements FeedSource {
 
   #stripped(index: LogIndex): Entry {
     const term = this.#node.replica.raft.termAt(index);
-    const kept = this.#kept.get(index);
-    if (kept !== undefined && kept.term === term) return kept;
+    const cached = this.#cache.get(index);
+    if (cached !== undefined && cached.term === term) return cached;
     const [entry] = this.#node.replica.raft.entries(index, index, Number.POSITIVE_INFINITY);
     const { skipped } = this.#state;
     const stripped = executedEntry(entry!, (ordinal) => skipped!.isSkipped(index, ordinal));
-    this.#keep(stripped, kept);
+    this.#addToCache(stripped, cached);
     return stripped;
   }
 
-  #keep(entry: Entry, replaced: Entry | undefined): void {
+  #addToCache(entry: Entry, replaced: Entry | undefined): void {
     if (replaced !== undefined) this.#drop(replaced);
-    this.#kept.set(entry.index, entry);
-    this.#keptBytes += entry.bytes.length;
-    for (const oldest of this.#kept.values()) {
-      if (this.#keptBytes <= MAX_KEPT_BYTES) return;
+    this.#cache.set(entry.index, entry);
+    this.#cacheBytes += entry.bytes.length;
+    for (const oldest of this.#cache.values()) {
+      if (this.#cacheBytes <= MAX_CACHE_BYTES) return;
       this.#drop(oldest);
     }
   }
 
   #drop(entry: Entry): void {
-    this.#kept.delete(entry.index);
-    this.#keptBytes -= entry.bytes.length;
+    this.#cache.delete(entry.index);
+    this.#cacheBytes -= entry.bytes.length;
   }
 
   get isWhole(): boolean {

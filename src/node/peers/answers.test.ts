@@ -18,7 +18,7 @@ const NOT_KEPT: CommandOutcome = {
   error: new QuorliteError('RESULT_NOT_KEPT', 'too big'),
 };
 
-/** Answers that hear what they send, on a loop where every step takes a millisecond. */
+/** Responses that are looped back to their sender. Every clock reading advances time by 1 ms. */
 function looped() {
   let now = 0;
   const due: (() => void)[] = [];
@@ -71,7 +71,7 @@ test('a short result does not wait for a long one', () => {
   ]);
 });
 
-test('answers wait for room, in their order', () => {
+test('responses wait in order while the connection is full', () => {
   const { answers, link, heard, run } = looped();
   link.room = false;
   answers.give(1, LONG);
@@ -83,7 +83,7 @@ test('answers wait for room, in their order', () => {
   expect(heard.map(([id]) => id)).toEqual([1, 2]);
 });
 
-test('nothing waits for a connection that is gone', () => {
+test('responses stop retrying when the connection closes', () => {
   const { answers, link, due, run } = looped();
   link.room = false;
   answers.give(1, SHORT);
@@ -94,7 +94,7 @@ test('nothing waits for a connection that is gone', () => {
   expect(due).toEqual([]);
 });
 
-test('a damaged frame holds up nothing behind it', () => {
+test('a malformed frame does not block later frames', () => {
   const { answers, heard, failures, run } = looped();
   answers.takeLong(Uint8Array.of(3, 1));
   answers.take(2, NOT_KEPT);

@@ -1,7 +1,7 @@
 /**
- * In which order answers to forwarded writes leave the leader and are heard by the asker, and what becomes of those that find no
- * room in the connection. A long result exists once: whoever asks again gets `RESULT_NOT_KEPT`. So it waits for room, and while it
- * is written, waits or is read, no refusal overtakes it. Short results do.
+ * Sends and receives the outcomes of forwarded writes on one connection. A large result exists only
+ * once, and a retry of its write gets `RESULT_NOT_KEPT`. It therefore waits when the connection is
+ * full, and no error may overtake it while it is encoded, queued or decoded. Small results may.
  */
 import type { Platform } from '../../platform/contract.ts';
 import { Fifo } from '../../wire/fifo.ts';
@@ -11,15 +11,15 @@ import { inTurns } from '../in-turns.ts';
 import { longOutcomeFrame, outcomesFrames, readOutcomes } from './frames.ts';
 import { TakenFrames } from './taken-frames.ts';
 
-/** How often a full connection is tried again, milliseconds. */
-const ROOM_MS = 10;
-/** Bytes that wait for room in one connection; what comes beyond them is dropped, and asked for again. */
+/** Retry interval while the connection is full. */
+const RETRY_MS = 10;
+/** Maximum bytes queued per connection. Further frames are dropped, and their writes are resent. */
 const MAX_WAITING_BYTES = 256 * 1024 * 1024;
 
 type Loop = Pick<Platform, 'clock' | 'timers'>;
 
-/** Work in steps, one piece after the other. */
-class Line {
+/** Runs sliced jobs one after another. */
+class JobQueue {
   readonly #loop: Loop;
   readonly #failed: (error: unknown) => void;
   readonly #pieces = new Fifo<Iterable<void>>();
@@ -50,54 +50,51 @@ class Line {
   }
 }
 
-/** The connection that answers travel over. */
 export interface AnswerLink {
-  /** Whether it still stands. */
   isOpen(): boolean;
-  /** False when there is no room. */
+  /** Returns false if the connection is full. */
   send(frame: Uint8Array): boolean;
-  /** An answer has come. */
+  /** Delivers a received outcome. */
   heard(id: number, outcome: CommandOutcome): void;
-  /** A frame could not be written or read: it is as good as lost. */
+  /** A frame could not be encoded or decoded, and counts as lost. */
   failed(error: unknown): void;
 }
 
-/** The answers of one connection, in both directions. */
 export class Answers {
-  /** The frames of writes that came over it. */
+  /** Deduplicates the incoming frames of writes. */
   readonly taken: TakenFrames = new TakenFrames();
   readonly #loop: Loop;
   readonly #link: AnswerLink;
-  readonly #writing: Line;
-  readonly #reading: Line;
-  /** Short ones of this turn. */
-  #gathered: { id: number; outcome: CommandOutcome }[] = [];
-  /** Frames that found no room. */
+  readonly #writing: JobQueue;
+  readonly #reading: JobQueue;
+  /** Small outcomes of the current event-loop tick. */
+  #batch: { id: number; outcome: CommandOutcome }[] = [];
+  /** Frames that wait because the connection is full. */
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
   constructor(loop: Loop, link: AnswerLink) {
     this.#loop = loop;
     this.#link = link;
-    this.#writing = new Line(loop, link.failed);
-    this.#reading = new Line(loop, link.failed);
+    this.#writing = new JobQueue(loop, link.failed);
+    this.#reading = new JobQueue(loop, link.failed);
   }
 
-  /** Answers the write that came as `id`. */
+  /** Sends the outcome of the write with request id `id`. */
   give(id: number, outcome: CommandOutcome): void {
     if (outcome.ok ? isLongOutcome(outcome) : this.#writing.busy) {
       this.#writing.push(this.#write(id, outcome));
-    } else if (this.#gathered.push({ id, outcome }) === 1) {
+    } else if (this.#batch.push({ id, outcome }) === 1) {
       this.#loop.timers.soon(() => this.flush());
     }
   }
 
-  /** Sends the answers that gathered. */
+  /** Sends the batched small outcomes. */
   flush(): void {
-    if (this.#gathered.length === 0) return;
-    const gathered = this.#gathered;
-    this.#gathered = [];
-    for (const frame of outcomesFrames(gathered)) this.#send(frame);
+    if (this.#batch.length === 0) return;
+    const batch = this.#batch;
+    this.#batch = [];
+    for (const frame of outcomesFrames(batch)) this.#send(frame);
   }
 
   *#write(id: number, outcome: CommandOutcome): Steps<void> {
@@ -117,21 +114,21 @@ export class Answers {
     while (waiting.length > 0 && this.#link.send(waiting[0]!)) {
       this.#waitingBytes -= waiting.shift()!.length;
     }
-    if (waiting.length > 0) this.#loop.timers.after(ROOM_MS, () => this.#drain());
+    if (waiting.length > 0) this.#loop.timers.after(RETRY_MS, () => this.#drain());
   }
 
-  /** A frame of answers has come that is worth steps. */
+  /** Receives a large frame of outcomes, which is decoded in slices. */
   takeLong(frame: Uint8Array): void {
     this.#reading.push(readOutcomes(frame, this.#link.heard));
   }
 
-  /** An answer has come in a short frame. */
+  /** Receives an outcome from a small frame. */
   take(id: number, outcome: CommandOutcome): void {
     if (outcome.ok) this.#link.heard(id, outcome);
-    else this.#reading.push(this.#hear(id, outcome));
+    else this.#reading.push(this.#deliver(id, outcome));
   }
 
-  *#hear(id: number, outcome: CommandOutcome): Steps<void> {
+  *#deliver(id: number, outcome: CommandOutcome): Steps<void> {
     this.#link.heard(id, outcome);
     yield;
   }

@@ -9,7 +9,7 @@ function outcome(index: number, bytes: number): CommandOutcome {
   return { ok: true, index, result: { type: 'statement', result } };
 }
 
-test('results that are too large for one frame go in several, in order', () => {
+test('results that exceed one frame are split over several, in order', () => {
   const outcomes = Array.from({ length: 50 }, (_, i) => ({ id: i + 1, outcome: outcome(i, 1e5) }));
   const frames = outcomesFrames(outcomes);
   expect(frames.length).toBeGreaterThan(3);

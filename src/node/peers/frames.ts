@@ -1,6 +1,6 @@
 /**
- * What nodes say to each other above the transport: consensus messages, forwarded writes and requests, founding and
- * joining, snapshot chunks. One byte of kind, then the body.
+ * The frames that nodes exchange over the transport: Raft messages, forwarded writes, requests
+ * (bootstrap, join, admin) and snapshot chunks. Each frame is one kind byte followed by its body.
  */
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
@@ -27,9 +27,9 @@ const Kind = {
 /** First byte of the frames of the volatile group (`volatile/links.ts`). */
 export const VOLATILE_FRAME = 9;
 
-/** Bytes of results beyond which the next frame begins. */
+/** A frame of outcomes is closed at this size. */
 const OUTCOMES_BYTES = 1024 * 1024;
-/** Results of so many bytes are read in steps; commands of so many are not copied. */
+/** From this size on, results are decoded in slices and commands are not copied. */
 const LONG_BYTES = 32 * 1024;
 
 /** Requests between nodes that are rare enough for JSON. */
@@ -39,44 +39,48 @@ export type PeerRequest =
       readonly op: 'join';
       readonly member: MemberInfo;
       readonly voter: boolean;
-      /** Feature levels that it can apply; absent: the first one. */
+      /** The feature levels that it supports. Absent means level 1 only. */
       readonly levels?: LevelRange | undefined;
     }
   | {
       readonly op: 'admin';
       readonly request: unknown;
       readonly timeoutMs: number;
-      /** The deadline by the receiver's clock, however long this is on its way. Release 0.1 does not say. */
+      /**
+       * The deadline on the receiver's clock, which is independent of transit time. Release 0.1
+       * does not send it.
+       */
       readonly until?: number | undefined;
     }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
   | { readonly op: 'status' };
 
-/** What went wrong with a request. */
 export interface PeerError {
   readonly code: string;
   readonly message: string;
   readonly outcome: Outcome;
 }
 
-/** What a reply says, as JSON. */
+/** The JSON body of a reply. */
 interface Reply {
   readonly error: PeerError | null;
   readonly result: unknown;
 }
 
-/** A decoded frame. */
 export type NodeFrame =
   | {
       readonly kind: 'raft';
       readonly cluster: number;
       /** The sender's monotonic clock when it sent this. */
       readonly sentAt: number;
-      /** The receiver's own `sentAt` that the sender saw last, 0 when none. */
+      /** The newest `sentAt` that the sender has seen from the receiver, or 0. */
       readonly echo: number;
-      /** The sender's commit index, whatever the message itself carries. */
+      /** The sender's commit index, regardless of the message type. */
       readonly commit: LogIndex;
-      /** How long ago a quorum confirmed the sender as leader, milliseconds; −1 when it does not lead or does not know. */
+      /**
+       * Milliseconds since a quorum confirmed the sender as leader; −1 if it is not the leader or
+       * has no confirmation.
+       */
       readonly leaderLag: number;
       readonly message: Message;
     }
@@ -100,13 +104,13 @@ export type NodeFrame =
   | {
       readonly kind: 'snapshotAck';
       readonly transfer: number;
-      /** Where the next chunk must start; null when all is installed. */
+      /** Start of the next chunk; null when the snapshot is installed. */
       readonly next: { readonly file: number; readonly offset: number } | null;
-      /** Why the transfer ended without success, '' when it goes on. */
+      /** Why the transfer failed, or ''. */
       readonly failed: string;
     };
 
-/** What a consensus frame says beside its message. */
+/** The fields of a Raft frame besides its message. */
 export interface RaftEnvelope {
   readonly cluster: number;
   readonly sentAt: number;
@@ -115,12 +119,12 @@ export interface RaftEnvelope {
   readonly leaderLag: number;
 }
 
-/** Where headers of consensus messages are put together: the transport copies its parts before it returns. */
+/** Reusable header buffer. The transport copies a frame's parts before `send` returns. */
 const header = new ByteWriter(128);
 
 /**
- * A consensus message as parts: a header of its own, then the entries' records without copying them. The header is valid
- * until the next call.
+ * Encodes a Raft message as a header followed by the entries' records, which are not copied. The
+ * header is valid until the next call.
  */
 export function raftFrame(envelope: RaftEnvelope, message: Message): Uint8Array[] {
   const out = header;
@@ -137,7 +141,10 @@ export function raftFrame(envelope: RaftEnvelope, message: Message): Uint8Array[
   return parts;
 }
 
-/** Commands for the leader, each with the asker's request id, as parts: long ones are not copied. */
+/**
+ * Encodes commands for the leader, each with its request id. Large commands become separate parts
+ * and are not copied.
+ */
 export function writesFrame(writes: readonly { id: number; command: Uint8Array }[]): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let out = new ByteWriter(1024);
@@ -157,7 +164,7 @@ export function writesFrame(writes: readonly { id: number; command: Uint8Array }
   return parts;
 }
 
-/** What became of forwarded commands, in as many frames as their results need. */
+/** Encodes the outcomes of forwarded commands into as many frames as needed. */
 export function outcomesFrames(
   outcomes: readonly { id: number; outcome: CommandOutcome }[],
 ): Uint8Array[] {
@@ -177,7 +184,7 @@ export function outcomesFrames(
   return frames;
 }
 
-/** The frame of one outcome that is worth steps. */
+/** Encodes one large outcome in slices. */
 export function* longOutcomeFrame(id: number, outcome: CommandOutcome): Steps<Uint8Array> {
   const out = new ByteWriter(outcome.ok ? OUTCOMES_BYTES : 256);
   out.u8(Kind.outcomes);
@@ -192,14 +199,14 @@ export function isLongOutcomes(bytes: Uint8Array): boolean {
   return bytes[0] === Kind.outcomes && bytes.length >= LONG_BYTES;
 }
 
-/** Reads a frame of outcomes in steps, and tells each. */
+/** Decodes a frame of outcomes in slices. */
 export function* readOutcomes(
   bytes: Uint8Array,
-  tell: (id: number, outcome: CommandOutcome) => void,
+  onOutcome: (id: number, outcome: CommandOutcome) => void,
 ): Steps<void> {
   const input = new ByteReader(bytes, 1);
   for (let left = input.uint(); left > 0; left--) {
-    tell(input.uint(), yield* readLongOutcome(input));
+    onOutcome(input.uint(), yield* readLongOutcome(input));
   }
 }
 
@@ -211,7 +218,7 @@ function outcomesFrame(count: number, body: ByteWriter): Uint8Array {
   return out.view();
 }
 
-/** A request to another node, answered by `replyFrame` with the same id. */
+/** The response is a `replyFrame` with the same id. */
 export function requestFrame(id: number, request: PeerRequest): Uint8Array {
   const out = new ByteWriter();
   out.u8(Kind.request);
@@ -220,7 +227,6 @@ export function requestFrame(id: number, request: PeerRequest): Uint8Array {
   return out.view();
 }
 
-/** The answer to a request: an error, or a result as JSON. */
 export function replyFrame(id: number, error: QuorliteError | null, result: unknown): Uint8Array {
   const out = new ByteWriter();
   out.u8(Kind.reply);
@@ -234,7 +240,7 @@ export function replyFrame(id: number, error: QuorliteError | null, result: unkn
   return out.view();
 }
 
-/** Begins, or begins again, a transfer; the receiver answers where it stands. */
+/** Starts or restarts a transfer. The receiver responds with its position. */
 export function snapshotBeginFrame(
   cluster: number,
   transfer: number,
@@ -263,7 +269,10 @@ export function snapshotChunkFrame(
   return [out.view(), bytes];
 }
 
-/** Where the next chunk must start, null when all is installed, or why the transfer failed. */
+/**
+ * `next` is the start of the next chunk, or null when the snapshot is installed. `failed` is an
+ * error message or ''.
+ */
 export function snapshotAckFrame(
   transfer: number,
   next: { file: number; offset: number } | null,

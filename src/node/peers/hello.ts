@@ -1,6 +1,6 @@
 /**
- * Which nodes are refused that want to connect (same number, other engine or release, too little memory), and what a
- * node says of itself.
+ * Builds this node's hello, and checks a peer's hello for a duplicate node id, another engine or
+ * release, and too little memory.
  */
 import type { Hello } from '../../transport/contract.ts';
 import type { NodeInside } from '../inside.ts';
@@ -12,10 +12,8 @@ import type { ConnectedNode } from '../snapshots/exchange.ts';
 /** Protocol versions that this release speaks. */
 export const PROTOCOL: readonly [number, number] = [1, 1];
 
-/** Characters of a note at most. */
 const NOTE_CHARS = 500;
 
-/** This node's hello, as of now. */
 export function ownHello(node: ConnectedNode): Hello {
   const { storage, node: number, url, role, nodes } = node.options;
   return {
@@ -41,14 +39,14 @@ export function ownHello(node: ConnectedNode): Hello {
   };
 }
 
-/** What people should know of this node's data; '' when all is well. */
+/** A warning about this node's data for operators, or ''. */
 export function ownNote({ options, company }: ConnectedNode): string {
   const damage = options.storage.damage?.() ?? '';
   const lost = damage && `restarted without its data: ${damage}`;
   return [lost, company?.installer.problem].filter(Boolean).join('; ').slice(0, NOTE_CHARS);
 }
 
-/** Why a peer that proved the secret is refused nevertheless, or null. */
+/** The reason to reject an authenticated peer, or null. */
 export function refusalOf(
   node: ConnectedNode & { readonly features: FeatureLevels },
   hello: Hello,
@@ -70,7 +68,7 @@ export function refusalOf(
   return level ?? memoryRefusalOf(node, hello) ?? node.peers.contradiction(hello);
 }
 
-/** Members that are in are not put out: whoever raised the setting was told. */
+/** Existing members are not rejected. The operator who raised the setting was warned. */
 function memoryRefusalOf(node: NodeInside, hello: Hello): string | null {
   if (node.pristine || !hello.pristine) return null;
   const settings = node.replica.stateMachine.settings();

@@ -1,14 +1,12 @@
 /**
- * Measures how far a node is behind the leader (`lagMs`) by its own clock alone. It is now minus the send time of its
- * last message that the leader echoed with a commit index which is applied here (decision 0006). A leader uses the echo
- * of a quorum.
+ * Measures a node's lag behind the leader (`lagMs`) using only the local clock (decision 0006). The
+ * lag is the age of the newest local message that the leader echoed together with a commit index
+ * that is applied here. A leader uses the echoes of a quorum.
  */
+import type { Raft } from '../../raft/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import type { Membership } from '../../wire/membership.ts';
 
-type Halves = Pick<Membership, 'voters' | 'outgoing'>;
-
-/** Echoes that wait for their commit index; some are left out, which only makes the answer more careful. */
+/** Maximum echoes that wait for their commit index. Dropping one only overestimates the lag. */
 const MAX_PENDING = 64;
 
 interface Echo {
@@ -16,17 +14,18 @@ interface Echo {
   readonly commit: LogIndex;
 }
 
-/** Follows the echoes of one replica. All times are this node's monotonic milliseconds. */
+/** All times are this node's monotonic milliseconds. */
 export class LagMeter {
   #pending: Echo[] = [];
-  /** Send time up to which the state shown is known to be complete; −1 when unknown. */
+  /** The local state contains every write acknowledged before this time; −1 if unknown. */
   #freshAt = -1;
   /** On a leader: the newest send time that each peer echoed. */
   readonly #echoed = new Map<ReplicaId, number>();
 
   /**
-   * Whatever was acknowledged before `sentAt` stands at or below `commit`: a message from the leader echoed ours sent
-   * then, or a quorum confirmed this leader then. True of what is shown once `commit` is applied.
+   * Records that every write acknowledged before `sentAt` is at or below `commit`. The evidence is
+   * an echo from the leader or, on the leader, from a quorum. It takes effect when `commit` is
+   * applied.
    */
   known(sentAt: number, commit: LogIndex, applied: LogIndex): void {
     if (sentAt <= 0) return;
@@ -35,13 +34,13 @@ export class LagMeter {
       return;
     }
     const newest = this.#pending[this.#pending.length - 1];
-    // When there are too many, the newest gives way: the oldest is the next to be applied.
+    // Replace the newest echo when the list is full, because the oldest is applied next.
     const merge = newest && (newest.commit === commit || this.#pending.length >= MAX_PENDING);
     if (merge) this.#pending.pop();
     this.#pending.push({ sentAt: merge ? Math.max(sentAt, newest.sentAt) : sentAt, commit });
   }
 
-  /** A peer echoed our message as its leader's. */
+  /** A follower echoed this leader's message. */
   echoFromPeer(peer: ReplicaId, sentAt: number): void {
     if (sentAt > 0) this.#echoed.set(peer, Math.max(sentAt, this.#echoed.get(peer) ?? 0));
   }
@@ -55,21 +54,26 @@ export class LagMeter {
     if (done > 0) this.#pending.splice(0, done);
   }
 
-  /** Forgets everything: another leader, another term. */
+  /** Called when the leader or term changes. */
   reset(): void {
     this.#pending = [];
     this.#freshAt = -1;
     this.#echoed.clear();
   }
 
-  /** How old the state shown may be; null when unknown. */
+  /** Upper bound of the local state's age; null if unknown. */
   lagMs(now: number): number | null {
     return this.#freshAt < 0 ? null : Math.max(0, now - this.#freshAt);
   }
 
-  /** When a leader was last confirmed by a quorum of each half, itself included; null before it was. */
-  confirmedAt(now: number, self: ReplicaId, halves: Halves): number | null {
-    const { voters, outgoing } = halves;
+  /**
+   * The last time that a quorum of each membership half, including this node, confirmed it as
+   * leader; null if never.
+   */
+  confirmedAt(now: number, self: ReplicaId, raft: Raft): number | null {
+    // A leader that has committed nothing in its term may not know the commit index (rule L1).
+    if (!raft.ready) return null;
+    const { voters, outgoing } = raft.membership;
     if (voters.length === 0) return null;
     let at = this.#quorumTime(now, self, voters);
     if (outgoing.length > 0) at = Math.min(at, this.#quorumTime(now, self, outgoing));
@@ -77,8 +81,8 @@ export class LagMeter {
   }
 
   #quorumTime(now: number, self: ReplicaId, voters: readonly ReplicaId[]): number {
-    // Asked for every message: the few voters are counted instead of sorted. Whoever has a quorum of voters at or behind
-    // it counts, and the newest of those is the answer.
+    // Finds the newest time that a quorum has echoed. This runs for every message, so it counts the
+    // few voters instead of sorting.
     const wanted = Math.floor(voters.length / 2) + 1;
     let newest = -1;
     for (let i = 0; i < voters.length; i++) {
@@ -94,7 +98,7 @@ export class LagMeter {
     return newest;
   }
 
-  /** How long ago a peer answered, as a leader sees it; null when never. */
+  /** On the leader: time since a peer's newest echo, or null. */
   peerSilence(now: number, peer: ReplicaId): number | null {
     const at = this.#echoed.get(peer);
     return at === undefined ? null : Math.max(0, now - at);

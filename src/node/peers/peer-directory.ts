@@ -1,27 +1,25 @@
 /**
- * Recognises a member whose disk was restored from an old copy or lost writes (rule D13), and knows who is connected.
- * For that it remembers across restarts in which boot each replica was seen last, and min(acknowledged, commit).
+ * The connected peers. It also persists each replica's last boot and min(acknowledged, commit), to
+ * detect a member whose disk was restored from an old copy or lost writes (rule D13).
  */
 import type { PeerMemory } from '../../storage/contract.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 
-/** A connected peer and the clock stamps exchanged with it. */
+/** A connected peer and the timestamps exchanged with it. */
 export interface ConnectedPeer {
   readonly peer: Peer;
   /** Its newest `sentAt`, echoed back to it. */
   theirSentAt: number;
-  /** When that came, by this node's clock; 0 before one came over this connection. */
+  /** Local arrival time of `theirSentAt`; 0 until one arrives on this connection. */
   heardAt: number;
 }
 
-/** What is remembered of a replica. */
-type Remembered = { -readonly [K in Exclude<keyof PeerMemory, 'replica'>]: PeerMemory[K] };
+type PeerRecord = { -readonly [K in Exclude<keyof PeerMemory, 'replica'>]: PeerMemory[K] };
 
-/** Connected peers, and what is remembered of those that are not. */
 export class PeerDirectory {
   readonly #connected = new Map<ReplicaId, ConnectedPeer>();
-  readonly #memory = new Map<ReplicaId, Remembered>();
+  readonly #memory = new Map<ReplicaId, PeerRecord>();
 
   constructor(memory: readonly PeerMemory[]) {
     for (const { replica, ...remembered } of memory) this.#memory.set(replica, remembered);
@@ -39,7 +37,7 @@ export class PeerDirectory {
     return this.all().find((peer) => peer.hello.node === node);
   }
 
-  /** Why a peer's claims contradict what is remembered of it, or null. `durable`: it runs in durable mode. */
+  /** Why a peer's hello contradicts the persisted record of it, or null. */
   contradiction(hello: Hello): string | null {
     const known = this.#memory.get(hello.replica);
     if (!known) return null;
@@ -48,7 +46,7 @@ export class PeerDirectory {
     return `node ${hello.node} restarted ${loss}: its disk was restored from an old copy or lost writes; empty its data directory so that it rejoins as a new replica`;
   }
 
-  /** Notes a connection; returns true when the peer began a new boot since it was last seen. */
+  /** Registers a connection. Returns true if the peer has restarted since it was last seen. */
   up(peer: Peer): boolean {
     const { replica, boot, lineage = [] } = peer.hello;
     const known = this.#memory.get(replica);
@@ -59,7 +57,7 @@ export class PeerDirectory {
     return newBoot;
   }
 
-  /** Forgets a connection, unless a newer one took its place. */
+  /** Unregisters a connection. Returns false if a newer one has replaced it. */
   down(peer: Peer): boolean {
     const current = this.#connected.get(peer.hello.replica);
     if (!current || current.peer.connection !== peer.connection) return false;
@@ -73,7 +71,7 @@ export class PeerDirectory {
     if (known && index > known.index) known.index = index;
   }
 
-  /** What to persist: only replicas that are still members. */
+  /** The records to persist, for current members only. */
   memory(members: ReadonlySet<ReplicaId>): PeerMemory[] {
     return [...this.#memory]
       .filter(([replica]) => members.has(replica))
@@ -81,8 +79,8 @@ export class PeerDirectory {
   }
 }
 
-/** What the storage behind `hello` has lost of what is remembered of it, or null. */
-function lossOf(hello: Hello, known: Remembered): string | null {
+/** Describes what the peer's storage has lost compared with the record, or returns null. */
+function lossOf(hello: Hello, known: PeerRecord): string | null {
   if (!livedThrough(hello, known)) {
     return `with no record of its last known boot (${known.boot})`;
   }
@@ -92,8 +90,11 @@ function lossOf(hello: Hello, known: Remembered): string | null {
   return null;
 }
 
-/** Whether the storage behind `hello` went through the boot that is remembered, as far as both can tell. */
-function livedThrough({ boot, lineage = [] }: Hello, known: Remembered): boolean {
+/**
+ * Whether the peer's boot lineage contains the recorded boot. Missing information counts as a
+ * match.
+ */
+function livedThrough({ boot, lineage = [] }: Hello, known: PeerRecord): boolean {
   if (boot < known.boot) return false;
   const mark = lineage[boot - known.boot];
   return !mark || !known.mark || mark === known.mark;

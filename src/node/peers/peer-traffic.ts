@@ -1,4 +1,7 @@
-/** Sends to other nodes and answers them: consensus messages with their clock stamps, forwarded writes, requests. */
+/**
+ * Sends and dispatches the frames between nodes: Raft messages with their timestamps, forwarded
+ * writes, and requests.
+ */
 
 import { Lane, type Peer } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
@@ -26,23 +29,21 @@ import {
   VOLATILE_FRAME,
   writesFrame,
 } from './frames.ts';
-import { leaderLag } from './node-lag.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 
-/** Encodes what leaves and dispatches what arrives. */
 export class PeerTraffic {
   readonly #node: NodeParts;
-  readonly #company: SnapshotExchange;
-  /** Answers to forwarded writes, of each peer's present connection. */
+  readonly #snapshots: SnapshotExchange;
+  /** The outcome channel of each peer's current connection. */
   readonly #answers = new Map<ReplicaId, Answers>();
 
-  constructor(node: NodeParts, company: SnapshotExchange) {
+  constructor(node: NodeParts, snapshots: SnapshotExchange) {
     this.#node = node;
-    this.#company = company;
+    this.#snapshots = snapshots;
   }
 
-  /** Sends a consensus message, with what the receiver needs to know how stale it is. */
+  /** Sends a Raft message, with the timestamps that the receiver needs to measure its lag. */
   send(message: Message): void {
     const node = this.#node;
     const { transport } = node.options;
@@ -51,18 +52,18 @@ export class PeerTraffic {
     const { raft } = node.replica;
     const envelope = {
       cluster: node.identity.cluster,
-      // A reading that is a little old makes a reader a little more careful.
+      // A slightly old clock reading only overestimates the lag.
       sentAt: node.replica.clock.now(),
       echo: peer.theirSentAt,
       commit: raft.commit,
-      leaderLag: leaderLag(node) ?? -1,
+      leaderLag: node.leaderLagMs() ?? -1,
     };
     const lane = message.entries.length > 0 ? Lane.bulk : Lane.control;
     const sent = transport.send(message.to, lane, raftFrame(envelope, message));
     if (!sent && lane === Lane.bulk) raft.unreachable(message.to);
   }
 
-  /** Hands writes to the leader; false when they did not go out. */
+  /** Returns false if the frame was not sent. */
   forward(leader: ReplicaId, writes: Parameters<typeof writesFrame>[0]): boolean {
     return this.#node.options.transport.send(leader, Lane.bulk, writesFrame(writes), true);
   }
@@ -89,10 +90,10 @@ export class PeerTraffic {
 
   /** The first such frame starts this node's volatile replica. */
   #volatile(peer: Peer, bytes: Uint8Array): void {
-    this.#node.operators.volatile.group.receive(peer, bytes);
+    this.#node.openVolatile().group.receive(peer, bytes);
   }
 
-  /** A frame that fails its checks is as good as lost; a peer that keeps sending such is seen in the log. */
+  /** An invalid frame is logged and treated as lost. */
   #refused({ hello }: Peer, error: unknown): void {
     const reason = (error as Error).message;
     this.#node.options.logger.warn('frame refused', { peer: hello.node, error: reason });
@@ -101,7 +102,7 @@ export class PeerTraffic {
   #dispatch(peer: Peer, frame: NodeFrame, bytes: number): void {
     const from = peer.hello.replica;
     const { requests } = this.#node;
-    const { sender, installer } = this.#company;
+    const { sender, installer } = this.#snapshots;
     switch (frame.kind) {
       case 'raft':
         this.#consensus(from, frame, bytes);
@@ -120,7 +121,7 @@ export class PeerTraffic {
         requests.answered(from, frame.id, frame.error, frame.result);
         return;
       case 'snapshotBegin':
-        // A newcomer may hear of its cluster by a snapshot first, when the log it needs is gone already.
+        // A new node's first frame may be a snapshot, if the log it needs was compacted.
         if (!this.#accepts(frame.cluster)) return;
         installer.begin(from, frame.transfer, frame.manifest);
         return;
@@ -145,12 +146,12 @@ export class PeerTraffic {
     node.replica.step(message, bytes);
   }
 
-  /** What a message of the current term tells of who leads and how fresh this replica is. */
+  /** Updates lag and leader liveness from a message. */
   #notePeer(from: ReplicaId, frame: NodeFrame & { kind: 'raft' }): void {
     const { arrival, lag, lostMajority, replica } = this.#node;
     const { raft, stateMachine } = replica;
     if (frame.leaderLag >= 0) arrival.heard(frame.commit);
-    // Whoever is in another term may follow another leader already.
+    // A peer in another term may already follow another leader.
     if (frame.message.term !== raft.term) return;
     if (raft.role === 'leader') {
       lag.echoFromPeer(from, frame.echo);
@@ -162,7 +163,7 @@ export class PeerTraffic {
     lag.known(frame.echo - frame.leaderLag, frame.commit, stateMachine.applied.index);
   }
 
-  /** A pristine node listens to the cluster that it promised to found, or that it asked to join. */
+  /** A pristine node accepts the cluster that it promised to bootstrap or asked to join. */
   #accepts(cluster: number): boolean {
     const node = this.#node;
     if (cluster === node.identity.cluster) return true;
@@ -173,18 +174,19 @@ export class PeerTraffic {
   }
 
   /**
-   * Whether `peer` is still connected as it was when it asked. Over another connection it may be another life, which
-   * counts its requests anew: an answer to the old one would answer something else. It has asked again anyway.
+   * Whether the connection on which `peer` asked is still the current one. After a reconnect the
+   * peer may have restarted and reused its request ids, so an old response could match the wrong
+   * request. It resends its requests anyway.
    */
-  #waits({ hello, connection }: Peer): boolean {
+  #isSameConnection({ hello, connection }: Peer): boolean {
     return this.#node.peers.connected(hello.replica)?.peer.connection === connection;
   }
 
   #forwarded(peer: Peer, id: number, command: Uint8Array): void {
     this.#node.replica.proposals.submitForwarded(command, (outcome) => {
-      if (!this.#waits(peer)) return;
+      if (!this.#isSameConnection(peer)) return;
       const isEarly = !outcome.ok && outcome.index === 0 && isPremature(this.#node, outcome.error);
-      // The asker then sends it again.
+      // `NOT_LEADER` makes the follower resend the write.
       const answer = isEarly
         ? notDone('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
         : outcome;
@@ -198,8 +200,8 @@ export class PeerTraffic {
     let answers = this.#answers.get(replica);
     if (answers === undefined) {
       answers = new Answers(node.options.platform, {
-        isOpen: () => this.#waits(peer),
-        // A node that has stopped tries once.
+        isOpen: () => this.#isSameConnection(peer),
+        // A stopped node does not retry.
         send: (frame) =>
           node.options.transport.send(replica, Lane.bulk, [frame]) || node.replica.stopped,
         heard: (id, outcome) => node.replica.proposals.forwardedOutcome(id, outcome),
@@ -210,12 +212,11 @@ export class PeerTraffic {
     return answers;
   }
 
-  /** Sends the answers that gathered. */
   flushAnswers(): void {
     for (const answers of this.#answers.values()) answers.flush();
   }
 
-  /** The connection to a peer is gone: it will ask again. */
+  /** The peer resends its writes after it reconnects. */
   lost(peer: ReplicaId): void {
     this.#answers.delete(peer);
   }
@@ -224,7 +225,7 @@ export class PeerTraffic {
     const from = peer.hello.replica;
     const reply: Reply = (error, result) => {
       const { transport } = this.#node.options;
-      if (!this.#waits(peer)) return;
+      if (!this.#isSameConnection(peer)) return;
       transport.send(from, Lane.control, [replyFrame(id, error, result)]);
     };
     try {
@@ -249,7 +250,7 @@ export class PeerTraffic {
             this.#node.now() + request.timeoutMs,
             request.until ?? Infinity,
           );
-          this.#node.operators.lead(request.request as AdminRequest, deadline, reply);
+          this.#node.admin.lead(request.request as AdminRequest, deadline, reply);
         } else {
           reply(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
         }
@@ -278,7 +279,7 @@ export class PeerTraffic {
     const { replica, membership, requests, features } = this.#node;
     const { role, leader } = replica.raft;
     if (role === 'leader') {
-      // Whoever let it in may not have heard of the newest level yet.
+      // The member that accepted its connection may not know the newest level yet.
       const { levels = FIRST_LEVELS } = request;
       const refusal = levelRefusal(features.coming, member.node, levels);
       if (refusal) reply(new QuorliteError('NOT_SUPPORTED', refusal));

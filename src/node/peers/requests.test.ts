@@ -6,7 +6,7 @@ test.each([
   ['stop', (requests: PeerRequests) => requests.stop(new QuorliteError('SHUTTING_DOWN', 'stops'))],
   ['lost', (requests: PeerRequests) => requests.lost(2)],
   ['expire', (requests: PeerRequests) => requests.expire()],
-])('%s ends although a caller asks again at each failure', (_, fail) => {
+])('%s terminates even if the caller retries on every failure', (_, fail) => {
   const requests = new PeerRequests(
     () => true,
     () => 0,

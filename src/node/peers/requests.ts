@@ -1,4 +1,7 @@
-/** Requests between nodes, each answered once: matched by id, given up when the peer goes or time is over. */
+/**
+ * Request/response calls between nodes, matched by id. A request fails when the peer disconnects or
+ * it times out.
+ */
 import type { ReplicaId } from '../../wire/entry.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
@@ -13,7 +16,6 @@ interface Open {
 /** Sends a request with its id; false when the peer is not connected. */
 type Send = (to: ReplicaId, id: number, request: PeerRequest) => boolean;
 
-/** Requests to other nodes that are not answered yet. */
 export class PeerRequests {
   readonly #open = new Map<number, Open>();
   readonly #send: Send;
@@ -34,7 +36,6 @@ export class PeerRequests {
     this.#open.set(id, { to, deadline: this.#now() + timeoutMs, done });
   }
 
-  /** A reply came in. */
   answered(from: ReplicaId, id: number, error: PeerError | null, result: unknown): void {
     const open = this.#open.get(id);
     if (!open || open.to !== from) return;
@@ -47,7 +48,7 @@ export class PeerRequests {
     }
   }
 
-  /** The connection to a peer is gone: its requests may or may not have been done. */
+  /** Fails the requests to a disconnected peer, with an unknown outcome. */
   lost(peer: ReplicaId): void {
     this.#fail(({ to }) => to === peer, 'LEADER_CHANGED', 'the connection to the peer was lost');
   }
@@ -57,13 +58,13 @@ export class PeerRequests {
     this.#fail(({ deadline }) => deadline <= now, 'TIMEOUT', 'the peer did not respond in time');
   }
 
-  /** Answers everything: the node stops. */
   stop({ code, message }: QuorliteError): void {
     this.#fail(() => true, code, message);
   }
 
   #fail(which: (open: Open) => boolean, code: ErrorCode, message: string): void {
-    // Not those that are asked meanwhile: whoever asks again at each failure would never let this end.
+    // Iterate over a copy, because a caller that retries on every failure would make this loop
+    // endless.
     for (const [id, open] of [...this.#open]) {
       if (!which(open) || !this.#open.delete(id)) continue;
       open.done(new QuorliteError(code, message, { outcome: 'unknown' }), null);

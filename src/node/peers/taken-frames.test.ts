@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { TakenFrames } from './taken-frames.ts';
 
-test('a frame is let in once, also when it was overtaken, and however late its copy comes', () => {
+test('a frame is admitted once, even if it was reordered or its duplicate arrives much later', () => {
   const taken = new TakenFrames();
   const admitted = (...ids: number[]) => ids.flatMap((id) => taken.admit([{ id }]));
   expect(admitted(2, 1, 2, 1, 3)).toEqual([{ id: 2 }, { id: 1 }, { id: 3 }]);

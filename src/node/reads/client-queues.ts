@@ -1,16 +1,14 @@
 /**
- * In which order reads that wait have their turn: each client has a queue of its own. The queues take turns, so that a
- * client that sends much at once holds up itself.
+ * Round-robin queues, one per client, so that a client that sends many requests delays only itself.
  */
 import { Fifo } from '../../wire/fifo.ts';
 
-/** The queues of all clients; `C` is what clients are told apart by. */
+/** `C` identifies a client. */
 export class ClientQueues<C extends object, T> {
-  /** Those whose turn is next in front. */
+  /** In round-robin order. */
   readonly #queues = new Map<C, Fifo<T>>();
   #length = 0;
 
-  /** All that wait. */
   get length(): number {
     return this.#length;
   }
@@ -26,13 +24,13 @@ export class ClientQueues<C extends object, T> {
     this.#length++;
   }
 
-  /** Takes out one that waits no longer; nothing happens when it is not there. */
+  /** Does nothing if the item is not queued. */
   remove(client: C, item: T): void {
     const queue = this.#queues.get(client);
     if (queue !== undefined) this.#take(client, queue, (one) => one === item);
   }
 
-  /** Takes the first one of the first client that is free; those behind it wait until the end of the round. */
+  /** Dequeues from the first eligible client, and moves that client to the end. */
   next(isFree: (client: C) => boolean = () => true): T | undefined {
     for (const [client, queue] of this.#queues) {
       if (!isFree(client)) continue;
@@ -45,7 +43,7 @@ export class ClientQueues<C extends object, T> {
     return undefined;
   }
 
-  /** Takes out those that `which` says, all of them without it. */
+  /** Removes and returns the items that match `which`, or all items. */
   takeAll(which?: (item: T) => boolean): T[] {
     return [...this.#queues].flatMap(([client, queue]) => this.#take(client, queue, which));
   }

@@ -1,17 +1,16 @@
-/** When an export of the database may begin: not before what is asked to be in it is there. */
+/** Opens a database export at a given consistency level. */
 import { asQuorliteError } from '../../wire/error.ts';
 import type { Callback, FreshRequest, NodeService } from '../contract.ts';
 
-/** How fresh an export must be: as for reads. */
 export type ExportRequest = FreshRequest;
 
-/** An export that is open; whoever has it closes it. */
+/** The caller must close it. */
 export type OpenExport = ReturnType<NodeService['openExport']>;
 
 /**
- * Opens an export that a read of the same consistency could have come from. A node that has just started has applied
- * less than was acknowledged until a leader confirms it, and one that was cut off may have less for long. Returns how to
- * give up; nothing is open then.
+ * Opens an export after the same wait as a read of that consistency, because a restarted or
+ * partitioned node may lack acknowledged writes. Returns a cancel function; a cancelled call opens
+ * nothing.
  */
 export function openFreshExport(
   service: Pick<NodeService, 'whenFresh' | 'openExport'>,

@@ -1,26 +1,30 @@
 /**
- * How many listeners a node serves in one turn of its loop; the others wait in line. Turns stay short however many listen, so that
- * writes and heartbeats pass, and new connections, of which Node.js accepts one in a turn. Who waits gets more events at once.
+ * Limits the number of listeners that are served per event-loop tick. Short ticks let writes,
+ * heartbeats and new connections through; Node.js accepts only one connection per tick. A delayed
+ * listener receives a larger batch of events.
  */
 import type { Timers } from '../../platform/contract.ts';
 
-const PER_TURN = 8;
+const PER_TICK = 8;
 
-/** See the file's comment. The line is no longer than the requests that a node takes. */
+/** The queue is bounded by the node's limit on pending requests. */
 export class ListenerTurns {
   readonly #timers: Timers;
-  readonly #line = new Map<() => void, number>();
+  readonly #queue = new Map<() => void, number>();
   #served = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  /** Calls `serve`, which counts for `weight` listeners, at once where this turn has room, else in a later one. Returns how to leave the line. */
+  /**
+   * Calls `serve`, which counts as `weight` listeners, now or in a later tick. Returns a cancel
+   * function.
+   */
   take(serve: () => void, weight: number = 1): () => void {
-    if (this.#line.size === 0 && this.#served < PER_TURN) this.#serve(serve, weight);
-    else this.#line.set(serve, weight);
-    return () => this.#line.delete(serve);
+    if (this.#queue.size === 0 && this.#served < PER_TICK) this.#serve(serve, weight);
+    else this.#queue.set(serve, weight);
+    return () => this.#queue.delete(serve);
   }
 
   #serve(serve: () => void, weight: number): void {
@@ -31,9 +35,9 @@ export class ListenerTurns {
 
   #next(): void {
     this.#served = 0;
-    for (const [serve, weight] of this.#line) {
-      if (this.#served >= PER_TURN) return;
-      this.#line.delete(serve);
+    for (const [serve, weight] of this.#queue) {
+      if (this.#served >= PER_TICK) return;
+      this.#queue.delete(serve);
       this.#serve(serve, weight);
     }
   }

@@ -1,13 +1,13 @@
 /**
- * Reads that take more than a slice (`readSliceMs`): each waits for a place, then runs in a thread, where one is free,
- * or in slices. A read whose single steps are longer than that waits for a thread: where there are threads, no step is
- * long here.
+ * Runs reads that exceed one time slice (`readSliceMs`). Each waits for a slot, then runs in a free
+ * thread or in slices on the main thread. If the runtime has threads, a read with a single step
+ * longer than a slice waits for one.
  */
 import type { ReadCursor } from '../../state-machine/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
-import { overdue } from './overdue.ts';
+import { overdue } from './pooled-read.ts';
 import { type Place, ReadPlaces } from './read-places.ts';
 import type { Hold, ReadStreams } from './read-streams.ts';
 import type { LongReadsHost } from './reads-host.ts';
@@ -19,31 +19,30 @@ function noLag(): null {
   return null;
 }
 
-/** See the file's comment. */
 export class LongReads {
   readonly places: ReadPlaces;
-  readonly #host: LongReadsHost;
+  readonly #deps: LongReadsHost;
   readonly #streams: ReadStreams;
-  /** Reads that run; each ends its own with an error. */
+  /** The abort function of each running read. */
   readonly #running = new Set<(error: QuorliteError) => void>();
   #closed: QuorliteError | null = null;
 
-  constructor(host: LongReadsHost, streams: ReadStreams) {
-    this.#host = host;
+  constructor(deps: LongReadsHost, streams: ReadStreams) {
+    this.#deps = deps;
     this.#streams = streams;
-    this.places = new ReadPlaces(host);
+    this.places = new ReadPlaces(deps);
   }
 
-  /** Runs a read as soon as it has a place. Returns how to give up. */
+  /** Runs a read when it gets a slot. Returns a cancel function. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = nothing;
-    const until = this.#host.now() + request.timeoutMs;
-    const place: Place = this.places.ask(
+    const until = this.#deps.now() + request.timeoutMs;
+    const slot: Place = this.places.ask(
       request.client,
       until,
       () => {
-        // Later: whoever gives the place away may be amid the end of another read.
-        this.#host.turns.after(() => {
+        // Deferred, because the slot may be granted while another read is still finishing.
+        this.#deps.turns.after(() => {
           if (left) return;
           stop = this.#start(request, until, (error, result) => {
             leave();
@@ -56,7 +55,7 @@ export class LongReads {
     let left = false;
     const leave = (): void => {
       left = true;
-      place.leave();
+      slot.leave();
     };
     return () => {
       stop();
@@ -69,7 +68,7 @@ export class LongReads {
       done(this.#closed, null);
       return nothing;
     }
-    const { threads } = this.#host;
+    const { threads } = this.#deps;
     let stop = nothing;
     const inSlices = (): void => {
       try {
@@ -86,7 +85,9 @@ export class LongReads {
     return () => stop();
   }
 
-  /** Runs a read in a thread, or `otherwise`. Returns how to give up. */
+  /**
+   * Runs a read in a thread, or calls `otherwise` if none is available. Returns a cancel function.
+   */
   inThread(
     threads: ThreadPool,
     query: QueryRequest,
@@ -108,12 +109,12 @@ export class LongReads {
       done(error, null);
     };
     this.#running.add(end);
-    const request = this.#host.readOf(query);
+    const request = this.#deps.readOf(query);
     const handle = threads.run({
       request,
       until,
       detach: () => {
-        const detached = this.#host.stateMachine().detachRead!(request);
+        const detached = this.#deps.stateMachine().detachRead!(request);
         index = detached.index;
         lag = this.#lagOfNow();
         hold = this.#streams.hold(end);
@@ -139,15 +140,18 @@ export class LongReads {
     };
   }
 
-  /** Runs a read in slices; `instead` runs it when a step takes too long for that. Returns how to give up. */
+  /**
+   * Runs a read in slices, and switches to `instead` if one step takes too long. Returns a cancel
+   * function.
+   */
   #inSlices(
     request: QueryRequest,
     until: number,
     done: Callback<QueryResult>,
     instead: (() => void) | null,
   ): () => void {
-    const read = this.#host.readOf(request);
-    const cursor = this.#host.stateMachine().openRead(read);
+    const read = this.#deps.readOf(request);
+    const cursor = this.#deps.stateMachine().openRead(read);
     const lag = this.#lagOfNow();
     const rows: SqlValue[][] = [];
     const finish = (error: QuorliteError | null): void => {
@@ -161,10 +165,10 @@ export class LongReads {
       if (!this.#running.has(finish)) return;
       try {
         if (this.#next(cursor, rows, instead !== null, until)) finish(null);
-        else if (this.#host.now() >= until) finish(overdue());
-        else this.#host.turns.after(slice);
+        else if (this.#deps.now() >= until) finish(overdue());
+        else this.#deps.turns.after(slice);
       } catch (error) {
-        if (cursor.outOfStep && this.#host.now() >= until) finish(overdue());
+        if (cursor.outOfStep && this.#deps.now() >= until) finish(overdue());
         else if (instead !== null && cursor.outOfStep && this.#running.delete(finish)) {
           cursor.close();
           instead();
@@ -172,44 +176,44 @@ export class LongReads {
       }
     };
     this.#running.add(finish);
-    this.#host.turns.after(slice);
+    this.#deps.turns.after(slice);
     return () => {
       if (this.#running.delete(finish)) cursor.close();
     };
   }
 
-  /** How far behind rows of this moment are, asked when they are answered. */
+  /**
+   * Returns a function that gives the lag of the current state at the later time of the response.
+   */
   #lagOfNow(): () => number | null {
-    const { now } = this.#host;
-    const lag = this.#host.lagNow();
+    const { now } = this.#deps;
+    const lag = this.#deps.lagNow();
     const at = now();
     return () => (lag === null ? null : lag + Math.ceil(now() - at));
   }
 
   /**
-   * One slice. Short steps may take two: one that begins late in a slice has as long as others. None goes on when the
-   * request's time is over: whoever waits for the answer would hear of it too late.
+   * Runs one slice. With `shortSteps` a step may take two slices, so that one that starts late
+   * still gets a full slice. No step runs past the request's deadline.
    */
   #next(cursor: ReadCursor, rows: SqlValue[][], shortSteps: boolean, until: number): boolean {
-    const { sliceMs: slice, stepMs, now } = this.#host;
+    const { sliceMs: slice, stepMs, now } = this.#deps;
     const sliceMs = slice();
     const leftMs = Math.max(1, until - now());
     const maxStepMs = Math.min(shortSteps ? 2 * sliceMs : stepMs, leftMs);
     return cursor.next(rows, Number.POSITIVE_INFINITY, sliceMs, maxStepMs);
   }
 
-  /** Looks for reads whose time is over. Called on ticks. */
   expire(): void {
     this.places.expire();
-    this.#host.threads?.expire();
+    this.#deps.threads?.expire();
   }
 
-  /** Ends those that run. */
   endRunning(error: QuorliteError): void {
     for (const end of [...this.#running]) end(error);
   }
 
-  /** Refuses those that wait, ends those that run, and takes no more. */
+  /** Fails all queued, running and future reads. */
   close(error: QuorliteError): void {
     this.#closed = error;
     this.places.refuseAll(error);

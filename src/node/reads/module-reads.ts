@@ -1,6 +1,6 @@
 /**
- * When reads of modules are answered: at once, or, where there is nothing to tell yet, after a change or a wait. Whether a lock is free
- * is such a read: its operation says how long it may wait.
+ * Runs the read operations of modules. A read without a result yet, such as waiting for a free
+ * lock, long-polls: it waits for a change for as long as its operation allows.
  */
 
 import { moduleOperation } from '../../modules/operations.ts';
@@ -14,13 +14,15 @@ import { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
 import { Scans } from './scans.ts';
 
-/** What such reads need of the node around them. */
 export interface ModuleReadHost extends QueryHost {
-  /** Calls back when what ended while the node slept is gone; absent where others keep the time. */
+  /**
+   * Calls `run` once the records that expired while the node was down are gone. Absent on
+   * observers.
+   */
   whenAwake?(run: () => void): void;
 }
 
-interface Look {
+interface Attempt {
   readonly error: QuorliteError | null;
   readonly result: QueryResult | null;
   readonly pending?: PendingRead | undefined;
@@ -32,54 +34,56 @@ interface Waiting {
   readonly request: QueryRequest;
   readonly done: Callback<QueryResult>;
   readonly timer: TimerHandle;
-  last: Look & { readonly pending: PendingRead };
-  /** It was answered or given up. */
+  last: Attempt & { readonly pending: PendingRead };
+  /** Completed or cancelled. */
   isOver: boolean;
-  /** It is in line for another look. */
+  /** Queued for another attempt. */
   isDue: boolean;
 }
 
-/** Reads with one subject: however many wait, an entry that leaves it as it was costs one look. */
+/**
+ * Waiting reads with the same subject. An entry that does not change the subject costs one check
+ * for all of them.
+ */
 interface Group {
   readonly reads: Set<Waiting>;
   subjectChanged(): boolean;
 }
 
-/** See the file's comment. */
 export class ModuleReads {
   readonly #scans: Scans;
-  readonly #host: ModuleReadHost;
-  readonly #turns: ListenerTurns;
-  /** By their subjects. */
+  readonly #deps: ModuleReadHost;
+  readonly #throttle: ListenerTurns;
+  /** By subject. */
   readonly #groups = new Map<string, Group>();
-  /** The state that they belong to. */
+  /** The state machine that the groups refer to. */
   #machine: StateMachine | null = null;
   #unwatch: (() => void) | null = null;
-  /** Made for the first live or cached query. */
+  /** Created by the first live or cached query. */
   #tracked: TrackedReads | null = null;
   #closed: QuorliteError | null = null;
 
-  constructor(host: ModuleReadHost) {
-    this.#host = host;
-    this.#scans = new Scans(host.platform);
-    this.#turns = new ListenerTurns(host.platform.timers);
+  constructor(deps: ModuleReadHost) {
+    this.#deps = deps;
+    this.#scans = new Scans(deps.platform);
+    this.#throttle = new ListenerTurns(deps.platform.timers);
   }
 
-  /** Runs the operation that `request` names, once the gate lets it pass. Returns how to give up. */
+  /** Runs the operation that `request` names, after the read gate. Returns a cancel function. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = (): void => {};
-    let leaveLine: (() => void) | undefined;
-    let isLeft = false;
+    let dequeue: (() => void) | undefined;
+    let isCancelled = false;
     const begin = (): void => {
-      if (isLeft) return;
-      leaveLine = this.#inTurn(request, () => {
-        const look = this.#look(request);
-        if (isPending(look)) stop = this.#wait(request, look, done);
-        else if (look.scan) stop = this.#scan(request, look, done);
-        else done(look.error, look.result);
+      if (isCancelled) return;
+      dequeue = this.#throttled(request, () => {
+        const attempt = this.#attempt(request);
+        if (isPending(attempt)) stop = this.#wait(request, attempt, done);
+        else if (attempt.scan) stop = this.#scan(request, attempt, done);
+        else done(attempt.error, attempt.result);
       });
     };
-    const leave = this.#host.gate.whenFresh(request, (refused) => {
+    const leave = this.#deps.gate.whenFresh(request, (refused) => {
       if (refused) {
         done(refused, null);
         return;
@@ -88,18 +92,17 @@ export class ModuleReads {
         stop = this.#track(request, done);
         return;
       }
-      if (this.#host.whenAwake) this.#host.whenAwake(begin);
+      if (this.#deps.whenAwake) this.#deps.whenAwake(begin);
       else begin();
     });
     return () => {
-      isLeft = true;
+      isCancelled = true;
       leave();
-      leaveLine?.();
+      dequeue?.();
       stop();
     };
   }
 
-  /** The node stops: nobody waits any more. */
   close(): void {
     const error = new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
     this.#closed = error;
@@ -113,19 +116,19 @@ export class ModuleReads {
       done(this.#closed, null);
       return () => {};
     }
-    this.#tracked ??= new TrackedReads(this.#host);
+    this.#tracked ??= new TrackedReads(this.#deps);
     return this.#tracked.run(request, done);
   }
 
-  /** Listeners wait for their turn; other reads never do. */
-  #inTurn({ sql }: QueryRequest, serve: () => void): (() => void) | undefined {
-    if (moduleOperation(sql)?.listens) return this.#turns.take(serve);
+  /** Only listeners are throttled. */
+  #throttled({ sql }: QueryRequest, serve: () => void): (() => void) | undefined {
+    if (moduleOperation(sql)?.listens) return this.#throttle.take(serve);
     serve();
     return undefined;
   }
 
-  #look({ sql, params }: QueryRequest): Look {
-    const { gate, stateMachine } = this.#host;
+  #attempt({ sql, params }: QueryRequest): Attempt {
+    const { gate, stateMachine } = this.#deps;
     try {
       const { columns, rows, index, pending, scan } = stateMachine().readModule(sql, params);
       if (pending && this.#closed) throw this.#closed;
@@ -137,7 +140,7 @@ export class ModuleReads {
 
   #scan(
     { timeoutMs }: QueryRequest,
-    { result, scan }: Look,
+    { result, scan }: Attempt,
     done: Callback<QueryResult>,
   ): () => void {
     return this.#scans.run(scan!, timeoutMs, (error, found) =>
@@ -145,11 +148,11 @@ export class ModuleReads {
     );
   }
 
-  /** Waits until there is something to tell, or for as long as it may. */
+  /** Waits for a result. After the wait time, responds with the last, empty one. */
   #wait(request: QueryRequest, last: Waiting['last'], done: Callback<QueryResult>): () => void {
-    const late = (): void => this.#settle(waiting, waiting.last);
+    const onTimeout = (): void => this.#settle(waiting, waiting.last);
     const ms = Math.min(last.pending.waitMs, request.timeoutMs);
-    const timer = this.#host.platform.timers.after(ms, late);
+    const timer = this.#deps.platform.timers.after(ms, onTimeout);
     const waiting: Waiting = { request, done, last, timer, isOver: false, isDue: false };
     this.#join(waiting);
     return () => this.#end(waiting);
@@ -163,8 +166,8 @@ export class ModuleReads {
       this.#groups.set(subject, group);
     }
     group.reads.add(waiting);
-    this.#machine ??= this.#host.stateMachine();
-    this.#unwatch ??= this.#host.watchers.watch(() => this.#changed());
+    this.#machine ??= this.#deps.stateMachine();
+    this.#unwatch ??= this.#deps.watchers.watch(() => this.#changed());
   }
 
   #leave(waiting: Waiting): void {
@@ -173,7 +176,7 @@ export class ModuleReads {
     group?.reads.delete(waiting);
     if (group?.reads.size === 0) this.#groups.delete(subject);
     if (this.#groups.size > 0) return;
-    // Nothing is watched for nobody.
+    // Stop watching when no read waits.
     this.#machine = null;
     this.#unwatch?.();
     this.#unwatch = null;
@@ -183,15 +186,15 @@ export class ModuleReads {
     return Array.from(this.#groups.values(), ({ reads }) => [...reads]).flat();
   }
 
-  /** Looks again for those whose subject has changed. */
+  /** Retries the reads whose subject has changed. */
   #changed(): void {
-    const machine = this.#host.stateMachine();
+    const machine = this.#deps.stateMachine();
     if (machine !== this.#machine) {
-      // A snapshot brings another state for all.
+      // A snapshot replaced the state machine, so retry all reads.
       const all = this.#all();
       this.#groups.clear();
       this.#machine = machine;
-      for (const waiting of all) this.#again(waiting);
+      for (const waiting of all) this.#retry(waiting);
       return;
     }
     for (const { reads, subjectChanged } of [...this.#groups.values()]) {
@@ -199,23 +202,23 @@ export class ModuleReads {
       for (const waiting of [...reads]) {
         if (waiting.isDue || !waiting.last.pending.hasChanged()) continue;
         waiting.isDue = true;
-        this.#inTurn(waiting.request, () => this.#again(waiting));
+        this.#throttled(waiting.request, () => this.#retry(waiting));
       }
     }
   }
 
-  #again(waiting: Waiting): void {
-    // Whoever was answered before may have ended it.
+  #retry(waiting: Waiting): void {
+    // The callback of an earlier read may have cancelled this one.
     if (waiting.isOver) return;
     waiting.isDue = false;
-    const look = this.#look(waiting.request);
-    if (isPending(look)) {
-      waiting.last = look;
+    const attempt = this.#attempt(waiting.request);
+    if (isPending(attempt)) {
+      waiting.last = attempt;
       this.#join(waiting);
-    } else this.#settle(waiting, look);
+    } else this.#settle(waiting, attempt);
   }
 
-  #settle(waiting: Waiting, { error, result }: Look): void {
+  #settle(waiting: Waiting, { error, result }: Attempt): void {
     if (waiting.isOver) return;
     this.#end(waiting);
     waiting.done(error, result);
@@ -223,11 +226,11 @@ export class ModuleReads {
 
   #end(waiting: Waiting): void {
     waiting.isOver = true;
-    this.#host.platform.timers.cancel(waiting.timer);
+    this.#deps.platform.timers.cancel(waiting.timer);
     this.#leave(waiting);
   }
 }
 
-function isPending(look: Look): look is Waiting['last'] {
-  return look.pending !== undefined;
+function isPending(attempt: Attempt): attempt is Waiting['last'] {
+  return attempt.pending !== undefined;
 }

@@ -1,4 +1,4 @@
-/** The memory that a thread and the owner of the pages share: the owner answers there what the thread has asked for. */
+/** The shared memory through which the main thread serves a worker's page requests. */
 import { PAGE_SIZE, type PageNumber, type Pin } from '../../../wasm/page-store.ts';
 import {
   CONTROL,
@@ -7,19 +7,21 @@ import {
   SLOT_PAGES,
 } from '../../../wasm/reader-thread/protocol.ts';
 
-/** One answer takes no longer than this where pages come from a disk, milliseconds. */
+/** Time limit for serving one request, which matters when pages come from disk. */
 const ANSWER_MS = 1;
-/** With more pages than this, finding those that changed takes longer than fetching those that are needed. */
+/** Above this many pages, finding the changed pages is slower than refetching the needed ones. */
 const COMPARED_PAGES = 65_536;
 const NONE = new Int32Array(0);
 
-/** Which of the pages that a thread has from epoch `since` are others in `pin`; null when that is not known, or not worth knowing. */
+/**
+ * The pages that changed between epoch `since` and `pin`. Null if that is unknown or too costly to
+ * compute.
+ */
 export function staleSince(since: number | null, pin: Pin): Int32Array | null {
   if (since === pin.epoch) return NONE;
   return since === null || pin.pageCount > COMPARED_PAGES ? null : pin.changedSince(since);
 }
 
-/** See the file's comment. */
 export class PageSlot {
   readonly control: SharedArrayBuffer = new SharedArrayBuffer(4 * CONTROL_WORDS);
   readonly slot: SharedArrayBuffer = new SharedArrayBuffer(SLOT_PAGES * PAGE_SIZE);
@@ -32,8 +34,9 @@ export class PageSlot {
   }
 
   /**
-   * Gives up to `count` pages from `first` on, and wakes the thread. `copy` puts a page into `out`, false when it was never
-   * written; what it throws is thrown on, and the thread hears that there is nothing to have.
+   * Serves up to `count` pages starting at `first`, and wakes the thread. `copy` writes a page to
+   * `out`, and returns false if it was never written. If `copy` throws, the request is refused and
+   * the error is rethrown.
    */
   answer(
     first: PageNumber,
@@ -48,12 +51,11 @@ export class PageSlot {
     }
   }
 
-  /** There is nothing to have any more. */
   refuse(): void {
     this.#wake(-1);
   }
 
-  /** The thread may send one more message of those that are counted. */
+  /** Gives the thread credit for one more message. */
   grant(): void {
     Atomics.add(this.words, CONTROL.credits, 1);
     Atomics.notify(this.words, CONTROL.credits);

@@ -1,32 +1,36 @@
-/** What the pool of threads and the owner of a read say to each other. */
+/** The interface between the thread pool and the owner of a read. */
 import type { SqlValue } from '../../../wasm/engine.ts';
 import type { DetachedRead, ReadRequest } from '../../state-machine/contract.ts';
+import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
 
-/** What the owner of a read is told; nothing comes after `ended` or `unavailable`. */
+/** The error of a read that is still running when its request times out. The statement was too slow, so it is not a `TIMEOUT`. */
+export function overdue(): QuorliteError {
+  return ranTooLong('the statement did not finish within the timeoutMs of its request');
+}
+
+/** No event follows `ended` or `unavailable`. */
 export interface PooledReadEvents {
-  /** `more` is to be called when they were taken. */
+  /** The owner calls `more` when it has consumed the rows. */
   rows(rows: SqlValue[][]): void;
   ended(error: QuorliteError | null, columns: readonly Column[]): void;
-  /** No thread can be had: nothing has run. */
+  /** No thread is available, and nothing has run. */
   unavailable(): void;
 }
 
-/** A read for a thread. */
 export interface PooledRead {
   readonly request: ReadRequest;
-  /** Monotonic time until which it may wait and run. */
+  /** Monotonic deadline for both waiting and running. */
   readonly until: number;
   readonly events: PooledReadEvents;
-  /** Keeps its pages; asked when a thread is free. Throws `QuorliteError`. */
+  /** Pins the read's pages. Called when a thread is free. Throws `QuorliteError`. */
   detach(): DetachedRead;
 }
 
-/** A read that waits or runs. */
 export interface PooledHandle {
-  /** The rows of a batch were taken. */
+  /** Acknowledges a batch of rows. */
   more(): void;
-  /** It is not wanted any more; its owner hears nothing. */
+  /** Cancels the read without further events. */
   stop(): void;
 }

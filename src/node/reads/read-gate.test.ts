@@ -34,7 +34,7 @@ function gateAt(
   return { gate, applyWaiters, clock };
 }
 
-test('who waits for an index that never comes is forgotten when its time is over', () => {
+test('a read that waits for an unreached index is removed when it times out', () => {
   const { gate, applyWaiters, clock } = gateAt(0);
   const errors: (QuorliteError | null)[] = [];
   for (let i = 0; i < 10; i++) {
@@ -51,7 +51,7 @@ test('who waits for an index that never comes is forgotten when its time is over
   expect(gate.pending).toBe(0);
 });
 
-test('a linearizable read waits for the index that it names, too', () => {
+test('a linearizable read also waits for its minIndex', () => {
   const { gate, applyWaiters } = gateAt(5);
   let rounds = 0;
   const raft = { leader: 1, role: 'follower', readIndex: () => rounds++ } as unknown as Raft;
@@ -65,11 +65,11 @@ test('a linearizable read waits for the index that it names, too', () => {
   expect(ends).toBe(1);
 });
 
-test('the lag that an answer carries is a bound in whole milliseconds', () => {
+test('the reported lag is rounded up to whole milliseconds', () => {
   expect(gateAt(0).gate.lagNow()).toBe(2);
 });
 
-test('giving up ends a read between two slices, silently', () => {
+test('cancelling stops a read between two slices, without a callback', () => {
   const turns: (() => void)[] = [];
   let slices = 0;
   let closed = 0;
@@ -92,14 +92,14 @@ test('giving up ends a read between two slices, silently', () => {
   expect([gate.places.running, gate.places.waiting]).toEqual([0, 0]);
 });
 
-/** A gate whose reads cost engine time: `slices` of 20 ms each, a first look of the first one included. */
+/** A gate whose reads take `slices` of 20 ms each, plus the inline attempt. */
 class Engine {
   readonly clock = { now: 0 };
   readonly gate: ReadGate;
   readonly turns: (() => void)[] = [];
   open = 0;
   mostOpen = 0;
-  /** Longest engine time in one turn of the loop. */
+  /** Longest engine time in one event-loop tick. */
   longestTurn = 0;
 
   constructor(limits: Partial<NodeLimits> = {}) {
@@ -143,16 +143,16 @@ class Engine {
   }
 }
 
-test('many long reads of one client take places one by one, and hold no other client up', () => {
+test('many long reads of one client take slots one by one and do not delay other clients', () => {
   const engine = new Engine();
   const [greedy, modest] = [{ bufferedBytes: 0 }, { bufferedBytes: 0 }];
   const ended: string[] = [];
   for (let i = 0; i < 200; i++) engine.read(10, greedy, () => ended.push('greedy'));
-  // What arrived at once cost one look.
+  // The whole burst cost one inline attempt.
   expect(engine.clock.now).toBe(20);
   engine.read(1, modest, () => ended.push('short'));
   engine.read(10, modest, () => ended.push('long'));
-  // The greedy one's turn, then the modest one's.
+  // First the greedy client is served, then the modest one.
   engine.turn();
   engine.turn();
   expect(ended).toEqual(['short']);
@@ -167,12 +167,12 @@ test('many long reads of one client take places one by one, and hold no other cl
   engine.runAll();
   expect(ended.filter((who) => who === 'greedy').length).toBe(200);
   expect(engine.mostOpen).toBeLessThanOrEqual(DEFAULT_LIMITS.maxClientReads + 1);
-  // A look and a slice: the loop serves others in between.
+  // One inline attempt and one slice per tick.
   expect(engine.longestTurn).toBeLessThanOrEqual(40);
   expect([engine.open, engine.gate.places.running, engine.gate.pending]).toEqual([0, 0, 0]);
 });
 
-test('a client that does not take its answers gets no further place until it does', () => {
+test('a client that does not consume its responses gets no further slot until it does', () => {
   const engine = new Engine();
   const client = { bufferedBytes: 0 };
   const ended: string[] = [];
@@ -197,7 +197,7 @@ test('a client that does not take its answers gets no further place until it doe
   expect(ended.length).toBe(20);
 });
 
-test('places are bounded for all clients together, waiting ones too, and end with the node', () => {
+test('running and queued reads are bounded across clients, and fail at shutdown', () => {
   const engine = new Engine({ maxRunningReads: 3, maxPendingReads: 10 });
   const codes: string[] = [];
   const giveUps = Array.from({ length: 30 }, (_, i) => {

@@ -29,82 +29,81 @@ import { Turns } from './read-turns.ts';
 import type { LongReadsHost, ReadsHost } from './reads-host.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
-/** Longest single engine call while it runs inline, as a part of the election timeout. */
-const INLINE_PART = 4;
+/** An inline engine call may take at most the election timeout divided by this. */
+const STEP_DIVISOR = 4;
 
 interface Waiting {
   readonly deadline: number;
-  /** The read must not be older than this, whatever its level. */
+  /** The read must see at least this index, at any consistency level. */
   readonly minIndex: LogIndex;
-  /** Nor further behind the leader than this. */
   readonly maxLagMs: number;
-  /** Called when the gate opens at `index`, or with the error that closed it. Null once called. */
+  /** Called with null when the read is admitted, or with an error. Null once called. */
   pass: ((error: QuorliteError | null) => void) | null;
-  /** Takes it out of those who wait for an index; null while it is not there. */
+  /** Removes it from `applyWaiters`; null if it is not there. */
   withdraw: (() => void) | null;
 }
 
 function nothing(): void {}
 
-/** The deadline of a read has passed. */
+/** The error of a read that timed out. */
 export function lateRead(leaderKnown: boolean): QuorliteError {
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the read timed out')
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable');
 }
 
-/** All reads of a node that are not answered yet. */
 export class ReadGate {
   /** Reads that wait for the next quorum round. */
   nextRound: Waiting[] = [];
-  readonly #host: ReadsHost;
+  readonly #deps: ReadsHost;
   readonly #rounds = new Map<number, Waiting[]>();
-  /** Everything behind a gate, for deadlines. */
+  /** All reads that are not yet admitted. */
   readonly #waiting = new Set<Waiting>();
   #nextRoundId = 1;
   #closed: QuorliteError | null = null;
   readonly #inline: FirstLooks;
   readonly #long: LongReads;
   readonly streams: ReadStreams;
-  /** What live queries count. */
+  /** Counters of live queries. */
   readonly live = { queries: 0, bytes: 0, runs: 0 };
 
-  constructor(host: ReadsHost) {
-    this.#host = host;
-    const stepMs = host.electionMs / INLINE_PART;
-    const sliceMs = (): number => Math.min(host.limits.readSliceMs, stepMs);
+  constructor(deps: ReadsHost) {
+    this.#deps = deps;
+    const stepMs = deps.electionMs / STEP_DIVISOR;
+    const sliceMs = (): number => Math.min(deps.limits.readSliceMs, stepMs);
     const long: LongReadsHost = {
-      ...host,
-      turns: new Turns({ ...host, sliceMs }),
+      ...deps,
+      turns: new Turns({ ...deps, sliceMs }),
       sliceMs,
       stepMs,
       lagNow: () => this.lagNow(),
-      readOf: (request) => this.#request(request, host.limits.readDeadlineMs),
+      readOf: (request) => this.#request(request, deps.limits.readDeadlineMs),
     };
-    this.#inline = new FirstLooks(host);
+    this.#inline = new FirstLooks(deps);
     this.streams = new ReadStreams(long);
     this.#long = new LongReads(long, this.streams);
   }
 
   get host(): ReadsHost {
-    return this.#host;
+    return this.#deps;
   }
 
-  /** Places of reads that take longer than a slice. */
   get places(): ReadPlaces {
     return this.#long.places;
   }
 
-  /** Threads that they run in, where there are any. */
   get threads(): ThreadPool | undefined {
-    return this.#host.threads;
+    return this.#deps.threads;
   }
 
   get pending(): number {
     return this.#waiting.size + this.#inline.waiting;
   }
 
-  /** Runs a read to its end. Returns how to give up: before the gate, or between two slices. */
+  /**
+   * Runs a query to completion. Returns a cancel function, which takes effect at the gate or
+   * between two slices.
+   */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = nothing;
     const leave = this.whenFresh(request, (error) => {
@@ -117,7 +116,6 @@ export class ReadGate {
     };
   }
 
-  /** Opens a stream. */
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
     return this.whenFresh(request, (error) => {
       if (error) done(error, null);
@@ -126,58 +124,58 @@ export class ReadGate {
   }
 
   /**
-   * Calls `pass` when what is applied here is as fresh as was asked for, at once where it is, or with the error that closed the gate:
-   * for any read. Returns how to give up.
+   * Calls `pass`, possibly synchronously, when the local state is as fresh as requested or the wait
+   * has failed. Returns a cancel function.
    */
   whenFresh(request: FreshRequest, pass: (error: QuorliteError | null) => void): () => void {
     const { consistency } = request;
-    const host = this.#host;
+    const deps = this.#deps;
     // A new single-node database is about to write its first entry, so even stale reads wait for it.
-    const isStarting = host.applyWaiters.applied === 0 && host.isAlone?.() === true;
+    const isStarting = deps.applyWaiters.applied === 0 && deps.isAlone?.() === true;
     const minIndex = Math.max(request.minIndex ?? 0, isStarting ? 1 : 0);
     const refusal = this.#closed ?? this.#refusal(request, minIndex);
     if (refusal || (consistency === 'stale' && !isStarting)) {
       pass(refusal);
       return nothing;
     }
-    if (this.#waiting.size >= host.limits.maxPendingReads) {
+    if (this.#waiting.size >= deps.limits.maxPendingReads) {
       pass(overloaded('too many reads are waiting on this node', 'maxPendingReads'));
       return nothing;
     }
     const maxLagMs = typeof consistency === 'object' ? consistency.maxLagMs : Infinity;
     const isFresh = maxLagMs === Infinity || this.#refuseLag(maxLagMs) === null;
-    // A quorum round tells how fresh this node is, if it takes less than the bound.
-    const maxWaitMs = isFresh ? Infinity : Math.min(maxLagMs, this.#host.electionMs);
-    const deadline = this.#host.now() + Math.min(request.timeoutMs, maxWaitMs);
+    // A quorum round establishes the lag, but only helps if it takes less than the bound.
+    const maxWaitMs = isFresh ? Infinity : Math.min(maxLagMs, this.#deps.electionMs);
+    const deadline = this.#deps.now() + Math.min(request.timeoutMs, maxWaitMs);
     const waiting: Waiting = { deadline, minIndex, maxLagMs, pass, withdraw: null };
     this.#waiting.add(waiting);
     if (consistency === 'linearizable' || !isFresh) {
       this.nextRound.push(waiting);
-      host.wake();
+      deps.wake();
     } else this.#whenApplied(waiting, minIndex);
     return () => this.#settle(waiting, null, true);
   }
 
   /** Returns the error for a read that this node cannot serve, however long it waits. */
   #refusal({ consistency, history }: FreshRequest, minIndex: LogIndex): QuorliteError | null {
-    const host = this.#host;
+    const deps = this.#deps;
     const mayWait = consistency === 'linearizable' || minIndex > 0;
-    const isEmpty = !mayWait && host.applyWaiters.applied === 0;
+    const isEmpty = !mayWait && deps.applyWaiters.applied === 0;
     // A node without data cannot serve even a stale read. The client may try another node.
-    if (isEmpty || (history !== undefined && host.history() === '')) {
+    if (isEmpty || (history !== undefined && deps.history() === '')) {
       return new QuorliteError(
         'NOT_READY',
         'this node has not received any data from its cluster yet',
       );
     }
-    if (history === undefined || history === host.history()) return null;
+    if (history === undefined || history === deps.history()) return null;
     return new QuorliteError(
       'CLUSTER_MISMATCH',
-      `minIndex belongs to cluster ${history}, but this is cluster ${host.history()}`,
+      `minIndex belongs to cluster ${history}, but this is cluster ${deps.history()}`,
     );
   }
 
-  /** Asks for one round for all that gathered. Called once per turn of the loop. */
+  /** Requests one read index for all reads in `nextRound`. */
   flush(raft: Raft): void {
     if (this.nextRound.length === 0 || (raft.leader === 0 && raft.role !== 'leader')) return;
     const round = this.#nextRoundId++;
@@ -195,7 +193,7 @@ export class ReadGate {
 
   #whenApplied(waiting: Waiting, index: LogIndex): void {
     if (!waiting.pass) return;
-    const { applyWaiters } = this.#host;
+    const { applyWaiters } = this.#deps;
     const needed = Math.max(index, waiting.minIndex);
     if (needed > applyWaiters.applied) {
       waiting.withdraw = applyWaiters.wait(needed, () => this.#whenApplied(waiting, needed));
@@ -203,14 +201,14 @@ export class ReadGate {
       this.#settle(waiting, null);
     } else {
       this.nextRound.push(waiting);
-      this.#host.wake();
+      this.#deps.wake();
     }
   }
 
-  /** Null when what is here is at most so far behind the leader. */
+  /** Returns an error unless the lag is known to be within `maxLagMs`. */
   #refuseLag(maxLagMs: number): QuorliteError | null {
     if (maxLagMs === Infinity) return null;
-    const lag = this.#host.lagMs();
+    const lag = this.#deps.lagMs();
     if (lag !== null && lag <= maxLagMs) return null;
     const behind = lag === null ? 'unknown' : `up to ${Math.ceil(lag)} ms`;
     const what = `this node's lag is ${behind}, more than maxLagMs ${maxLagMs}`;
@@ -236,11 +234,14 @@ export class ReadGate {
     return this.#runQueued(request, done);
   }
 
-  /** Answers a read that fits into a slice, or cannot be. */
+  /**
+   * Runs a read synchronously. Returns false, without calling `done`, if it needs more than one
+   * slice.
+   */
   #tryInline(request: QueryRequest, done: Callback<QueryResult>): boolean {
     try {
-      const read = this.#request(request, this.#host.limits.readDeadlineMs);
-      const result = this.#host.stateMachine().readNow(read);
+      const read = this.#request(request, this.#deps.limits.readDeadlineMs);
+      const result = this.#deps.stateMachine().readNow(read);
       if (!result) return false;
       const { columns, rows, index } = result;
       done(null, { columns, rows, index, lagMs: this.lagNow() });
@@ -251,8 +252,8 @@ export class ReadGate {
   }
 
   #runQueued(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    const { threads } = this.#host;
-    const deadline = this.#host.now() + request.timeoutMs;
+    const { threads } = this.#deps;
+    const deadline = this.#deps.now() + request.timeoutMs;
     const read: DueRead = {
       request,
       done,
@@ -268,7 +269,7 @@ export class ReadGate {
         look: () => {
           if (!threads?.isUsable || this.#inline.waiting === 0) return read.here(done);
           if (threads.overflow.run(read, threads)) return true;
-          // Those that come meanwhile stand in line, too.
+          // Reads that arrive in the meantime must queue too.
           this.#inline.spent();
           return false;
         },
@@ -278,14 +279,14 @@ export class ReadGate {
     return () => read.stop();
   }
 
-  /** Lag that a result of now carries: a bound, so whole milliseconds, rounded up. */
+  /** The lag to report with a result. It is an upper bound, so it is rounded up. */
   lagNow(): number | null {
-    const lag = this.#host.lagMs();
+    const lag = this.#deps.lagMs();
     return lag === null ? null : Math.ceil(lag);
   }
 
   #request(request: QueryRequest, deadlineMs: number): ReadRequest {
-    const { limits } = this.#host;
+    const { limits } = this.#deps;
     refuseHalfPairs(request.sql, SQL_TEXT);
     return {
       sql: request.sql,
@@ -294,7 +295,7 @@ export class ReadGate {
       deadlineMs: Math.min(deadlineMs, request.deadlineMs ?? Infinity),
       maxRows: request.maxRows ?? limits.maxReadRows,
       maxBytes: request.maxBytes ?? limits.maxReadBytes,
-      maxStepMs: this.#host.electionMs / INLINE_PART,
+      maxStepMs: this.#deps.electionMs / STEP_DIVISOR,
     };
   }
 
@@ -303,8 +304,8 @@ export class ReadGate {
     try {
       this.streams.admit();
       const read = this.#request({ ...request, maxRows, maxBytes }, Number.POSITIVE_INFINITY);
-      const machine = this.#host.stateMachine();
-      // Both of the same moment: nothing is applied in between.
+      const machine = this.#deps.stateMachine();
+      // Both readers see the same state, because nothing is applied in between.
       const detached = this.threads?.isUsable ? machine.detachRead!(read) : null;
       try {
         done(null, this.streams.open(machine.openRead(read), read, detached));
@@ -319,14 +320,13 @@ export class ReadGate {
 
   // Leader changes, timeouts and shutdown.
 
-  /** The round will never be granted: gather again for the next leader. */
+  /** Raft dropped the round, so its reads join the next one. */
   dropped(context: number): void {
     const round = this.#rounds.get(context);
     this.#rounds.delete(context);
     for (const waiting of round ?? []) if (waiting.pass) this.nextRound.push(waiting);
   }
 
-  /** All rounds in flight go to the next leader. */
   leaderChanged(): void {
     for (const context of [...this.#rounds.keys()]) this.dropped(context);
   }
@@ -334,7 +334,7 @@ export class ReadGate {
   expire(leaderKnown: boolean): void {
     this.streams.expire();
     this.#long.expire();
-    const now = this.#host.now();
+    const now = this.#deps.now();
     for (const waiting of this.#waiting) {
       if (waiting.deadline > now) continue;
       this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? lateRead(leaderKnown));
@@ -348,17 +348,17 @@ export class ReadGate {
     this.#inline.refuseAll(error);
     this.#long.close(error);
     this.streams.endAll(error);
-    this.#host.threads?.close();
+    this.#deps.threads?.close();
   }
 
-  /** Answers everything that waits behind a gate with `error`. */
+  /** Fails all reads that are not yet admitted. */
   answerAll(error: QuorliteError): void {
     for (const waiting of [...this.#waiting]) this.#settle(waiting, error);
     this.nextRound = [];
     this.#rounds.clear();
   }
 
-  /** Another state takes the place of the one that open readers see: they end before it is closed. */
+  /** Aborts open readers before a snapshot replaces their state machine. */
   stateReplaced(): void {
     const error = new QuorliteError(
       'SNAPSHOT_TOO_OLD',

@@ -1,7 +1,7 @@
 /**
- * Which long reads run, wait or are refused as `OVERLOADED` (`maxRunningReads`, `maxClientReads`, `maxPendingReads`;
- * `config/limits.ts` has the numbers). Each holds the rows of its answer until it ends, so only so many run at a time;
- * and no client, whatever it sends at once, keeps the others from having theirs.
+ * Admission control for long reads (`maxRunningReads`, `maxClientReads`, `maxPendingReads`). Each
+ * holds its rows in memory until it finishes, so their concurrency is limited. Slots are granted
+ * round-robin, so that no client starves the others.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ReadClient } from '../contract.ts';
@@ -9,7 +9,7 @@ import { overloaded } from '../overloaded.ts';
 import { ClientQueues } from './client-queues.ts';
 import type { ReadsHost } from './reads-host.ts';
 
-/** Whom a read is for; a read of no known client is one of its own. */
+/** A read without a known client counts as its own client. */
 type Client = Partial<ReadClient>;
 
 interface Waiting {
@@ -19,38 +19,35 @@ interface Waiting {
   refuse(error: QuorliteError): void;
 }
 
-/** A place that was asked for. */
+/** A requested or granted slot. */
 export interface Place {
-  /** Gives it back, or is no longer asked for. May be called again. */
+  /** Releases the slot or cancels the request. Idempotent. */
   leave(): void;
 }
 
-/** All places of a node. */
 export class ReadPlaces {
-  readonly #host: ReadsHost;
+  readonly #deps: ReadsHost;
   readonly #queues = new ClientQueues<Client, Waiting>();
-  /** Reads that have a place, by client. */
-  readonly #places = new Map<Client, number>();
+  /** Number of slots per client. */
+  readonly #slots = new Map<Client, number>();
   #running = 0;
   #filling = false;
 
-  constructor(host: ReadsHost) {
-    this.#host = host;
+  constructor(deps: ReadsHost) {
+    this.#deps = deps;
   }
 
-  /** Reads that have a place. */
   get running(): number {
     return this.#running;
   }
 
-  /** Reads that wait for one. */
   get waiting(): number {
     return this.#queues.length;
   }
 
   /**
-   * Asks for a place: `start` is called when there is one, at once or later; `refuse` when there are too many already, or
-   * none is free until `deadline`.
+   * Requests a slot. Calls `start`, possibly synchronously, when it is granted. Calls `refuse` if
+   * the queue is full or `deadline` passes.
    */
   ask(
     client: ReadClient | undefined,
@@ -58,7 +55,7 @@ export class ReadPlaces {
     start: () => void,
     refuse: (error: QuorliteError) => void,
   ): Place {
-    if (this.#queues.length >= this.#host.limits.maxPendingReads) {
+    if (this.#queues.length >= this.#deps.limits.maxPendingReads) {
       refuse(overloaded('too many long-running reads are waiting', 'maxPendingReads'));
       return { leave() {} };
     }
@@ -86,15 +83,15 @@ export class ReadPlaces {
   }
 
   #count(client: Client, change: 1 | -1): void {
-    const running = (this.#places.get(client) ?? 0) + change;
+    const running = (this.#slots.get(client) ?? 0) + change;
     this.#running += change;
-    if (running === 0) this.#places.delete(client);
-    else this.#places.set(client, running);
+    if (running === 0) this.#slots.delete(client);
+    else this.#slots.set(client, running);
   }
 
-  /** Gives free places away, one per client and round. */
+  /** Grants the free slots. */
   #fill(): void {
-    // What is started may end, or ask for the next one, at once.
+    // `start` may synchronously release a slot or request another.
     if (this.#filling) return;
     this.#filling = true;
     for (let next = this.#next(); next; next = this.#next()) {
@@ -105,25 +102,24 @@ export class ReadPlaces {
   }
 
   #next(): Waiting | undefined {
-    const { maxRunningReads, maxClientReads, maxClientBufferBytes } = this.#host.limits;
+    const { maxRunningReads, maxClientReads, maxClientBufferBytes } = this.#deps.limits;
     if (this.#running >= maxRunningReads) return undefined;
     return this.#queues.next((client) => {
-      const running = this.#places.get(client) ?? 0;
+      const running = this.#slots.get(client) ?? 0;
       return running < maxClientReads && (client.bufferedBytes ?? 0) <= maxClientBufferBytes;
     });
   }
 
-  /** Refuses whose time is over, and looks again at clients that had not taken their answers. Called on ticks. */
+  /** Fails requests that timed out, and rechecks clients whose response buffers were full. */
   expire(): void {
     if (this.#queues.length === 0) return;
-    const now = this.#host.now();
-    const late = this.#queues.takeAll(({ deadline }) => deadline <= now);
+    const now = this.#deps.now();
+    const expired = this.#queues.takeAll(({ deadline }) => deadline <= now);
     const error = new QuorliteError('TIMEOUT', 'timed out waiting for a long-running read slot');
-    for (const one of late) one.refuse(error);
+    for (const one of expired) one.refuse(error);
     this.#fill();
   }
 
-  /** Refuses all that wait. */
   refuseAll(error: QuorliteError): void {
     for (const one of this.#queues.takeAll()) one.refuse(error);
   }

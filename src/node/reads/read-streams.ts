@@ -1,10 +1,9 @@
 /**
- * When an open stream of rows ends with `SNAPSHOT_TOO_OLD` (`pinIdleMs`, `pinMs`, `maxPinBytes`), or none more is
- * opened; `config/limits.ts` has the numbers. Each has a bound: idle time, age, and the bytes of old pages that all of
- * them hold together; beyond it the oldest ends with `SNAPSHOT_TOO_OLD`.
- *
- * A stream runs in slices. One whose first portion takes more than a slice moves to a thread, where there are threads:
- * nobody has seen a row of it yet, so it may start anew, on the same snapshot.
+ * Row streams, and the limits on the snapshots that they pin: idle time (`pinIdleMs`), age
+ * (`pinMs`) and the total size of old pages (`maxPinBytes`). A stream over a limit, or the oldest
+ * for `maxPinBytes`, fails with `SNAPSHOT_TOO_OLD`.
+ * A stream runs in slices. If its first batch takes more than one slice, it moves to a thread. No
+ * row has been returned yet, so it can restart there on the same snapshot.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { DetachedRead, ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
@@ -16,33 +15,31 @@ import { overloaded } from '../overloaded.ts';
 import type { LongReadsHost } from './reads-host.ts';
 import type { ThreadRows } from './thread-rows.ts';
 
-/** Something that keeps a snapshot. */
+/** A registered snapshot pin. */
 export interface Hold {
-  /** It is no longer kept. */
   release(): void;
 }
 
 interface Held {
   readonly openedAt: number;
   usedAt: number;
-  /** Whoever asked for rows and waits: the stream is not idle. */
+  /** The consumer is waiting for rows, so the stream is not idle. */
   waiting: boolean;
-  /** No row came yet. */
+  /** No row has been returned yet. */
   readonly silent: boolean;
   end(error: QuorliteError): void;
 }
 
 type PortionCallback = Parameters<QueryStream['next']>[1];
 
-/** The open streams of a node, oldest first. */
 export class ReadStreams {
-  readonly #host: LongReadsHost;
-  /** In the order they were opened. */
+  readonly #deps: LongReadsHost;
+  /** Oldest first. */
   readonly #held = new Set<Held>();
   #open = 0;
 
-  constructor(host: LongReadsHost) {
-    this.#host = host;
+  constructor(deps: LongReadsHost) {
+    this.#deps = deps;
   }
 
   get size(): number {
@@ -51,14 +48,14 @@ export class ReadStreams {
 
   /** Throws `OVERLOADED` when no more may be opened. */
   admit(): void {
-    if (this.#open < this.#host.limits.maxOpenStreams) return;
+    if (this.#open < this.#deps.limits.maxOpenStreams) return;
     throw overloaded('too many open streams', 'maxOpenStreams');
   }
 
-  /** Makes a stream of a cursor; `detached` is the same read for a thread, of the same moment. */
+  /** Wraps a cursor in a stream. `detached` is the same read on the same snapshot, for a thread. */
   open(cursor: ReadCursor, request: ReadRequest, detached: DetachedRead | null): QueryStream {
     this.#open++;
-    const stream = new RowStream(this.#host, cursor, request, detached, () => {
+    const stream = new RowStream(this.#deps, cursor, request, detached, () => {
       this.#open--;
       this.#held.delete(stream);
     });
@@ -66,19 +63,19 @@ export class ReadStreams {
     return stream;
   }
 
-  /** Counts a read that is no stream among those that keep a snapshot; `end` is called when it must not any more. */
+  /** Subjects a read that is not a stream to the pin limits. `end` aborts it. */
   hold(end: (error: QuorliteError) => void): Hold {
-    const now = this.#host.now();
+    const now = this.#deps.now();
     const held: Held = { openedAt: now, usedAt: now, waiting: true, silent: true, end };
     this.#held.add(held);
     return { release: () => void this.#held.delete(held) };
   }
 
-  /** Ends streams that hold their snapshot too long; called on ticks. */
+  /** Aborts streams that exceed a pin limit. */
   expire(): void {
     if (this.#held.size === 0) return;
-    const now = this.#host.now();
-    const { pinIdleMs, pinMs, maxPinBytes } = this.#host.limits;
+    const now = this.#deps.now();
+    const { pinIdleMs, pinMs, maxPinBytes } = this.#deps.limits;
     for (const held of this.#held) {
       if (held.waiting) held.usedAt = now;
       if (now - held.usedAt > pinIdleMs) this.#end(held, `was idle for ${pinIdleMs} ms`);
@@ -87,14 +84,14 @@ export class ReadStreams {
       else this.#end(held, `is older than ${pinMs} ms`);
     }
     for (const held of this.#held) {
-      const { pageBytes = 0, pages = 0 } = this.#host.stateMachine().stats();
+      const { pageBytes = 0, pages = 0 } = this.#deps.stateMachine().stats();
       // Page versions that only readers still need.
       if (pageBytes - pages * PAGE_SIZE <= maxPinBytes) return;
       this.#end(held, `was the oldest when readers held more than ${maxPinBytes} bytes`);
     }
   }
 
-  /** Ends all of them; each owner hears `error`, of a stream when it asks for more. */
+  /** Aborts all pins. A stream reports `error` on its next call. */
   endAll(error: QuorliteError): void {
     for (const held of [...this.#held]) this.#endWith(held, error);
   }
@@ -119,7 +116,6 @@ function endless(pinMs: number): QuorliteError {
   return ranTooLong(`the statement returned no row within ${pinMs} ms (limit pinMs)`);
 }
 
-/** One open stream. */
 class RowStream implements QueryStream, Held {
   readonly columns: QueryStream['columns'];
   readonly index: QueryStream['index'];
@@ -127,20 +123,20 @@ class RowStream implements QueryStream, Held {
   usedAt: number;
   waiting = false;
   silent = true;
-  readonly #host: LongReadsHost;
+  readonly #deps: LongReadsHost;
   readonly #cursor: ReadCursor;
   readonly #request: ReadRequest;
   readonly #closed: () => void;
-  /** Until rows were given out. */
+  /** Null once rows were returned. */
   #detached: DetachedRead | null;
-  /** Where the rows come from once it has moved. */
+  /** The source of rows after the move to a thread. */
   #thread: ThreadRows | null = null;
   #isOpen = true;
-  /** Why it was ended, until its owner hears of it. */
+  /** The error that aborted the stream, for the next call. */
   #ended: QuorliteError | null = null;
 
   constructor(
-    host: LongReadsHost,
+    deps: LongReadsHost,
     cursor: ReadCursor,
     request: ReadRequest,
     detached: DetachedRead | null,
@@ -148,9 +144,9 @@ class RowStream implements QueryStream, Held {
   ) {
     this.columns = cursor.columns;
     this.index = cursor.index;
-    this.openedAt = host.now();
+    this.openedAt = deps.now();
     this.usedAt = this.openedAt;
-    this.#host = host;
+    this.#deps = deps;
     this.#cursor = cursor;
     this.#request = request;
     this.#detached = detached;
@@ -162,7 +158,7 @@ class RowStream implements QueryStream, Held {
     this.#portion(maxRows, [], (error, rows, done) => {
       this.waiting = false;
       this.silent = false;
-      this.usedAt = this.#host.now();
+      this.usedAt = this.#deps.now();
       callback(error, rows, done);
     });
   }
@@ -186,9 +182,9 @@ class RowStream implements QueryStream, Held {
       this.#fromThread(this.#thread, maxRows, callback);
       return;
     }
-    const { turns } = this.#host;
+    const { turns } = this.#deps;
     const slice = (): void => this.#slice(maxRows, rows, callback, slice);
-    // At once where nobody waits: most portions take far less than a slice.
+    // Run synchronously if nothing is queued: most batches take far less than a slice.
     if (turns.idle) slice();
     else turns.after(slice);
   }
@@ -199,8 +195,8 @@ class RowStream implements QueryStream, Held {
       return;
     }
     const cursor = this.#cursor;
-    const sliceMs = this.#host.sliceMs();
-    // Twice: a step that begins late in a slice has one of its own.
+    const sliceMs = this.#deps.sliceMs();
+    // Two slices, so that a step that starts late still gets a full one.
     const maxStepMs = this.#canMove ? 2 * sliceMs : undefined;
     let done: boolean;
     try {
@@ -214,13 +210,13 @@ class RowStream implements QueryStream, Held {
     if (done || rows.length >= maxRows) {
       this.#stay();
       callback(null, rows, done);
-    } else if (this.#canMove && this.#host.threads?.isFree === true) {
+    } else if (this.#canMove && this.#deps.threads?.isFree === true) {
       this.#move(maxRows, rows, callback, null);
-    } else this.#host.turns.after(again);
+    } else this.#deps.turns.after(again);
   }
 
   get #canMove(): boolean {
-    return this.#detached !== null && this.#host.threads?.isUsable === true;
+    return this.#detached !== null && this.#deps.threads?.isUsable === true;
   }
 
   #fail(error: unknown, callback: PortionCallback): void {
@@ -228,18 +224,21 @@ class RowStream implements QueryStream, Held {
     callback(asQuorliteError(error, 'not-applied'), [], true);
   }
 
-  /** It will not move any more. */
+  /** Gives up the option of moving to a thread. */
   #stay(): void {
     this.#detached?.release();
     this.#detached = null;
   }
 
-  /** Starts anew in a thread; `error` is what has ended the cursor, and `rows` what it gave, should there be no thread. */
+  /**
+   * Restarts in a thread. If none is available, the stream fails with the cursor's `error`, or
+   * continues after `rows`.
+   */
   #move(maxRows: number, rows: SqlValue[][], callback: PortionCallback, error: unknown): void {
     const detached = this.#detached!;
     this.#detached = null;
     let taken = false;
-    this.#thread = this.#host.threads!.stream({
+    this.#thread = this.#deps.threads!.stream({
       request: this.#request,
       until: Number.POSITIVE_INFINITY,
       detach: () => {

@@ -1,6 +1,6 @@
 /**
- * Runs one read at a time in a thread, and says how much longer than its deadline it may take before the thread is
- * ended. Nothing here waits for it.
+ * The main thread's handle to one reader thread, which runs one read at a time. It never blocks on
+ * the thread, and terminates a thread that hangs.
  */
 
 import type { EngineParts, SqlValue } from '../../../wasm/engine.ts';
@@ -19,12 +19,11 @@ import type { DetachedRead } from '../../state-machine/contract.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import { PageSlot, staleSince } from './page-slot.ts';
 
-/** A thread that is to stop, and is seen not to have stopped for so long, is ended, milliseconds. */
+/** A thread is terminated if it has not stopped this long after it should have. */
 const STOP_MS = 500;
-/** Engine time beyond its deadline after which a read is to have stopped: one call may hold it up. */
+/** Grace period after a read's deadline, because one engine call may delay the stop. */
 const OVERTIME_MS = 500;
 
-/** Bounds of one read. */
 export interface ThreadBounds {
   readonly deadlineMs: number;
   readonly maxRows: number;
@@ -32,23 +31,25 @@ export interface ThreadBounds {
   readonly memoryBytes: number;
 }
 
-/** What the owner of a read is told; nothing comes after `ended` or `lost`. */
+/** No event follows `ended` or `lost`. */
 export interface ThreadReadEvents {
-  /** `more` is to be called when they were taken. */
+  /** The owner calls `more` when it has consumed the rows. */
   rows(rows: SqlValue[][]): void;
   ended(columns: ThreadColumns, error: ThreadError | null): void;
-  /** A page could not be had, or the thread has ended; `overtime` when its deadline had passed. */
+  /**
+   * A page could not be read, or the thread exited. `overtime` is true if the deadline had passed.
+   */
   lost(error: Error, overtime: boolean): void;
 }
 
-/** What a thread tells its pool, which it does not know: the pool makes the threads. */
+/** Callbacks to the pool that owns the thread. */
 export interface ReaderThreadHost {
   now(): number;
-  /** It can take its first read. */
+  /** The thread can take its first read. */
   ready(): void;
-  /** It can take the next read. */
+  /** The thread can take the next read. */
   free(): void;
-  /** It is no more. */
+  /** The thread has exited. */
   ended(error: Error): void;
 }
 
@@ -58,29 +59,28 @@ interface Running {
   readonly events: ThreadReadEvents;
   readonly deadlineMs: number;
   readonly startedAt: number;
-  /** Batches that nobody has taken yet. */
+  /** Batches that the owner has not consumed. */
   ahead: number;
-  /** It was told to stop; its owner hears nothing more. */
+  /** It was cancelled, and emits no more events. */
   isStopped: boolean;
-  /** When it was first seen to be late. */
+  /** When it was first seen to be overdue. */
   lateSince: number | null;
 }
 
-/** See the file's comment. */
 export class ReaderThread {
-  readonly #host: ReaderThreadHost;
+  readonly #pool: ReaderThreadHost;
   readonly #thread: PlatformThread;
   readonly #slot: PageSlot;
   #running: Running | null = null;
   #reads = 0;
-  /** Pages that it has are of this state at this epoch. */
+  /** The state machine and epoch of the pages that the thread has cached. */
   #seen: { readonly source: object; readonly epoch: number } | null = null;
   #ended = false;
   isReady = false;
 
-  constructor(threads: ReaderThreads, engine: EngineParts, host: ReaderThreadHost) {
-    this.#host = host;
-    this.#slot = new PageSlot(host.now);
+  constructor(threads: ReaderThreads, engine: EngineParts, pool: ReaderThreadHost) {
+    this.#pool = pool;
+    this.#slot = new PageSlot(pool.now);
     const { control, slot } = this.#slot;
     this.#thread = threads.start({
       message: (message) => this.#receive(message as FromThread),
@@ -89,12 +89,12 @@ export class ReaderThread {
     this.#thread.send({ op: 'load', engine, control, slot });
   }
 
-  /** Whether a read of this thread sleeps because nobody takes its rows. */
+  /** Whether the read is blocked because its rows are not being consumed. */
   get isParked(): boolean {
     return this.#running !== null && this.#running.ahead >= BATCHES_AHEAD;
   }
 
-  /** Starts a read; returns how it goes on. The thread is ready and free. */
+  /** The thread must be ready and free. */
   start(
     read: DetachedRead,
     bounds: ThreadBounds,
@@ -107,7 +107,7 @@ export class ReaderThread {
       read,
       events,
       deadlineMs: bounds.deadlineMs,
-      startedAt: this.#host.now(),
+      startedAt: this.#pool.now(),
       ahead: 0,
       isStopped: false,
       lateSince: null,
@@ -128,7 +128,7 @@ export class ReaderThread {
     this.#slot.grant();
   }
 
-  /** The read is not wanted any more: its pages go, and the thread is free as soon as it has noticed. */
+  /** Cancels a read and unpins its pages. The thread becomes free when it notices. */
   #stop(running: Running): void {
     if (this.#running !== running || running.isStopped) return;
     running.isStopped = true;
@@ -142,7 +142,7 @@ export class ReaderThread {
     switch (message.op) {
       case 'ready':
         this.isReady = true;
-        this.#host.ready();
+        this.#pool.ready();
         return;
       case 'pages':
         this.#answer(message.first, message.count);
@@ -159,7 +159,7 @@ export class ReaderThread {
 
   #take(rows: SqlValue[][]): void {
     const running = this.#running!;
-    // A thread that is to stop must not sleep.
+    // A cancelled read must not block on credits.
     if (running.isStopped) this.#slot.grant();
     else {
       running.ahead++;
@@ -174,7 +174,7 @@ export class ReaderThread {
       read.release();
       events.ended(columns, error);
     }
-    this.#host.free();
+    this.#pool.free();
   }
 
   #answer(first: number, count: number): void {
@@ -195,7 +195,7 @@ export class ReaderThread {
     }
   }
 
-  /** Ends a read whose thread goes on, or has ended. */
+  /** Fails a read, whether or not its thread survives. */
   #lose(running: Running, error: Error, overtime: boolean): void {
     if (running.isStopped) return;
     running.isStopped = true;
@@ -203,22 +203,23 @@ export class ReaderThread {
     running.events.lost(error, overtime);
   }
 
-  /** Ends the thread when its read goes on for longer than it may. Called now and then. */
+  /** Terminates the thread if its read is overdue. Called periodically. */
   watch(): void {
     const running = this.#running;
-    if (running === null || !this.#isLate(running)) return;
-    const now = this.#host.now();
-    // From when it is seen: a process that stood still as a whole was not late.
+    if (running === null || !this.#isOverdue(running)) return;
+    const now = this.#pool.now();
+    // Count from the first observation, so that a pause of the whole process is not blamed on the
+    // thread.
     running.lateSince ??= now;
     if (now - running.lateSince < STOP_MS) return;
     const { isStopped } = running;
     this.#kill(isStopped ? 'did not stop' : 'exceeded its deadline', !isStopped);
   }
 
-  #isLate({ isStopped, startedAt, deadlineMs }: Running): boolean {
+  #isOverdue({ isStopped, startedAt, deadlineMs }: Running): boolean {
     if (isStopped) return true;
     if (Atomics.load(this.#slot.words, CONTROL.asleep) !== 0) return false;
-    const awakeMs = this.#host.now() - startedAt - Atomics.load(this.#slot.words, CONTROL.sleptMs);
+    const awakeMs = this.#pool.now() - startedAt - Atomics.load(this.#slot.words, CONTROL.sleptMs);
     return awakeMs > deadlineMs + OVERTIME_MS;
   }
 
@@ -233,10 +234,10 @@ export class ReaderThread {
     const running = this.#running;
     this.#running = null;
     if (running !== null) this.#lose(running, error, overtime);
-    this.#host.ended(error);
+    this.#pool.ended(error);
   }
 
-  /** Ends the thread; a read in it hears nothing. */
+  /** Terminates the thread without emitting events. */
   close(): void {
     if (this.#ended) return;
     this.#ended = true;

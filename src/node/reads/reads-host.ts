@@ -1,40 +1,40 @@
-/** What reads need of the node around them, and what their parts share. */
+/** The dependencies of the read path. */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import type { QueryRequest } from '../contract.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
-/** What a node, or an observer, gives to its reads. */
+/** Supplied by a node or an observer. */
 export interface ReadsHost {
   readonly limits: NodeLimits;
   readonly electionMs: number;
   readonly applyWaiters: ApplyWaiters;
-  /** Threads for long reads; absent where there are none. */
+  /** Threads for long reads, if the runtime has any. */
   readonly threads?: ThreadPool | undefined;
   stateMachine(): StateMachine;
   now(): number;
   wake(): void;
-  /** Calls back in the next turn of the loop. */
+  /** Calls `run` in the next event-loop tick. */
   soon(run: () => void): void;
-  /** How far behind the leader this replica may be; null when unknown. */
+  /** Upper bound of the lag behind the leader; null if unknown. */
   lagMs(): number | null;
   /** The cluster id as clients see it. */
   history(): string;
-  /** Whether no other node could answer, as in a database on its own. */
+  /** Whether this is a single-node database, where no other node could serve the read. */
   isAlone?(): boolean;
 }
 
-/** The same for reads that take more than a slice. */
+/** Additional dependencies of long reads and streams. */
 export interface LongReadsHost extends ReadsHost {
-  /** Slices of all of them take turns. */
+  /** The shared scheduler of slices. */
   readonly turns: { readonly idle: boolean; after(job: () => void): void };
   /** Engine time of one slice. */
   sliceMs(): number;
-  /** Longest single step while it runs here. */
+  /** Longest single step on the main thread. */
   readonly stepMs: number;
-  /** Lag of rows of now, a bound in whole milliseconds; null when unknown. */
+  /** See `ReadGate.lagNow`. */
   lagNow(): number | null;
-  /** The read as the state machine takes it. */
+  /** Converts a query to a request for the state machine. */
   readOf(request: QueryRequest): ReadRequest;
 }

@@ -3,7 +3,7 @@ import { createVirtualWorld } from '../../runtime/virtual/world.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { Scans } from './scans.ts';
 
-test('long lists leave turns to others, and end when they are given up, late or too many', () => {
+test('long scans yield to timers, and stop when cancelled, timed out or too many', () => {
   const world = createVirtualWorld(1);
   const heard: unknown[] = [];
   world.createProcess('node', (runtime) => {

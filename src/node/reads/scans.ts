@@ -1,4 +1,4 @@
-/** How many lists over many keys may wait on a node. They are made one after the other, in slices, while writes go on. */
+/** Runs key scans (list operations) one after another, in time slices, while writes continue. */
 import type { Platform } from '../../platform/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
@@ -7,21 +7,20 @@ import { inTurns } from '../in-turns.ts';
 
 const MAX_SCANS = 1024;
 
-/** See the file's comment. */
 export class Scans {
   readonly #platform: Platform;
-  /** In the order in which they came. */
-  readonly #line = new Set<Steps<void>>();
+  /** In arrival order. */
+  readonly #queue = new Set<Steps<void>>();
   #busy = false;
 
   constructor(platform: Platform) {
     this.#platform = platform;
   }
 
-  /** Takes the steps of `work` when it is its turn, for up to `timeoutMs` from now. Returns how to give up. */
+  /** Queues `work`. `timeoutMs` includes the wait. Returns a cancel function. */
   run<T>(work: Steps<T>, timeoutMs: number, done: Callback<T>): () => void {
     const scan = this.#within(work, this.#platform.clock.monotonicMs() + timeoutMs, done);
-    if (this.#line.size < MAX_SCANS) this.#line.add(scan);
+    if (this.#queue.size < MAX_SCANS) this.#queue.add(scan);
     else
       done(
         new QuorliteError(
@@ -32,20 +31,20 @@ export class Scans {
       );
     if (!this.#busy) {
       this.#busy = true;
-      // Not at once: many short ones would share a turn.
+      // Deferred, because many short scans would otherwise run in one tick.
       this.#platform.timers.soon(() =>
         inTurns(this.#platform, this.#all(), () => {
           this.#busy = false;
         }),
       );
     }
-    return () => void this.#line.delete(scan);
+    return () => void this.#queue.delete(scan);
   }
 
   *#all(): Steps<void> {
-    for (const scan of this.#line) {
-      while (this.#line.has(scan) && !scan.next().done) yield;
-      this.#line.delete(scan);
+    for (const scan of this.#queue) {
+      while (this.#queue.has(scan) && !scan.next().done) yield;
+      this.#queue.delete(scan);
     }
   }
 

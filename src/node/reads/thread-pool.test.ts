@@ -1,4 +1,4 @@
-/** The pool over real threads, with a clock that the test moves. */
+/** Tests the pool with real threads and a manual clock. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
@@ -7,12 +7,10 @@ import { testThreads } from '../../../test/kit/reader-threads.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
-import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { overdue } from './overdue.ts';
 import { ThreadPool } from './thread-pool.ts';
 
 const IDLE_MS = 10_000;
@@ -38,9 +36,6 @@ async function open(readerThreads: number): ReturnType<typeof testThreads> {
     engine: engine.parts!,
     logger: silentLogger,
     now: () => clock.now,
-    errorOf: threadReadError,
-    lossOf: threadLost,
-    overdue,
   });
   return threads;
 }
@@ -81,7 +76,7 @@ function read(sql: string, more: Partial<ReadRequest> = {}, until = Infinity): P
   });
 }
 
-test('one thread takes read after read, each of its moment, and ends when it has nothing to do', async () => {
+test('one thread runs successive reads, each on its own snapshot, and exits when idle', async () => {
   const threads = await open(2);
   for (let i = 1; i <= 5; i++) {
     run(machine, `INSERT INTO t VALUES (${i})`);
@@ -101,7 +96,7 @@ test('one thread takes read after read, each of its moment, and ends when it has
   expect(threads.started).toBe(2);
 });
 
-test('what is wrong with a read is told when its turn comes, and the thread goes on', async () => {
+test('an invalid read fails when it starts, and the thread survives', async () => {
   const threads = await open(1);
   const bad = [
     read('SELECT n FROM gone'),
@@ -122,7 +117,7 @@ test('what is wrong with a read is told when its turn comes, and the thread goes
   expect([threads.started, pool.crashes]).toEqual([1, 0]);
 });
 
-test('without memory that can be shared reads run where they came from', async () => {
+test('without SharedArrayBuffer, reads fall back to the main thread', async () => {
   await open(1);
   const { SharedArrayBuffer: real } = globalThis;
   try {
@@ -136,7 +131,7 @@ test('without memory that can be shared reads run where they came from', async (
   }
 });
 
-test('pages are kept as long as a read runs, and no longer', async () => {
+test('pages stay pinned exactly as long as a read runs', async () => {
   await open(1);
   const { rows } = await read('SELECT count(*) FROM t');
   expect(rows).toEqual([[0]]);

@@ -1,36 +1,31 @@
 /**
- * When threads for long reads are started and ended, how long an idle one is kept, and which read gets one. Reads wait
- * in order for a free one. A thread whose read sleeps, because nobody takes its rows, gives its turn to another one.
+ * The pool of reader threads. Threads start on demand and exit when idle, and reads wait for one in
+ * FIFO order. A thread that is blocked on unconsumed rows does not count towards the concurrency
+ * limit.
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
-import type { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
+import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import type { Column } from '../../wire/result.ts';
-import type { overdue } from './overdue.ts';
 import { Overflow } from './overflow.ts';
-import type { PooledHandle, PooledRead } from './pooled-read.ts';
+import { overdue, type PooledHandle, type PooledRead } from './pooled-read.ts';
 import { ReaderThread } from './reader-thread.ts';
 import { ThreadRows, type ThreadRowsOptions } from './thread-rows.ts';
 
-/** A thread that is not ready after so long will never be, milliseconds. */
+/** Timeout for a thread to become ready. */
 const START_MS = 30_000;
-/** A thread that had nothing to do for so long ends, milliseconds. */
+/** An idle thread exits after this long. */
 const IDLE_MS = 10_000;
 
-/** What a pool needs of the node around it. */
 export interface ThreadPoolHost {
   readonly limits: NodeLimits;
   readonly engine: EngineParts;
   readonly logger: Logger;
   now(): number;
-  /** What is said of reads that fail, in public terms. */
-  readonly errorOf: typeof threadReadError;
-  readonly lossOf: typeof threadLost;
-  readonly overdue: typeof overdue;
 }
 
 interface Job {
@@ -45,67 +40,59 @@ interface Member {
   idleSince: number;
 }
 
-/** Makes the pool of a node. */
-export type OpenThreads = (host: ThreadPoolHost) => ThreadPool;
+export type OpenThreads = (options: ThreadPoolHost) => ThreadPool;
 
 /**
- * Pools over the threads of a runtime. Who has none leaves this module out.
- *
- * @example
- * const service = openNode({ ...options, openThreads: threadPoolOver(await openNodeThreads()) });
+ * Returns a pool factory for a runtime's threads. Runtimes without threads do not import this
+ * module.
  */
 export function threadPoolOver(threads: ReaderThreads | undefined): OpenThreads | undefined {
-  return threads && ((host) => new ThreadPool(threads, host));
+  return threads && ((options) => new ThreadPool(threads, options));
 }
 
-/** See the file's comment. */
 export class ThreadPool {
-  /** Threads that ended by themselves or had to be ended. */
+  /** Number of threads that crashed or were terminated. */
   crashes = 0;
   readonly overflow: Overflow;
   readonly #threads: ReaderThreads;
-  readonly #host: ThreadPoolHost;
-  readonly #most: number;
+  readonly #options: ThreadPoolHost;
+  readonly #concurrency: number;
   #members: Member[] = [];
   readonly #waiting = new Fifo<Job>();
   readonly #running = new Set<Job>();
-  /** Why no thread is started any more: there is no use in trying again. */
+  /** The permanent error that prevents starting threads. */
   #problem: Error | null = null;
   #everReady = false;
 
-  constructor(threads: ReaderThreads, host: ThreadPoolHost) {
+  constructor(threads: ReaderThreads, options: ThreadPoolHost) {
     this.#threads = threads;
-    this.#host = host;
-    this.overflow = new Overflow(host);
-    this.#most = Math.min(host.limits.readerThreads, Math.max(1, threads.processors - 1));
+    this.#options = options;
+    this.overflow = new Overflow(options);
+    this.#concurrency = Math.min(options.limits.readerThreads, Math.max(1, threads.processors - 1));
   }
 
-  /** Whether there are threads at all. */
   get isUsable(): boolean {
-    return this.#most > 0 && this.#problem === null;
+    return this.#concurrency > 0 && this.#problem === null;
   }
 
-  /** Whether a read would start at once. */
+  /** Whether a read would start immediately. */
   get isFree(): boolean {
-    return this.isUsable && this.#waiting.length === 0 && this.#hasRoom();
+    return this.isUsable && this.#waiting.length === 0 && this.#hasCapacity();
   }
 
-  /** Reads that run in threads. */
   get running(): number {
     return this.#running.size;
   }
 
-  /** Reads that wait for one. */
   get waiting(): number {
     return this.#waiting.length;
   }
 
-  /** Threads that exist. */
+  /** Number of threads. */
   get size(): number {
     return this.#members.length;
   }
 
-  /** Runs a read in a thread, at once or when one is free. */
   run(read: PooledRead): PooledHandle {
     const job: Job = { read, running: null, over: false };
     this.#waiting.push(job);
@@ -113,19 +100,19 @@ export class ThreadPool {
     return { more: () => job.running?.more(), stop: () => this.#drop(job) };
   }
 
-  /** The same for a read whose rows are taken in portions. */
+  /** Like `run`, for a read whose rows are pulled in batches. */
   stream(options: ThreadRowsOptions): ThreadRows {
     return new ThreadRows(this, options);
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     const busy = this.#members.filter(({ job, thread }) => job !== null && !thread.isParked);
-    if (busy.length >= this.#most) return false;
-    return this.#members.some(isIdle) || this.#members.length < 2 * this.#most;
+    if (busy.length >= this.#concurrency) return false;
+    return this.#members.some(isIdle) || this.#members.length < 2 * this.#concurrency;
   }
 
   #fill(): void {
-    while (this.#waiting.length > 0 && this.#hasRoom()) {
+    while (this.#waiting.length > 0 && this.#hasCapacity()) {
       const member = this.#members.find(isIdle) ?? this.#spawn();
       if (member === null) return;
       member.job = this.#waiting.shift()!;
@@ -133,9 +120,9 @@ export class ThreadPool {
     }
   }
 
-  /** Null when it cannot be made, for want of memory that can be shared, say. */
+  /** Returns null if the thread cannot be created, for example without shared memory. */
   #spawn(): Member | null {
-    const { engine, now } = this.#host;
+    const { engine, now } = this.#options;
     try {
       const member: Member = {
         thread: new ReaderThread(this.#threads, engine, {
@@ -153,13 +140,13 @@ export class ThreadPool {
       this.#members.push(member);
       return member;
     } catch (error) {
-      // Who asked has no handle yet: it is told at the next tick.
+      // The caller has no handle yet, so it is notified on the next tick.
       if (this.#members.length === 0) this.#problem = error as Error;
       return null;
     }
   }
 
-  /** Gives the thread the read that waits for it. */
+  /** Starts the read that is assigned to the thread. */
   #start(member: Member): void {
     const { job } = member;
     if (job === null || job.over) {
@@ -168,7 +155,7 @@ export class ThreadPool {
     }
     const { request, events } = job.read;
     const { deadlineMs, maxRows, maxBytes } = request;
-    const memoryBytes = Math.floor(this.#host.limits.maxReadMemoryBytes / this.#most);
+    const memoryBytes = Math.floor(this.#options.limits.maxReadMemoryBytes / this.#concurrency);
     let columns: readonly Column[] = [];
     try {
       const detached = job.read.detach();
@@ -178,9 +165,9 @@ export class ThreadPool {
         rows: (rows) => events.rows(rows),
         ended: ({ names, types }, error) => {
           columns = names.map((name, i) => ({ name, decltype: types[i] ?? null }));
-          this.#finish(job, error && this.#host.errorOf(error, request), columns);
+          this.#finish(job, error && threadReadError(error, request), columns);
         },
-        lost: (error, overtime) => this.#finish(job, this.#host.lossOf(error, overtime), columns),
+        lost: (error, overtime) => this.#finish(job, threadLost(error, overtime), columns),
       });
     } catch (error) {
       this.#finish(job, asQuorliteError(error, 'not-applied'), columns);
@@ -197,7 +184,7 @@ export class ThreadPool {
 
   #freed(member: Member): void {
     member.job = null;
-    member.idleSince = this.#host.now();
+    member.idleSince = this.#options.now();
     this.#fill();
   }
 
@@ -206,18 +193,18 @@ export class ThreadPool {
     this.crashes++;
     this.#members = this.#members.filter((other) => other !== member);
     if (!this.#everReady) {
-      this.#breakDown(error, job);
+      this.#disable(error, job);
       return;
     }
-    this.#host.logger.warn('reader thread exited', { reason: error.message });
+    this.#options.logger.warn('reader thread exited', { reason: error.message });
     if (job !== null && !thread.isReady) this.#refuse(job);
     this.#fill();
   }
 
-  /** From now on reads run where they came from. */
-  #breakDown(error: Error, job: Job | null = null): void {
+  /** Disables the pool. Reads fall back to the main thread. */
+  #disable(error: Error, job: Job | null = null): void {
     this.#problem = error;
-    this.#host.logger.warn(
+    this.#options.logger.warn(
       'cannot start reader threads: long reads run on the main thread in time slices',
       {
         reason: error.message,
@@ -249,21 +236,21 @@ export class ThreadPool {
     this.#fill();
   }
 
-  /** Ends reads whose time is over, and threads that hang or have nothing to do. Called on ticks. */
+  /** Fails reads that timed out, and stops hung or idle threads. */
   expire(): void {
     if (this.#members.length === 0 && this.#waiting.length === 0) return;
     if (this.#problem !== null) {
-      this.#breakDown(this.#problem);
+      this.#disable(this.#problem);
       return;
     }
-    const now = this.#host.now();
+    const now = this.#options.now();
     for (const job of this.#waiting.takeAll(({ read }) => read.until <= now)) {
       job.over = true;
-      const late = new QuorliteError('TIMEOUT', 'timed out waiting for a reader thread');
-      job.read.events.ended(late, []);
+      const timeout = new QuorliteError('TIMEOUT', 'timed out waiting for a reader thread');
+      job.read.events.ended(timeout, []);
     }
     for (const job of [...this.#running].filter(({ read }) => read.until <= now)) {
-      this.#end(job, this.#host.overdue());
+      this.#end(job, overdue());
     }
     for (const member of [...this.#members]) this.#watch(member, now);
     this.#fill();
@@ -272,7 +259,7 @@ export class ThreadPool {
   #watch(member: Member, now: number): void {
     const { thread, job, idleSince } = member;
     if (!thread.isReady) {
-      if (job !== null && job.read.until <= now) this.#end(job, this.#host.overdue());
+      if (job !== null && job.read.until <= now) this.#end(job, overdue());
       if (now - idleSince < START_MS) return;
       thread.close();
       this.#ended(member, new Error('the thread did not start'));
@@ -290,7 +277,7 @@ export class ThreadPool {
     job.read.events.ended(error, []);
   }
 
-  /** Ends all threads; reads in them hear nothing. */
+  /** Terminates all threads without emitting events. */
   close(): void {
     this.#problem = new Error('the pool is closed');
     this.#waiting.takeAll();

@@ -1,4 +1,7 @@
-/** Rows of a read in a thread, taken in portions of any size; the thread is only a few batches ahead of whoever takes them. */
+/**
+ * Adapts a read in a thread to pull-based batches of any size. The thread runs only a few batches
+ * ahead of the consumer.
+ */
 import type { SqlValue } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { QueryStream } from '../contract.ts';
@@ -6,21 +9,19 @@ import type { PooledHandle, PooledRead } from './pooled-read.ts';
 
 type PortionCallback = Parameters<QueryStream['next']>[1];
 
-/** A read for a thread whose rows are taken in portions. */
 export interface ThreadRowsOptions extends Omit<PooledRead, 'events'> {
-  /** The thread has taken the read over: it will not come back. */
+  /** The thread has taken over, so the read will not fall back to the main thread. */
   begun(): void;
-  /** It was stopped, perhaps before it ran. */
+  /** The read was cancelled, possibly before it ran. */
   stopped(): void;
-  /** No thread can be had; nothing has run, and whoever asked for rows is not called. */
+  /** No thread is available. Nothing has run, and the pending `next` callback is not called. */
   unavailable(): void;
 }
 
-/** See the file's comment. */
 export class ThreadRows {
   readonly #options: ThreadRowsOptions;
   readonly #handle: PooledHandle;
-  /** Batches that came, and how many rows of the first are gone. */
+  /** Received batches. `#taken` rows of the first are consumed. */
   readonly #batches: SqlValue[][][] = [];
   #taken = 0;
   #end: { readonly error: QuorliteError | null } | null = null;
@@ -46,13 +47,13 @@ export class ThreadRows {
     });
   }
 
-  /** Calls back with up to `maxRows` rows as soon as there are any, or none to come. */
+  /** Calls back with up to `maxRows` rows as soon as there are any, or the read has finished. */
   next(maxRows: number, callback: PortionCallback): void {
     this.#asked = { maxRows, callback };
     this.#serve();
   }
 
-  /** Ends the read; who waits for rows is told `error`. */
+  /** Cancels the read, and fails a pending `next` with `error`. */
   stop(error: QuorliteError = new QuorliteError('ABORTED', 'the stream is closed')): void {
     if (this.#end === null) {
       this.#handle.stop();

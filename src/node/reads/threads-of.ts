@@ -1,16 +1,13 @@
-/** Whether a node has threads for long reads: its runtime, its engine and its limits decide. */
-import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
+/** Creates a node's pool of reader threads. */
 import type { PartOptions } from '../part-options.ts';
-import { overdue } from './overdue.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
-/** Whose threads they are. */
 export type ThreadsOwner = Pick<
   PartOptions,
   'openThreads' | 'engine' | 'limits' | 'logger' | 'platform'
 >;
 
-/** Threads for long reads, where runtime and engine have them and the limits want them. */
+/** Returns undefined if the runtime or engine has no threads, or `readerThreads` is 0. */
 export function threadsOf(owner: ThreadsOwner): ThreadPool | undefined {
   const { openThreads, engine, limits, logger, platform } = owner;
   const { parts } = engine;
@@ -21,8 +18,5 @@ export function threadsOf(owner: ThreadsOwner): ThreadPool | undefined {
     engine: parts,
     logger,
     now: () => clock.monotonicMs(),
-    errorOf: threadReadError,
-    lossOf: threadLost,
-    overdue,
   });
 }

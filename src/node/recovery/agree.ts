@@ -1,4 +1,7 @@
-/** Whether log, checkpoint and identity belong together at a start, and what is missing when they do not. */
+/**
+ * Reconciles the log, the checkpoint and the identity at startup, and reports what is missing if
+ * they do not match.
+ */
 import type {
   CheckpointContent,
   Identity,
@@ -9,16 +12,16 @@ import type {
 import type { Logger } from '../../telemetry/logger.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-/** What a storage holds, read and in agreement. */
+/** A log and a checkpoint that are consistent with each other. */
 export interface AgreedStorage {
   readonly log: RecoveredLog;
-  /** To be closed by the caller; null: the empty database. */
+  /** The caller must close it. Null means the empty database. */
   readonly checkpoint: CheckpointContent | null;
 }
 
 /**
- * Reads the newest checkpoint that is good and makes the log, which is open, agree with it. Throws `CORRUPT` when what
- * is there does not lead from one to the other.
+ * Opens the newest valid checkpoint and reconciles the open log with it. Throws `CORRUPT` if they
+ * do not connect.
  */
 export function agreeingStorage(
   identity: Identity,
@@ -29,7 +32,7 @@ export function agreeingStorage(
   const { content: checkpoint, damage } = openCheckpoint(storage.snapshots, found, logger);
   try {
     checkIdentity(identity, found, checkpoint);
-    return { log: agree(found, checkpoint, damage, storage.log), checkpoint };
+    return { log: reconcileLog(found, checkpoint, damage, storage.log), checkpoint };
   } catch (error) {
     checkpoint?.close();
     throw error;
@@ -37,8 +40,8 @@ export function agreeingStorage(
 }
 
 /**
- * The newest checkpoint that can be read. Before the first one is the empty database: while the log reaches back to
- * index 1 there is something to fall back to even when no checkpoint can be read (rule S6).
+ * Opens the newest readable checkpoint. If there is none but the log starts at index 1, falls back
+ * to the empty database (rule S6).
  */
 function openCheckpoint(
   snapshots: SnapshotStore,
@@ -60,7 +63,10 @@ function openCheckpoint(
   }
 }
 
-/** Who holds a log or a checkpoint knows its cluster: else its identity is a new one, and might vote a second time. */
+/**
+ * Storage with a log or checkpoint must know its cluster. Otherwise its identity is new, and the
+ * replica might vote twice.
+ */
 function checkIdentity(
   { cluster }: Identity,
   { entries, compacted }: RecoveredLog,
@@ -72,11 +78,12 @@ function checkIdentity(
 }
 
 /**
- * A crash between installing a snapshot and resetting the log leaves a log that does not reach the checkpoint, or
- * contradicts it: the checkpoint wins (rule S3). A log that begins behind the checkpoint has a hole. A log whose term is
- * below the checkpoint's is not the one that led to it: term and vote are lost, and this replica might vote twice.
+ * A crash between installing a snapshot and resetting the log leaves a log that ends before the
+ * checkpoint or contradicts it. The checkpoint then wins (rule S3). A log that starts after the
+ * checkpoint has a gap. A log whose term is below the checkpoint's has lost its term and vote, so
+ * the replica might vote twice.
  */
-function agree(
+function reconcileLog(
   log: RecoveredLog,
   checkpoint: CheckpointContent | null,
   damage: string,

@@ -1,9 +1,8 @@
-/** What a node keeps on disk beside log and checkpoints: who it is, and how far it has seen each of its peers. */
+/** Persists the node's identity, including the log progress that it has seen of each peer. */
 import type { Identity, IdentityStore } from '../../storage/contract.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';
 
-/** See the file's comment. */
 export class NodeMemory {
   #identity: Identity;
   readonly #store: IdentityStore;
@@ -21,7 +20,7 @@ export class NodeMemory {
     return this.#identity;
   }
 
-  /** Replaces the identity, synced; false when that failed, which stops the node (rule D3). */
+  /** Replaces the identity durably. A failure returns false and stops the node (rule D3). */
   save(identity: Identity): boolean {
     try {
       this.#store.save(identity);
@@ -33,7 +32,7 @@ export class NodeMemory {
     return true;
   }
 
-  /** Notes what each replica is known to have, which only its leader knows. */
+  /** Records the log progress of each replica, which only the leader knows. */
   noteProgress(): void {
     const { raft } = this.#replica;
     if (raft.role !== 'leader') return;
@@ -42,7 +41,7 @@ export class NodeMemory {
     }
   }
 
-  /** Writes down what was noted of the members. */
+  /** Persists the recorded progress of the current members. */
   savePeers(): void {
     const { members } = this.#replica.raft.membership;
     const peers = this.#peers.memory(new Set(members.map(({ replica }) => replica)));

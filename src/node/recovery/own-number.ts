@@ -1,13 +1,13 @@
 /**
- * Refuses a data folder that belongs to another node number. A folder under another number would make one replica two
- * members, so a changed `id` is refused at start.
+ * Rejects a data directory that belongs to another node id, because one replica would become two
+ * members.
  */
 import { type Entry, EntryKind, entryPayload, type ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { MemberInfo, Membership } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-bytes.ts';
 
-/** Throws `CONFIG_INVALID` when the storage belongs to another number than `node`. */
+/** Throws `CONFIG_INVALID` if the storage belongs to another id than `node`. */
 export function checkOwnNumber(
   node: number,
   replica: ReplicaId,
@@ -26,7 +26,10 @@ export function checkOwnNumber(
   );
 }
 
-/** Everybody that a membership entry introduces. A replica never changes its number, so any of them will do. */
+/**
+ * The members that a membership entry adds. A replica never changes its node id, so any entry is
+ * conclusive.
+ */
 function membersNamed(entry: Entry): readonly MemberInfo[] {
   if (entry.kind !== EntryKind.membership) return [];
   const change = decodeMembershipEntry(entryPayload(entry));

@@ -1,4 +1,7 @@
-/** What a node starts from, and which data it refuses: damaged, of another engine, or of an observer. */
+/**
+ * Startup recovery: builds a replica's initial state from storage. It rejects storage that is
+ * damaged, was written by another engine, or belongs to an observer.
+ */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { PageBacking } from '../../../wasm/page-store.ts';
 import type { NodeLimits } from '../../config/limits.ts';
@@ -35,23 +38,29 @@ import { type AgreedStorage, agreeingStorage } from './agree.ts';
 import { checkOwnNumber } from './own-number.ts';
 import { asDamage } from './remedy.ts';
 
-/** What a node keeps. */
 export interface NodeStorage {
   readonly identity: IdentityStore;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly sync: SyncMode;
-  /** Where its checkpoints are; a restore keeps files beside them. Absent where there are no backups. */
+  /**
+   * The checkpoint directory, where a restore also puts its files. Absent if the runtime has no
+   * backups.
+   */
   readonly folder?: FileFolder | undefined;
-  /** The data folder, where `quorlite cluster recover` can read it; absent elsewhere. */
+  /** The data directory, if `quorlite cluster recover` can read it. */
   readonly dataDir?: string | undefined;
-  /** Why data that was here before was set aside, and where it is; '' when none was. Absent where that is not done. */
+  /**
+   * Why auto-heal moved earlier data aside, and where; '' if it did not. Absent without auto-heal.
+   */
   readonly damage?: (() => string) | undefined;
-  /** Opens the scratch of a database larger than its page memory, empty; absent where there is no room for one. */
+  /**
+   * Opens an empty scratch file for pages that exceed the page cache. Absent if the runtime has
+   * none.
+   */
   readonly openPages?: (() => PageBacking) | undefined;
 }
 
-/** A storage brought to a state from which a replica can start. */
 export interface Recovered {
   readonly identity: Identity;
   readonly stateMachine: StateMachine;
@@ -60,7 +69,7 @@ export interface Recovered {
   readonly pristine: boolean;
 }
 
-/** Boots of which a storage can prove that it lived through them. */
+/** Number of boot ids in `Identity.lineage`. */
 const LINEAGE_BOOTS = 32;
 
 interface OpenedIdentity {
@@ -68,7 +77,9 @@ interface OpenedIdentity {
   readonly recovering: boolean;
 }
 
-/** Counts this boot of a known identity, or mints one; saved before anything else happens. */
+/**
+ * Increments the boot counter, or creates an identity, and saves it before anything else happens.
+ */
 function openIdentity(
   loaded: Identity | null,
   { storage, platform, engine }: RecoverOptions,
@@ -81,12 +92,12 @@ function openIdentity(
   }
   const recovering = lostBoot(known, platform);
   const identity: Identity = {
-    // Who is new notes its engine at once; `checkEngine` looks at what others noted.
+    // A new identity records this engine. `checkEngine` verifies an existing record.
     engine: engineOf(engine),
     ...known,
     boot: known.boot + 1,
     lineage: [randomId(platform.entropy), ...known.lineage].slice(0, LINEAGE_BOOTS),
-    // What was lost is remembered until this replica has recovered from it, over any number of boots.
+    // The old boot id stays until this replica has recovered, across any number of restarts.
     osBootId: recovering ? known.osBootId : platform.osBootId,
     relaxed: known.relaxed || storage.sync.mode !== 'durable',
   };
@@ -108,16 +119,19 @@ function pristineIdentity(platform: Platform): Identity {
 }
 
 /**
- * Whether a storage may have lost what was written last: in a relaxed mode, in another or an unknown boot of the system.
- * The mode of this start does not matter. A log that looks pristine may be one that lost everything: only who never
- * heard of a cluster has nothing to lose.
+ * Whether the storage may have lost its last writes: it used a relaxed sync mode, and the OS boot
+ * id differs or is unknown. The current sync mode is irrelevant. An empty log may have lost
+ * everything, so only a replica that never had a cluster is exempt.
  */
 function lostBoot({ relaxed, cluster, osBootId }: Identity, platform: Platform): boolean {
   if (!relaxed || cluster === 0) return false;
   return platform.osBootId === '' || osBootId !== platform.osBootId;
 }
 
-/** What the identity says of the boot, once this replica has lost nothing and its log is opened, hence synced. */
+/**
+ * The boot fields of the identity for a replica that has lost nothing and whose log is opened, and
+ * therefore synced.
+ */
 export function wholeBoot(
   { sync }: NodeStorage,
   { osBootId }: Platform,
@@ -125,9 +139,8 @@ export function wholeBoot(
   return { osBootId, relaxed: sync.mode !== 'durable' };
 }
 
-/** What recovering needs. */
 export interface RecoverOptions {
-  /** Number of this node in `nodes`. */
+  /** This node's id in `nodes`. */
   readonly node: number;
   /** Every configured member, this node included. */
   readonly nodes?: ReadonlyMap<number, string> | undefined;
@@ -140,7 +153,10 @@ export interface RecoverOptions {
   readonly openApplyThread?: OpenApplyThread | undefined;
 }
 
-/** Reads checkpoint and log, and makes them agree. Throws `DamagedStorage` when they cannot; the log is closed then. */
+/**
+ * Reads and reconciles the checkpoint and the log. On failure, closes the log and throws
+ * `DamagedStorage`.
+ */
 export function recover(options: RecoverOptions): Recovered {
   const read = readStorage(options);
   try {
@@ -161,7 +177,7 @@ function readStorage(options: RecoverOptions): ReadStorage {
   try {
     known = storage.identity.load();
     const opened = openIdentity(known, options);
-    // Who belongs to a cluster had a log before.
+    // A cluster member must already have a log.
     const found = storage.log.open(opened.identity.cluster !== 0);
     try {
       checkEngine(opened.identity, engine, found);
@@ -211,8 +227,8 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
 }
 
 /**
- * Refuses a log that another engine has applied: replayed, a command could answer otherwise than it was acknowledged
- * with. A checkpoint says so too, but a young storage has none.
+ * Rejects a log that another engine has applied, because a replayed command could give a different
+ * result than was acknowledged. Checkpoints record the engine too, but there may be none yet.
  */
 function checkEngine({ engine: known }: Identity, engine: Engine, log: RecoveredLog): void {
   const own = engineOf(engine);
@@ -226,8 +242,8 @@ function checkEngine({ engine: known }: Identity, engine: Engine, log: Recovered
 }
 
 /**
- * A log that was opened is synced: what a relaxed mode left unsynced in a boot that still lasts is safe from now on. The
- * engine that is going to apply it is noted.
+ * Opening the log synced it, so unsynced writes from the current OS boot are now safe. Records
+ * that, and the engine that will apply the log.
  */
 function settleIdentity(
   { identity, recovering }: OpenedIdentity,
@@ -243,8 +259,8 @@ function settleIdentity(
 }
 
 /**
- * Index at which a checkpoint shows this replica removed from its cluster; null when it does not. A newcomer may have
- * begun with a checkpoint that is older than its membership: the log behind it tells.
+ * The index of a checkpoint that shows this replica as removed, or null. A new member may have
+ * started from a checkpoint that predates its membership, so the later entries are checked too.
  */
 export function removedBefore({ id, membership, applied, entries }: RaftStart): LogIndex | null {
   const { members } = membership;

@@ -1,17 +1,16 @@
-/** What a node with damaged data is told to do: that depends on who else has the data. */
+/** The error for damaged storage. Its hint depends on whether other nodes have the data. */
 import type { Identity } from '../../storage/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-/** Where a damaged storage stands. */
 export interface DamagedPlace {
   /** Every configured member, the damaged one included. */
   readonly nodes?: ReadonlyMap<number, string> | undefined;
   readonly storage: { readonly dataDir?: string | undefined };
 }
 
-/** What was synced once is missing or bad: `CORRUPT`, with what to do. */
+/** `CORRUPT`: data that was synced is missing or invalid. */
 export class DamagedStorage extends QuorliteError {
-  /** Whose storage it is; null when even that is lost. */
+  /** Null if the identity is lost too. */
   readonly identity: Identity | null;
   /** Whether other nodes had the same data. */
   readonly shared: boolean;
@@ -27,7 +26,7 @@ export class DamagedStorage extends QuorliteError {
   }
 }
 
-/** `error`, as `DamagedStorage` when it is about one. */
+/** Converts a `CORRUPT` error to `DamagedStorage`, and returns other errors unchanged. */
 export function asDamage(error: unknown, identity: Identity | null, place: DamagedPlace): unknown {
   if (!(error instanceof QuorliteError) || error.code !== 'CORRUPT') return error;
   return error instanceof DamagedStorage ? error : new DamagedStorage(error, identity, place);

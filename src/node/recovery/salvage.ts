@@ -1,6 +1,6 @@
 /**
- * What a node with damaged data can go on from: the newest good checkpoint, the part of the log that follows it, and
- * which entries are lost.
+ * Salvages damaged storage: finds the newest valid checkpoint and the contiguous log after it, and
+ * reports the lost entries.
  */
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -12,27 +12,25 @@ import { checkOwnNumber } from './own-number.ts';
 import type { RecoverOptions } from './recover.ts';
 import type { DamagedStorage } from './remedy.ts';
 
-/** Indexes whose entries are lost. */
 export interface LostEntries {
   readonly from: LogIndex;
-  /** Null: nobody can tell how far the log went. */
+  /** Null if the end of the log is unknown. */
   readonly to: LogIndex | null;
 }
 
-/** See the file's comment. */
 export interface Salvaged {
-  /** Whose storage it was; null when that is lost. */
+  /** Null if the identity is lost. */
   readonly identity: Identity | null;
   readonly hardState: HardState;
-  /** In the state of the checkpoint. */
+  /** Opened at the checkpoint. */
   readonly stateMachine: StateMachine;
   readonly checkpoint: { readonly index: LogIndex; readonly term: Term };
-  /** What follows it without a gap. */
+  /** The contiguous entries after the checkpoint. */
   readonly entries: readonly Entry[];
   readonly lost: LostEntries | null;
 }
 
-/** Reads what is left and changes nothing. Throws the damage itself when there is nothing to go on from. */
+/** Reads the remaining data without modifying it. Throws if nothing is usable. */
 export function salvage(
   options: RecoverOptions,
   damage: DamagedStorage,
@@ -41,7 +39,7 @@ export function salvage(
   const content = newestGood(options);
   try {
     const { index, term } = content?.meta ?? { index: 0, term: 0 };
-    const entries = entriesBehind(log, index, term);
+    const entries = entriesAfter(log, index, term);
     const { identity } = damage;
     if (index === 0 && entries.length === 0) throw nothingLeft(log, damage);
     if (identity !== null && content !== null) {
@@ -86,8 +84,8 @@ function newestGood({ storage }: RecoverOptions): CheckpointContent | null {
   }
 }
 
-/** From the piece that was written last among those that lead on from (index, term). */
-function entriesBehind({ pieces }: SalvagedLog, index: LogIndex, term: Term): readonly Entry[] {
+/** The entries after (index, term), from the most recently written piece that continues there. */
+function entriesAfter({ pieces }: SalvagedLog, index: LogIndex, term: Term): readonly Entry[] {
   for (const { first, entries } of [...pieces].reverse()) {
     if (first > index + 1 || first + entries.length <= index + 1) continue;
     const own = entries[index - first];

@@ -1,6 +1,7 @@
 /**
- * How a cluster begins that goes on from another one, after `cluster recover` or a restore. Its id is new, so that members of the old one are
- * refused; it begins with the same seven digits, by which a restore knows whose backups belong together.
+ * Creates the identity and log of a cluster that succeeds another one, after `cluster recover` or a
+ * restore. Its id is new, so that old members are rejected. The id keeps the first seven digits,
+ * which lets a restore recognise related backups.
  */
 import { type Platform, randomId } from '../../platform/contract.ts';
 import type { Identity, LogStore } from '../../storage/contract.ts';
@@ -9,12 +10,14 @@ import type { LogIndex, Term } from '../../wire/entry.ts';
 /** Ids that differ in their last seven hexadecimal digits only. */
 const FAMILY = 2 ** 28;
 
-/** Whether one of two clusters goes on from the other, or both from a third. */
+/** Whether one cluster descends from the other, or both from a third. */
 export function areRelated(a: string, b: string): boolean {
   return a.slice(0, -7) === b.slice(0, -7);
 }
 
-/** The identity of its first member, from what is known of the storage before. */
+/**
+ * The identity of the new cluster's first member, derived from the old identity if there is one.
+ */
 export function successorIdentity(old: Partial<Identity> | null, platform: Platform): Identity {
   const before = old?.cluster || randomId(platform.entropy);
   const own = before % FAMILY;
@@ -32,7 +35,7 @@ export function successorIdentity(old: Partial<Identity> | null, platform: Platf
   };
 }
 
-/** Creates a log that begins behind a checkpoint, and closes it. */
+/** Creates an empty log that starts after a checkpoint, and closes it. */
 export async function beginLog(
   log: LogStore,
   { index, term }: { readonly index: LogIndex; readonly term: Term },
@@ -47,7 +50,7 @@ export async function beginLog(
   }
 }
 
-/** A storage's or state machine's callback as a promise. */
+/** Adapts a callback of a store or state machine to a promise. */
 export function settled(start: (done: (error: Error | null) => void) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     start((error) => {

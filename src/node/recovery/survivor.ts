@@ -1,11 +1,11 @@
 /**
- * What `quorlite cluster recover` does when a majority of the voters is lost for good: one storage begins a new
- * cluster. It is the only voter there. Offline, on the folder of a stopped node.
- *
- * Nobody can tell whether the last entries of one log were committed. All of them are kept: each acknowledged write that
- * reached this storage is among them, beside writes whose outcome nobody was told. What a quorum without this storage
- * acknowledged is lost. The new cluster has an id of its own, so that members of the old one that come back are refused
- * instead of voting (rules M6, M9).
+ * Implements `quorlite cluster recover`, for when a majority of voters is permanently lost. It runs
+ * offline on the data directory of a stopped node, and makes that node the only voter of a new
+ * cluster.
+ * One log cannot show whether its last entries were committed, so all are kept. They include every
+ * acknowledged write that reached this node, and possibly unacknowledged ones. Writes that a quorum
+ * acknowledged without this node are lost. The new cluster has a new id, so returning members of
+ * the old one are rejected and cannot vote (rules M6, M9).
  */
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -20,68 +20,70 @@ import { asDamage, DamagedStorage } from './remedy.ts';
 import { type LostEntries, salvage } from './salvage.ts';
 import { beginLog, settled, successorIdentity } from './successor.ts';
 
-/** What is asked of a survivor. */
 export interface SurvivorOptions extends RecoverOptions {
-  /** The URL under which the new cluster knows this node. */
+  /** This node's URL in the new cluster. */
   readonly url: string;
-  /** Entries from this index on are cut off; null keeps all. */
+  /** Discards this entry and all later ones. Null keeps all entries. */
   readonly before: LogIndex | null;
-  /** For a storage that is damaged; absent: it is refused. */
+  /** Without it, damaged storage is rejected. */
   readonly damaged?: DamagedFiles | undefined;
 }
 
-/** What becomes of the files of a damaged storage. */
+/** File operations on damaged storage. */
 export interface DamagedFiles {
-  /** What can still be read of the log. Changes nothing. */
+  /** Reads the intact parts of the log without modifying it. */
   salvageLog(): SalvagedLog;
-  /** Keeps all of them under other names, and returns where. */
+  /** Moves all files aside, and returns their new location. */
   keep(reason: string): string;
-  /** A log in the place of the damaged one. */
+  /** Creates a log to replace the damaged one. */
   freshLog(): LogStore;
 }
 
-/** What a storage holds, in words of operators. */
+/** A summary of the storage for the operator. */
 export interface SurvivorReport {
   readonly node: number;
   /** Id of the old cluster; '' when that is lost. */
   readonly clusterId: string;
   readonly checkpointIndex: LogIndex;
-  /** The last entry of the log, and the one up to which the new cluster goes: less with `before`. */
+  /**
+   * The last entry of the log. `keptIndex` is the last one that the new cluster keeps, which
+   * `before` lowers.
+   */
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly keptIndex: LogIndex;
-  /** The storage was written in a relaxed sync mode, and the system was restarted since: its end may be missing. */
+  /**
+   * The log may have lost its tail: it used a relaxed sync mode, and the OS has restarted since.
+   */
   readonly lostBoot: boolean;
-  /** What is damaged; null when nothing is. */
+  /** A description of the damage, or null. */
   readonly damage: string | null;
-  /** What is lost by that; null when nothing is. */
+  /** The entries lost to the damage, or null. */
   readonly lost: LostEntries | null;
 }
 
-/** A storage that was read, and may become the start of a new cluster. */
+/** Opened storage from which a new cluster can be created. */
 export interface Survivor {
   readonly report: SurvivorReport;
-  /** Makes it so. May be repeated after a crash in its midst. */
+  /** Creates the new cluster. It may be repeated after a crash. */
   restart(): Promise<Restarted>;
   /** Must be called in every case. */
   close(): Promise<void>;
 }
 
-/** What a survivor has become. */
 export interface Restarted {
   /** Id of the new cluster. */
   readonly clusterId: string;
-  /** Where the files of a damaged storage are kept; null when nothing was damaged. */
+  /** Where the damaged files were moved; null if nothing was damaged. */
   readonly kept: string | null;
 }
 
-/** What a new cluster can begin with. */
 interface Remains {
   readonly identity: Identity | null;
   readonly stateMachine: StateMachine;
   readonly hardState: HardState;
   readonly checkpointIndex: LogIndex;
-  /** What the log holds behind the checkpoint, and its end. */
+  /** The log entries after the checkpoint. */
   readonly entries: readonly Entry[];
   readonly last: { readonly index: LogIndex; readonly term: Term };
   readonly lostBoot: boolean;
@@ -90,8 +92,8 @@ interface Remains {
 }
 
 /**
- * Reads a storage and applies its log. Rejects with `CONFIG_INVALID` when there is nothing to go on from, with `CORRUPT`
- * or `STORAGE_FAILED` when it cannot be read or applied.
+ * Reads the storage and applies its log. Rejects with `CONFIG_INVALID` if it holds no cluster data,
+ * and with `CORRUPT` or `STORAGE_FAILED` if it cannot be read or applied.
  */
 export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> {
   const remains = readRemains(options);
@@ -122,7 +124,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
 
 function readRemains(options: SurvivorOptions): Remains {
   try {
-    // Whoever has no identity, or one that knows no cluster, may have lost the one that did.
+    // A missing identity, or one without a cluster, may mean that the real one was lost.
     if ((options.storage.identity.load()?.cluster ?? 0) === 0) throw lostIdentity();
     const { identity, stateMachine, start } = recover(options);
     return {
@@ -156,7 +158,7 @@ function lostIdentity(): QuorliteError {
   });
 }
 
-/** Entries behind the checkpoint, up to where the log is to be cut. */
+/** The entries after the checkpoint and before `before`. */
 function keptEntries(
   { checkpointIndex, entries }: Remains,
   before: LogIndex | null,
@@ -185,8 +187,8 @@ async function applied(stateMachine: StateMachine, entry: Entry): Promise<void> 
 }
 
 /**
- * In an order that a crash at any point leaves safe: first the storage forgets who it was, so that it votes in no
- * cluster; then the checkpoint makes it the only voter of the new one; at last the old log goes.
+ * The order is crash-safe. First the storage gets a new identity, so that it cannot vote in the old
+ * cluster. Then a checkpoint makes it the only voter of the new one. The old log is discarded last.
  */
 async function restart(options: SurvivorOptions, remains: Remains): Promise<Restarted> {
   const { storage, platform, node, url, damaged } = options;
@@ -195,7 +197,7 @@ async function restart(options: SurvivorOptions, remains: Remains): Promise<Rest
   const kept = damage === null ? null : must(damaged).keep(damage);
   const identity = successorIdentity(remains.identity, platform);
   storage.identity.save(identity);
-  // An entry of a term of its own: no log of the old cluster has it.
+  // An entry in a new term, which no log of the old cluster contains.
   const term = Math.max(remains.hardState.term, stateMachine.applied.term) + 1;
   const first = makeEntry(term, stateMachine.applied.index + 1, EntryKind.empty);
   const hardState = { term, vote: 0, commit: remains.hardState.commit };

@@ -43,7 +43,10 @@ export function openMachine(
     maxPageBytes: limits.maxPageBytes,
     pages: pagePlaces(storage, limits),
     turns: sliced
-      ? { now: platform.clock.monotonicMs.bind(platform.clock), soon: (run) => platform.timers.soon(run) }
+      ? {
+          now: platform.clock.monotonicMs.bind(platform.clock),
+          soon: (run) => platform.timers.soon(run),
+        }
       : undefined,
     thread: sliced ? threadOf(place) : undefined,
   });

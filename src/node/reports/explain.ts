@@ -1,6 +1,6 @@
 /**
- * Prepares an error for the caller: adds the violated constraint and a hint, which the log does not store, and replaces
- * the stored wording. Loaded with the first error.
+ * Prepares an error for the caller: adds the violated constraint and a hint, which the log does not
+ * store, and replaces the stored wording.
  */
 import type { SchemaSource } from '../../state-machine/contract.ts';
 import { Constraints } from '../../state-machine/reads/constraints.ts';
@@ -9,7 +9,6 @@ import { reword } from '../../state-machine/rewording.ts';
 import { amendError, type QuorliteError, withReading } from '../../wire/error.ts';
 import { readSqlite } from '../../wire/sqlite-reading.ts';
 
-/** What is known of the constraints of a database. */
 const known = new WeakMap<SchemaSource, Constraints>();
 
 /** Returns the error as callers see it. Constraints and hints are looked up by the stored wording, so rewording comes last. */

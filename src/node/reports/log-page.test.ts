@@ -30,7 +30,7 @@ function indexes(entries: readonly { readonly index: number }[]): number[] {
   return entries.map(({ index }) => index);
 }
 
-describe('pages', () => {
+describe('readLogPage', () => {
   const entries = Array.from({ length: 10 }, (_, i) => makeEntry(1, i + 11, EntryKind.empty));
   const log = logOf(entries, 11);
 
@@ -41,13 +41,13 @@ describe('pages', () => {
     [19, 5, [19, 20]],
     [21, 5, []],
     [5, 2, [11, 12]],
-  ])('from %s, %s of them', (from, limit, found) => {
+  ])('lists from index %s with limit %s', (from, limit, found) => {
     const page = readLogPage(log, { from, limit });
     expect(indexes(page.entries)).toEqual(found);
     expect(page).toMatchObject({ first: 11, last: 20, commit: 20, applied: 20 });
   });
 
-  test('an empty log', () => {
+  test('an empty log gives an empty page', () => {
     expect(readLogPage(logOf([], 8), { limit: 5 })).toMatchObject({
       entries: [],
       first: 8,
@@ -55,7 +55,7 @@ describe('pages', () => {
     });
   });
 
-  test('large entries: the newest ones are there, at least one is', () => {
+  test('a page of large entries is cut by size, but has at least one entry', () => {
     const large = Array.from({ length: 6 }, (_, i) =>
       makeEntry(1, i + 1, EntryKind.empty, new Uint8Array(1_500_000)),
     );
@@ -66,8 +66,8 @@ describe('pages', () => {
   });
 });
 
-describe('entries', () => {
-  test('commands: who sent them, and texts that stand above', () => {
+describe('describeEntry', () => {
+  test('commands show their origin, and repeated SQL is expanded', () => {
     const insert = 'INSERT INTO t VALUES (?)';
     const key = { scope: 'api', key: 'k', hash: new Uint8Array(16) };
     const entry = entryOf({ index: 3, term: 2, wall: 5000 }, [
@@ -92,7 +92,7 @@ describe('entries', () => {
     ]);
   });
 
-  test('bytes without sense are shown as such', () => {
+  test('an undecodable operation is shown as null', () => {
     const entry = entryOf({ index: 1 }, [
       { operation: Uint8Array.of(99) },
       { operation: Uint8Array.of(1, 8, 0) },
@@ -105,13 +105,13 @@ describe('entries', () => {
     ]);
   });
 
-  test('only the first commands of many are read', () => {
+  test('only the first 100 commands of an entry are decoded', () => {
     const commands = Array.from({ length: 250 }, () => execute('SELECT 1'));
     const { commandCount, commands: shown } = describeEntry(entryOf({ index: 1 }, commands));
     expect([commandCount, shown.length]).toEqual([250, 100]);
   });
 
-  test('membership', () => {
+  test('a membership entry shows its change', () => {
     const payload = encodeMembershipEntry({ type: 'leave' });
     const entry = makeEntry(1, 2, EntryKind.membership, payload);
     expect(describeEntry(entry)).toMatchObject({

@@ -1,7 +1,4 @@
-/**
- * What people see of the log, and how much of it at once: entries read back into what clients asked for. Nothing here
- * is on the way of a write.
- */
+/** Log listings for operators: decodes a range of entries back into the clients' operations. */
 import { holdsSecrets } from '../../modules/operations.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
@@ -12,20 +9,19 @@ import { decodeMembershipEntry } from '../../wire/membership-bytes.ts';
 import { readOperation } from '../../wire/operation.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 
-/** Records of one page, bytes; one entry is always there. */
+/** Maximum record bytes per listing. It always contains at least one entry. */
 const MAX_PAGE_BYTES = 4 * 1024 * 1024;
-/** Commands that are read of one entry. */
+/** Maximum commands decoded per entry. */
 const MAX_COMMANDS = 100;
 
 const KINDS = ['empty', 'commands', 'membership', 'level'] as const;
 
-/** What is looked into: a member of a group. */
 export interface LogSource {
   readonly raft: Raft;
   readonly stateMachine: { readonly applied: { readonly index: number } };
 }
 
-/** Reads a part of the log. Entries that are in a checkpoint already, or not there yet, are left out. */
+/** Entries that are compacted or do not exist yet are omitted. */
 export function readLogPage({ raft, stateMachine }: LogSource, request: LogRequest): LogPage {
   const { firstIndex: first, lastIndex: last, commit } = raft;
   const { limit } = request;
@@ -40,7 +36,7 @@ export function readLogPage({ raft, stateMachine }: LogSource, request: LogReque
   };
 }
 
-/** Where the newest entries begin of which there is room for `limit`, or for fewer when they are large. */
+/** The first index of the newest `limit` entries, or of fewer if they are large. */
 function newestFrom(raft: Raft, limit: number): number {
   const { firstIndex, lastIndex } = raft;
   let from = lastIndex + 1;
@@ -53,7 +49,6 @@ function newestFrom(raft: Raft, limit: number): number {
   return from;
 }
 
-/** What an entry says. */
 export function describeEntry(entry: Entry): LogEntry {
   const { index, term, kind, bytes } = entry;
   const common = {
@@ -86,7 +81,7 @@ function readCommands(entry: Entry): Pick<LogEntry, 'wallMs' | 'commandCount' | 
     // Replicas stop reading there, too.
     if (command === null) break;
     const { session, key, body } = command;
-    // Null for bytes that no replica could read.
+    // Null for bytes that no replica could decode.
     let operation = tryTo(() => readOperation(new ByteReader(body), textAbove));
     if (operation?.op === 'execute') textAbove = operation.sql;
     if (operation?.op === 'call' && holdsSecrets(operation.code))

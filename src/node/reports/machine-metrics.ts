@@ -1,12 +1,12 @@
-/** The numbers of a state machine, wherever it runs. */
+/** The metrics of a state machine, shared by nodes and observers. */
 import { MODULE_METRIC_NAMES } from '../../modules/metric-names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Metric } from '../contract.ts';
 
-/** Numbers by the names of their metrics, without the common beginning. */
+/** Values by metric name, without the `quorlite_` prefix. */
 export type Numbers = { readonly [name: string]: number };
 
-/** What a state machine counts, where the metric is not called like it. */
+/** The statistics whose metric name is not their own name in snake case. */
 const NAMES: { readonly [stat: string]: string } = {
   redos: 'redos_total',
   canonicalRuns: 'canonical_runs_total',
@@ -18,9 +18,8 @@ const NAMES: { readonly [stat: string]: string } = {
   keys: 'idempotency_keys',
 };
 
-/** What a state machine counts. */
 export function machineNumbers(machine: StateMachine): Numbers {
-  // Modules that nobody has used count nothing.
+  // Unused modules report zeros.
   const unused = Object.fromEntries(MODULE_METRIC_NAMES.map((name) => [name, 0]));
   return Object.fromEntries(
     Object.entries({ ...unused, ...machine.stats() }).map(([stat, value]) => [
@@ -30,7 +29,7 @@ export function machineNumbers(machine: StateMachine): Numbers {
   );
 }
 
-/** Numbers as metrics, without texts. What only grows is a counter, and its name says so. */
+/** Converts values to metrics without help texts. Names that end in `_total` are counters. */
 export function toMetrics(numbers: Numbers): Metric[] {
   return Object.entries(numbers).map(([name, value]) => ({
     name: `quorlite_${name}`,

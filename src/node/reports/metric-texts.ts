@@ -1,4 +1,4 @@
-/** The help text of each metric of nodes and observers. Loaded when somebody asks for them. */
+/** The help text of each metric of nodes and observers. */
 import { MODULE_METRICS } from '../../modules/metric-texts.ts';
 import { assert } from '../../wire/assert.ts';
 import type { Metric } from '../contract.ts';
@@ -81,7 +81,6 @@ const HELP: { readonly [name: string]: string } = {
   observer_repairs_total: 'Times that diverged pages were repaired',
 };
 
-/** The metrics with their texts. */
 export function withTexts(metrics: readonly Metric[]): Metric[] {
   return metrics.map((metric) => {
     const help = HELP[metric.name.replace('quorlite_', '')];

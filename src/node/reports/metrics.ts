@@ -1,11 +1,9 @@
-/** Which metrics a node has, and where their numbers come from; `metric-texts.ts` says what each of them is. */
+/** Collects a node's metrics. Their help texts are in `metric-texts.ts`. */
 import type { Metric } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
-import { nodeLag } from '../peers/node-lag.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { machineNumbers, type Numbers, toMetrics } from './machine-metrics.ts';
 
-/** All numbers as of now. */
 export function nodeMetrics(node: ConnectedNode): Metric[] {
   return toMetrics({
     ...raftNumbers(node),
@@ -38,12 +36,12 @@ function raftNumbers(node: NodeInside): Numbers {
     apply_backlog_entries: applyBacklog,
     pages_limit: stateMachine.settings()['maxPageCount']!,
     feature_level: stateMachine.level,
-    replica_lag_ms: nodeLag(node) ?? -1,
+    replica_lag_ms: node.lagMs() ?? -1,
   };
 }
 
 function queueNumbers(node: NodeInside): Numbers {
-  const { proposals, reads, inbox } = node.replica;
+  const { proposals, reads, droppedMessages } = node.replica;
   const { places, threads, streams } = reads;
   return {
     writes_pending: proposals.pending,
@@ -51,7 +49,7 @@ function queueNumbers(node: NodeInside): Numbers {
     live_queries: reads.live.queries,
     live_query_bytes: reads.live.bytes,
     live_query_runs_total: reads.live.runs,
-    inbox_dropped_total: inbox.dropped,
+    inbox_dropped_total: droppedMessages,
     reads_running: places.running,
     reads_queued: places.waiting,
     reads_in_threads: threads?.running ?? 0,

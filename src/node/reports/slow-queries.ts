@@ -1,6 +1,6 @@
 /**
- * Logs slow statements with their shapes and plans, and keeps the newest of them. When a disk stalls, thousands are
- * slow at once: only so many a second are looked at, and fewer are planned.
+ * The slow query log: records statement shapes and plans, and retains the most recent. A stalled
+ * disk makes thousands of statements slow together, so analysis and planning are rate-limited.
  */
 import type { Platform } from '../../platform/contract.ts';
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
@@ -9,18 +9,18 @@ import { type LoggedStatement, shorten, statementOf } from '../../telemetry/stat
 import type { SqlValue } from '../../wire/value.ts';
 import type { NodeService, WriteRequest } from '../contract.ts';
 
-const KEPT_SHAPES = 100;
+const MAX_SHAPES = 100;
 const SHAPES_PER_SECOND = 100;
-/** So many characters count as one more shape. */
+/** Each this many characters of SQL cost one more unit of the shape budget. */
 const SHAPE_CHARACTERS = 1000;
 const PLANS_PER_SECOND = 10;
-/** Different statements of one transaction or script that are planned. */
+/** Maximum distinct statements planned per transaction or script. */
 const PLANNED_STATEMENTS = 5;
 const PLAN_TIMEOUT_MS = 1000;
-/** Others have no plan, and some PRAGMAs take effect when they are compiled. */
+/** Other statements have no plan, and some PRAGMAs take effect when they are compiled. */
 const HAS_PLAN = /^(SELECT|WITH|VALUES|INSERT|REPLACE|UPDATE|DELETE)\b/i;
 
-/** The slow runs of one shape of statement on one node. */
+/** Statistics of the slow runs of one statement shape. */
 export interface SlowQuery {
   readonly shape: string;
   count: number;
@@ -32,13 +32,12 @@ export interface SlowQuery {
   plan: string;
 }
 
-/** The slow statements of one node. */
 export class SlowQueries {
   readonly #core: NodeService;
   readonly #platform: Platform;
   readonly #logger: Logger;
-  /** The one that was slow last comes last. */
-  readonly #kept = new Map<string, SlowQuery>();
+  /** Least recently slow first. */
+  readonly #byShape = new Map<string, SlowQuery>();
   #budget = { second: -1, shapes: 0, plans: 0 };
 
   constructor(core: NodeService, platform: Platform, logger: Logger) {
@@ -47,12 +46,12 @@ export class SlowQueries {
     this.#logger = logger;
   }
 
-  /** Those that took the most time first. */
+  /** Sorted by total time, descending. */
   list(): SlowQuery[] {
-    return [...this.#kept.values()].sort((a, b) => b.totalMs - a.totalMs);
+    return [...this.#byShape.values()].sort((a, b) => b.totalMs - a.totalMs);
   }
 
-  /** Logs one; `fields` say how long it took. */
+  /** Logs a slow statement. `fields` include its duration. */
   async note(what: LoggedStatement | WriteRequest, fields: LogFields): Promise<void> {
     const second = Math.floor(this.#platform.clock.monotonicMs() / 1000);
     if (second !== this.#budget.second)
@@ -70,7 +69,7 @@ export class SlowQueries {
 
   #count(texts: readonly string[], ms: number): SlowQuery {
     const shape = shorten([...new Set(texts.map(shapeOf))].join('; '));
-    const query = this.#kept.get(shape) ?? {
+    const query = this.#byShape.get(shape) ?? {
       shape,
       count: 0,
       totalMs: 0,
@@ -82,9 +81,9 @@ export class SlowQueries {
     query.totalMs += ms;
     query.maxMs = Math.max(query.maxMs, ms);
     query.lastAt = this.#platform.clock.wallMs();
-    this.#kept.delete(shape);
-    this.#kept.set(shape, query);
-    if (this.#kept.size > KEPT_SHAPES) this.#kept.delete(this.#kept.keys().next().value!);
+    this.#byShape.delete(shape);
+    this.#byShape.set(shape, query);
+    if (this.#byShape.size > MAX_SHAPES) this.#byShape.delete(this.#byShape.keys().next().value!);
     return query;
   }
 
@@ -98,7 +97,7 @@ export class SlowQueries {
     return shorten(lines.join('\n'));
   }
 
-  /** In a turn of its own; no rows for what does not compile. */
+  /** Runs in a later event-loop tick. Returns no rows if the statement does not compile. */
   #explain({ sql, parameters }: Unbound): Promise<readonly (readonly SqlValue[])[]> {
     const request = {
       sql: `EXPLAIN QUERY PLAN ${sql}`,

@@ -11,7 +11,7 @@ interface Line {
   readonly [name: string]: unknown;
 }
 
-/** A service each of whose calls takes `ms`, and what it logs. */
+/** A service whose calls each take `ms`, and its log lines. */
 function logged(logStatements: boolean, ms: number): { service: NodeService; lines: Line[] } {
   const lines: Line[] = [];
   let now = 0;
@@ -43,7 +43,7 @@ function query(service: NodeService, sql: string): void {
   service.query({ sql, consistency: 'stale', timeoutMs: 1000 }, () => {});
 }
 
-test('every statement when that is wanted, with its text', async () => {
+test('logStatements logs every statement with its SQL', async () => {
   const { service, lines } = logged(true, 1);
   query(service, 'SELECT 1');
   await write(service, { op: 'execute', sql: 'DELETE FROM t WHERE a = ?', params: ['parameter'] });
@@ -78,7 +78,7 @@ test('every statement when that is wanted, with its text', async () => {
   expect(JSON.stringify(lines)).not.toContain('parameter');
 });
 
-test('a long one by its beginning, and its parameters are not gone through', async () => {
+test('long SQL is truncated, and parameters are not encoded for the log', async () => {
   const { service, lines } = logged(true, 1);
   const long = `SELECT '${'x'.repeat(100_000)}'`;
   const many = Array.from({ length: 20_000 }, (_, i) => [`parameter ${i}`]);
@@ -97,11 +97,11 @@ test('a long one by its beginning, and its parameters are not gone through', asy
   await new Promise((done) => service.write({ operation: out.take(), timeoutMs: 1000 }, done));
   const texts = lines.map(({ sql }) => sql as string);
   expect(texts.map((sql) => sql.length)).toEqual([2001, 2000, 8, 2001]);
-  // By the service itself.
+  // Encoded once, by the service itself.
   expect(encoded).toBe(1);
 });
 
-test('else slow ones alone, without their text', async () => {
+test('by default only slow statements are logged, without their SQL', async () => {
   const quick = logged(false, 99);
   query(quick.service, 'SELECT 1');
   expect(quick.lines).toEqual([]);
@@ -115,7 +115,7 @@ test('else slow ones alone, without their text', async () => {
   expect(JSON.stringify(slow.lines)).not.toContain('SELECT');
 });
 
-test('a failure names its code; a write that cannot be encoded breaks nothing', () => {
+test('a failure is logged with its code, even if the write cannot be encoded', () => {
   const { service, lines } = logged(true, 1);
   const refuse = (): never => {
     throw new QuorliteError('BAD_REQUEST', 'NaN has no place in SQL');
@@ -140,7 +140,7 @@ test('a failure names its code; a write that cannot be encoded breaks nothing', 
   expect(service.id).toBe(1);
 });
 
-test('a read of a module that waits, as it was asked to, is not slow', () => {
+test('a long-polling module read is not logged as slow', () => {
   const request = { sql: 'topics.events', call: true, consistency: 'stale' } as const;
   for (const all of [false, true]) {
     const { service, lines } = logged(all, 20_000);

@@ -1,7 +1,7 @@
 /**
- * Which statements a node logs, and when one counts as slow (`slowQueryMs`). It does not matter whether they came over
- * HTTP, over the client protocol or from inside the process. All are logged when that is wanted; else only that a slow
- * one was met, since texts may hold what nobody should read.
+ * A wrapper around `NodeService` that logs statements and explains errors, for all protocols and
+ * the embedded client. By default it logs only slow statements (`slowQueryMs`), without their SQL,
+ * which may be sensitive.
  */
 
 import { callName } from '../../modules/operations.ts';
@@ -14,32 +14,31 @@ import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../co
 import { explain } from './explain.ts';
 import { withTexts } from './metric-texts.ts';
 
-/** Who else wants to know how long statements took. */
+/** Callbacks for monitoring. */
 export interface StatementHooks {
   wrote?(request: WriteRequest, ms: number, outcome: CommandOutcome): void;
   /** Null for a stream. */
   read?(request: QueryRequest | null, ms: number, error: QuorliteError | null): void;
-  /** Logs a slow one, with more than `fields`. */
+  /** Replaces the default log line for a slow statement. */
   slow?(what: LoggedStatement | WriteRequest, fields: LogFields): void;
 }
 
-/** What is logged, and how. */
 export interface StatementLogOptions extends StatementHooks {
   readonly logger: Logger;
   /** They may change while the node runs. */
   readonly settings: {
-    /** Every statement, with its text. */
+    /** Log every statement, with its SQL. */
     readonly logStatements: boolean;
-    /** What takes at least this long is a warning. */
+    /** A statement that takes at least this long is logged as a warning. */
     readonly slowQueryMs: number;
   };
-  /** The clock, where the service has none of its own. */
+  /** Used if the service has no clock. */
   readonly monotonicMs: () => number;
 }
 
 /**
- * The same service, whose statements are logged: `statement` at level info when all are wanted, `slow query` at level
- * warn. A stream of rows counts until it is open: what follows goes at the pace of its reader.
+ * Logs `statement` at level info if `logStatements` is set, and `slow query` at level warn. A stream is timed until
+ * it is open, because its consumer determines the rest.
  *
  * @example
  * const service = withStatementLog(openNode(options), { logger, settings, monotonicMs });
@@ -48,12 +47,11 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
   const { logger, settings, wrote, read } = options;
   const now = service.now?.bind(service) ?? options.monotonicMs;
 
-  /** Whether there is something to say of a statement that took `ms`. Asked of each one, so it costs next to nothing. */
-  function isSaid(ms: number): boolean {
+  function shouldLog(ms: number): boolean {
     return ms >= settings.slowQueryMs || settings.logStatements;
   }
 
-  function say(
+  function log(
     ms: number,
     error: QuorliteError | null,
     what: LoggedStatement | WriteRequest,
@@ -88,8 +86,9 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         const ms = now() - begun;
         const error = outcome.ok ? null : outcome.error;
         wrote?.(request, ms, outcome);
-        if (isSaid(ms)) say(ms, error, request);
-        explainOutcome(service, outcome, done);
+        if (shouldLog(ms)) log(ms, error, request);
+        if (failureOf(outcome) === null) done(outcome);
+        else explainOutcome(service, outcome, done);
       });
     },
     query(request, done) {
@@ -97,15 +96,15 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.query(request, (error, result) => {
         const ms = now() - begun;
         read?.(request, ms, error);
-        if (error === null && !isSaid(ms)) return done(null, result);
+        if (error === null && !shouldLog(ms)) return done(null, result);
         const isCached = request.call && request.sql === 'query.cached';
         const sql = isCached ? String((request.params as unknown[] | undefined)?.[0]) : request.sql;
         const statement = { op: 'query', sql };
-        // A read of a module may have waited for a change, as it was asked to.
+        // A module read may have been long-polling, so it never counts as slow.
         if (request.call && !isCached) {
-          if (settings.logStatements) say(ms, error, statement, false);
-        } else if (isSaid(ms)) say(ms, error, statement);
-        explainError(service, error, (told) => done(told, result));
+          if (settings.logStatements) log(ms, error, statement, false);
+        } else if (shouldLog(ms)) log(ms, error, statement);
+        explainError(service, error, (explained) => done(explained, result));
       });
     },
     stream(request, done) {
@@ -113,9 +112,9 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.stream(request, (error, stream) => {
         const ms = now() - begun;
         read?.(null, ms, error);
-        if (isSaid(ms)) say(ms, error, { op: 'stream', sql: request.sql });
-        explainError(service, error, (told) =>
-          done(told, stream && explainedStream(service, stream)),
+        if (shouldLog(ms)) log(ms, error, { op: 'stream', sql: request.sql });
+        explainError(service, error, (explained) =>
+          done(explained, stream && explainedStream(service, stream)),
         );
       });
     },
@@ -172,13 +171,12 @@ function explainOutcome(
   outcome: CommandOutcome,
   done: (outcome: CommandOutcome) => void,
 ): void {
-  if (failureOf(outcome) === null) return done(outcome);
   whenSchemaReadable(service, () =>
     done(mapErrors(outcome, (error) => explain(service.schema?.(), error))),
   );
 }
 
-/** Rows may fail in the midst of them. */
+/** Explains errors that occur in the middle of a stream. */
 function explainedStream(service: NodeService, stream: QueryStream): QueryStream {
   const { columns, index } = stream;
   return {
@@ -186,7 +184,7 @@ function explainedStream(service: NodeService, stream: QueryStream): QueryStream
     index,
     next(maxRows, callback) {
       stream.next(maxRows, (error, rows, done) => {
-        explainError(service, error, (told) => callback(told, rows, done));
+        explainError(service, error, (explained) => callback(explained, rows, done));
       });
     },
     close: () => stream.close(),

@@ -1,4 +1,4 @@
-/** What `cluster status` and the console show of each member, and when a node counts as live and ready. */
+/** Cluster status, liveness and readiness. */
 import { knownDateForm } from '../../wire/date-text.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
@@ -7,8 +7,7 @@ import type { ClusterStatus, Health, MemberStatus } from '../contract.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
 import type { NodeParts } from '../parts.ts';
 import { ownNote } from '../peers/hello.ts';
-import { nodeLag } from '../peers/node-lag.ts';
-import { cannotTake } from '../snapshots/cannot-take.ts';
+import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import { idText } from './id-text.ts';
 
 type RoleName = MemberStatus['role'];
@@ -60,7 +59,7 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
     role: self ? ownRole(node) : otherRole(replica === raft.leader, voter),
     voter,
     matchIndex: self ? raft.lastIndex : (progress?.match ?? null),
-    lagMs: wholeMs(self ? nodeLag(node) : leading ? node.lag.peerSilence(now, replica) : null),
+    lagMs: wholeMs(self ? node.lagMs() : leading ? node.lag.peerSilence(now, replica) : null),
     reachable: self || node.peers.connected(replica) !== undefined,
     ...(node.sleepers.has(replica) && { asleep: true }),
     ...noteOf(node, replica),
@@ -85,13 +84,16 @@ function otherRole(leads: boolean, voter: boolean): RoleName {
   return voter ? 'follower' : 'learner';
 }
 
-/** Whether the process should go on: only a node that has stopped should be restarted. */
+/** Only a node that has stopped is not live, and should be restarted. */
 export function liveness(node: NodeParts): Health {
   const reasons = node.failure ? [`stopped: ${node.failure.message}`] : [];
   return { ok: reasons.length === 0, reasons };
 }
 
-/** Whether the node can serve: it knows a leader, is part of the cluster and does not shut down. Warnings stand beside. */
+/**
+ * A node is ready if it knows a leader, is a member, and is not shutting down. `reasons` may also
+ * contain warnings.
+ */
 export function readiness(node: NodeParts): Health {
   const reasons: string[] = [];
   if (node.shuttingDown) reasons.push('shutting down');
@@ -104,7 +106,10 @@ export function readiness(node: NodeParts): Health {
   return { ok: reasons.length === 0, reasons: [...reasons, ...warnings] };
 }
 
-/** A setting may be raised beyond what a member can give; it would not be let in any more. */
+/**
+ * The memory setting may have been raised above what this member can provide. It could then not
+ * rejoin as a new replica.
+ */
 function memoryWarning({ options, pristine, replica }: NodeParts): string {
   if (pristine) return '';
   const { node, engineBytes = 0 } = options;

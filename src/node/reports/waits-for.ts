@@ -1,7 +1,7 @@
-/** Why a node does not serve yet, for `/readyz`, its log and whoever waits for it. */
+/** Explains why a node is not ready, for `/readyz` and the log. */
 import type { NodeParts } from '../parts.ts';
 
-/** What the node waits for, in a sentence; '' when it serves. `refusal`: why a connection was refused, or ''. */
+/** Returns '' if the node is ready. `refusal` is the reason why a connection was refused, or ''. */
 export function waitsFor(node: NodeParts, refusal: string): string {
   if (node.failure) return `stopped: ${node.failure.message}`;
   if (node.removedAt !== null) return 'this node was removed from the cluster';

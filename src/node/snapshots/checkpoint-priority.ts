@@ -1,32 +1,34 @@
 /**
- * How long a checkpoint pauses for writes, and how much writes slow down for a checkpoint that is overdue.
- * Applying, a checkpoint that is written and a merge beside
- * it share one loop: who gives way to whom. It depends on what a start would have to apply, which a checkpoint ends.
+ * Shares the event loop between applying entries, writing a checkpoint and merging checkpoints.
+ * Normally checkpoints pause for writes. Once a restart would have to replay too much log, writes
+ * are throttled for the checkpoint.
  */
 import type { Timers } from '../../platform/contract.ts';
 import type { Replica } from '../replica/replica.ts';
 
 /**
- * Beyond this, applying gives way to a checkpoint that is being written, milliseconds. A command that takes a second would
- * otherwise leave it one slice of a millisecond, and none would ever be finished.
+ * Replay time beyond which applying yields to a running checkpoint. Otherwise commands of a second
+ * each would leave it one 1 ms slice apiece, and it would never finish.
  */
 const OVERDUE_MS = 2000;
-/** How long a merge then leaves it alone between two slices, milliseconds. */
-const GIVE_WAY_MS = 10;
-/** Between two slices while writes come and nothing is overdue, milliseconds: a write meets one slice, not one in each of its turns. */
+/** Pause between the slices of a merge while a checkpoint is overdue. */
+const YIELD_MS = 10;
+/**
+ * Pause between slices while writes arrive, so that a write is delayed by one slice instead of one
+ * per loop iteration.
+ */
 const PAUSE_MS = 3;
-/** Slices that pause behind an applied entry: followers apply only now and then. */
+/** Number of slices that pause after an applied entry. Followers apply only intermittently. */
 const PAUSES = 4;
 
-/** See the file's comment. */
 export class CheckpointPriority {
   readonly #timers: Timers;
   readonly #replica: () => Replica;
-  /** How long this node had applied entries when the newest checkpoint was cut. */
+  /** `Replica.appliedMs` when the newest checkpoint was cut. */
   #appliedMsThen = 0;
-  /** Whether a checkpoint was written on since the last piece of a merge. */
+  /** Whether a checkpoint slice has run since the last merge slice. */
   #advances = false;
-  /** What was applied at the last slice; 0 before the first one of a checkpoint. */
+  /** The applied index at the last slice; 0 before a checkpoint's first slice. */
   #seen = 0;
   #pauses = 0;
 
@@ -35,7 +37,7 @@ export class CheckpointPriority {
     this.#replica = replica;
   }
 
-  /** About how long a start would apply what is behind the newest checkpoint, milliseconds. */
+  /** Estimated time to replay the log after the newest checkpoint. */
   get replayMs(): number {
     return this.#replica().appliedMs - this.#appliedMsThen;
   }
@@ -44,26 +46,29 @@ export class CheckpointPriority {
     return this.replayMs >= OVERDUE_MS;
   }
 
-  /** A checkpoint is the newest that was cut when this node had applied entries for `appliedMs`. */
+  /** Records a completed checkpoint that was cut at `appliedMs`. */
   taken(appliedMs: number): void {
     this.#appliedMsThen = appliedMs;
     this.#seen = 0;
     this.#pauses = 0;
   }
 
-  /** Schedules the next piece of a checkpoint. */
+  /** Schedules the next slice of a checkpoint. */
   slice(work: () => void): void {
     this.#advances = true;
-    this.#giveWay();
+    this.#throttleApplying();
     this.#pace(work);
   }
 
-  /** The same of a merge, while a checkpoint `isRunning` or not. It leaves one alone that is overdue, unless that waits for it. */
+  /**
+   * Schedules the next slice of a merge. It yields to an overdue checkpoint, unless that is waiting
+   * for the merge.
+   */
   sliceBeside(work: () => void, isRunning: boolean): void {
     const isSecond = this.#advances && this.isOverdue;
     this.#advances = false;
-    if (isRunning) this.#giveWay();
-    if (isSecond) this.#timers.after(GIVE_WAY_MS, work);
+    if (isRunning) this.#throttleApplying();
+    if (isSecond) this.#timers.after(YIELD_MS, work);
     else this.#pace(work);
   }
 
@@ -78,10 +83,10 @@ export class CheckpointPriority {
   }
 
   /**
-   * Applying gives way the more, the longer a start would take; steeply, since a checkpoint may take several times as long to
-   * write as its changes took to apply. A start itself is not held up.
+   * Throttles applying by the cube of the replay time, because a checkpoint may take several times
+   * as long to write as its changes took to apply. Startup replay is never throttled.
    */
-  #giveWay(): void {
+  #throttleApplying(): void {
     const replica = this.#replica();
     if (this.isOverdue && replica.replay === null) {
       replica.restApplying((this.replayMs / OVERDUE_MS) ** 3);

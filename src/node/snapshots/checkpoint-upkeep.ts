@@ -1,29 +1,32 @@
-/** What happens to checkpoints beside writing them: the checks that a start has left for later, and merges. */
+/** Background work on checkpoints: the verification that startup deferred, and merges. */
 import type { QuorliteError } from '../../wire/error.ts';
 import type { NodeInside } from '../inside.ts';
 
-/** Pause between two blocks that are checked. */
+/** Pause between two verified blocks. */
 const CHECK_PAUSE_MS = 1;
 
-/** One check and one merge at a time. */
+/** Runs at most one verification and one merge. */
 export class CheckpointUpkeep {
   readonly #node: NodeInside;
   readonly #slice: (work: () => void) => void;
-  /** Ends the checks; null before they begin. */
+  /** Null until the verification starts. */
   #stopChecking: ((reason: QuorliteError) => void) | null = null;
-  /** Ends a merge; null while there is none. */
+  /** Null while no merge runs. */
   #stopMerging: ((reason: QuorliteError) => void) | null = null;
   #stopped = false;
-  /** Why the last merge failed, in a sentence, or ''. */
+  /** Why the last merge failed, or ''. */
   problem = '';
 
-  /** `slice` schedules the next piece of a merge. */
+  /** `slice` schedules the next slice of a merge. */
   constructor(node: NodeInside, slice: (work: () => void) => void) {
     this.#node = node;
     this.#slice = slice;
   }
 
-  /** Reads once what the start did not, with pauses. A damaged page would be served to nobody, but end the node one day. */
+  /**
+   * Verifies the blocks that startup did not read. A damaged page is never served, but would stop
+   * the node at some later time.
+   */
   check(): void {
     if (this.#stopChecking !== null) return;
     const { storage, platform } = this.#node.options;
@@ -36,7 +39,7 @@ export class CheckpointUpkeep {
     this.#stopChecking = check ?? (() => {});
   }
 
-  /** Merges what a checkpoint has left, while the next ones are written. */
+  /** Merges checkpoint files, concurrently with later checkpoints. */
   merge(): void {
     if (this.#stopMerging !== null || this.#stopped) return;
     const { storage, logger } = this.#node.options;
@@ -51,7 +54,6 @@ export class CheckpointUpkeep {
     this.#stopMerging = stop ?? null;
   }
 
-  /** Ends both for good. */
   stop(error: QuorliteError): void {
     this.#stopped = true;
     this.#stopMerging?.(error);

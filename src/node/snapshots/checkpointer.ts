@@ -1,6 +1,6 @@
 /**
- * When a checkpoint is taken, also at the start and the end of a node, and how much log is kept behind it for slow
- * followers. A checkpoint is cut in O(1) and written in slices, so that it never stalls writes or heartbeats.
+ * Decides when to take a checkpoint, and how much log to retain for slow followers. A checkpoint is
+ * cut in O(1) and written in time slices, so it never stalls writes or heartbeats.
  */
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -10,43 +10,47 @@ import type { NodeInside } from '../inside.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
-/** Log kept for a live but slow follower, so that it need not take a snapshot, bytes. */
+/** Log retained for a live but slow follower, to spare it a snapshot. */
 const FOLLOWER_BUDGET_BYTES = 64 * 1024 * 1024;
-/** Bytes of older files that a checkpoint takes along; larger ones are merged beside the next checkpoints. */
+/**
+ * A checkpoint merges older files up to this size itself. Larger ones are merged in the background.
+ */
 const MERGED_ALONG_BYTES = 32 * 1024 * 1024;
-/** A start that would apply for so long what is behind the newest checkpoint makes one due, milliseconds. */
+/** A checkpoint is due when a restart would replay for this long. */
 const REPLAY_MS = 1500;
-/** A start that has applied for so long takes one before it is ready, so that the next one need not begin anew, milliseconds. */
+/**
+ * A startup that has replayed for this long takes a checkpoint, so that another restart need not
+ * repeat the work.
+ */
 const LONG_REPLAY_MS = 10_000;
-/** A node that ends takes one when the next start would otherwise apply for so long, milliseconds. */
+/** A shutdown takes a checkpoint if the next startup would otherwise replay for this long. */
 const WORTH_MS = 300;
-/** The longest that an end waits for it, milliseconds. */
+/** The longest time that a shutdown waits for it. */
 const LAST_MS = 5000;
 
-/** What whoever asked for a checkpoint hears. */
-type Answer = Callback<{ index: LogIndex; bytes: number }>;
+type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 
-/** Takes checkpoints, one at a time, and forgets the log behind them. */
+/** Writes checkpoints serially, then compacts the log entries they cover. */
 export class Checkpointer {
   readonly #node: NodeInside;
   #running = false;
   #stopWriting: (reason: QuorliteError) => void = () => {};
   readonly #upkeep: CheckpointUpkeep;
   readonly #priority: CheckpointPriority;
-  /** Asked for while one was being written (rule S10). */
-  #again: Answer[] = [];
-  /** Whoever asked and has no answer yet. */
-  readonly #asked = new Set<Answer>();
+  /** Requests that arrived while a checkpoint was being written (rule S10). */
+  #queued: CheckpointCallback[] = [];
+  /** All requests that have not completed. */
+  readonly #requests = new Set<CheckpointCallback>();
   #stopped: QuorliteError | null = null;
-  /** The node ends behind the next one. */
+  /** The next checkpoint is the last before shutdown. */
   #isLast = false;
   #lastAt: number;
   #logBytesThen: number;
   #scratchThen = 0;
   #lastDeltaBytes = 0;
-  /** How long this node had applied entries when one was last tried. */
+  /** `Replica.appliedMs` at the last attempt. */
   #appliedMsTried = 0;
-  /** Why the last one failed, in a sentence, or ''. */
+  /** Why the last checkpoint failed, or ''. */
   #problem = '';
 
   constructor(node: NodeInside) {
@@ -59,17 +63,20 @@ export class Checkpointer {
     );
   }
 
-  /** What is wrong with checkpoints, in a sentence, or ''. */
+  /** Why the last checkpoint or merge failed, or ''. */
   get problem(): string {
     return this.#problem || this.#upkeep.problem;
   }
 
-  /** Whether one is being written: no snapshot may take its place meanwhile (rule S11). */
+  /** No snapshot may be installed while a checkpoint is being written (rule S11). */
   get running(): boolean {
     return this.#running;
   }
 
-  /** Takes one when log or time say so; stops a node that can never take one again. Called on every tick. */
+  /**
+   * Takes a checkpoint if one is due. Stops the node if the snapshot store has failed. Called
+   * periodically.
+   */
   consider(): void {
     const { storage, checkpoint } = this.#node.options;
     const { log, snapshots } = storage;
@@ -80,7 +87,7 @@ export class Checkpointer {
     const { replay, appliedMs, stateMachine, installing } = this.#node.replica;
     const applied = stateMachine.applied.index;
     if (replay === null) this.#upkeep.check();
-    // Writing one would hold a start up, which ends soon.
+    // A checkpoint would delay a startup that is about to finish.
     const isStarting = replay !== null && appliedMs < LONG_REPLAY_MS;
     if (
       isStarting ||
@@ -90,19 +97,19 @@ export class Checkpointer {
       applied === (snapshots.newest?.index ?? 0)
     )
       return;
-    // A log that a snapshot replaced begins anew.
+    // Installing a snapshot resets the log.
     this.#logBytesThen = Math.min(this.#logBytesThen, log.bytes);
     const grown = log.bytes - this.#logBytesThen;
     const due = Math.max(checkpoint.bytes, this.#lastDeltaBytes / 2);
-    const late = this.#node.now() - this.#lastAt >= checkpoint.ms;
-    // A short statement may change much: bytes of log do not tell how long a start takes.
+    const isOld = this.#node.now() - this.#lastAt >= checkpoint.ms;
+    // A short statement may change many rows, so log size alone does not predict the replay time.
     const costly = appliedMs - this.#appliedMsTried >= REPLAY_MS;
-    if (grown >= due || late || costly || this.#scratchGrown()) this.take(() => {});
+    if (grown >= due || isOld || costly || this.#scratchGrown()) this.take(() => {});
   }
 
   /**
-   * The last one of a node that ends, when it spares the next start more than `WORTH_MS`. It is given no more time than it
-   * would spare: the log holds everything anyway.
+   * Takes a checkpoint at shutdown if that saves the next startup more than `WORTH_MS`. It waits no
+   * longer than the time saved, since the log holds everything anyway.
    */
   last(done: () => void): void {
     const { replayMs } = this.#priority;
@@ -110,18 +117,21 @@ export class Checkpointer {
       done();
       return;
     }
-    // Only what changed, behind one that is being written, and nothing beside it.
+    // Write only the changed pages, and stop background merges.
     this.#isLast = true;
     this.#upkeep.stop(new QuorliteError('SHUTTING_DOWN', 'this node is shutting down'));
     this.take(() => done(), Math.min(replayMs, LAST_MS));
   }
 
-  /** Whether pages that only scratch has are more than the cache has room for: a checkpoint takes them over. */
+  /**
+   * Whether the scratch file has grown by the size of the page cache. A checkpoint frees those
+   * pages.
+   */
   #scratchGrown(): boolean {
     const { pageCacheBytes } = this.#node.options.limits;
     if (pageCacheBytes === 0) return false;
     const bytes = this.#scratch();
-    // What readers hold stays there: it must not make a checkpoint due again and again.
+    // Pages held by readers stay in the scratch file, and must not trigger checkpoints repeatedly.
     this.#scratchThen = Math.min(this.#scratchThen, bytes);
     return bytes - this.#scratchThen >= pageCacheBytes;
   }
@@ -131,23 +141,23 @@ export class Checkpointer {
   }
 
   /**
-   * Takes one now; joins a request made while one is being written to the next. Answers once: after `timeoutMs` with
-   * `TIMEOUT`, when the node stops with its reason, whatever the disk does.
+   * Takes a checkpoint now, or after the running one. `done` is called exactly once, even if the
+   * disk hangs: with `TIMEOUT` after `timeoutMs`, or with the error that stops the node.
    */
-  take(done: Answer, timeoutMs?: number): void {
+  take(done: CheckpointCallback, timeoutMs?: number): void {
     if (this.#stopped) done(this.#stopped, null);
     else this.#take(this.#ask(done, timeoutMs));
   }
 
-  #ask(done: Answer, timeoutMs: number | undefined): Answer {
+  #ask(done: CheckpointCallback, timeoutMs: number | undefined): CheckpointCallback {
     const { timers } = this.#node.options.platform;
     let timer: TimerHandle | null = null;
-    const answer: Answer = (error, taken) => {
-      if (!this.#asked.delete(answer)) return;
+    const answer: CheckpointCallback = (error, taken) => {
+      if (!this.#requests.delete(answer)) return;
       if (timer !== null) timers.cancel(timer);
       done(error, taken);
     };
-    this.#asked.add(answer);
+    this.#requests.add(answer);
     if (timeoutMs !== undefined) {
       timer = timers.after(timeoutMs, () => {
         const what = 'the checkpoint did not finish in time';
@@ -157,18 +167,21 @@ export class Checkpointer {
     return answer;
   }
 
-  /** Answers everybody, and ends what is being written: the node stops, and its folder may be somebody else's soon. */
+  /**
+   * Fails all requests and aborts the running write, because another process may soon own the
+   * directory.
+   */
   stop(error: QuorliteError): void {
     this.#stopped = error;
-    for (const answer of [...this.#asked]) answer(error, null);
+    for (const answer of [...this.#requests]) answer(error, null);
     this.#stopWriting(error);
     this.#upkeep.stop(error);
     this.#node.replica.restApplying(0);
   }
 
-  #take(done: Answer): void {
+  #take(done: CheckpointCallback): void {
     if (this.#running) {
-      this.#again.push(done);
+      this.#queued.push(done);
       return;
     }
     const { snapshots } = this.#node.options.storage;
@@ -196,8 +209,8 @@ export class Checkpointer {
     else this.#cut(done);
   }
 
-  /** Cuts it between two entries, and writes it. */
-  #cut(done: Answer): void {
+  /** Must be called between two entries. */
+  #cut(done: CheckpointCallback): void {
     const { snapshots } = this.#node.options.storage;
     const { stateMachine, raft, appliedMs } = this.#node.replica;
     const { index } = stateMachine.applied;
@@ -211,12 +224,12 @@ export class Checkpointer {
         if (error === null) this.#priority.taken(appliedMs);
         this.#written(index, error, done);
       },
-      // What is overdue is only what changed; the next one merges.
+      // An overdue checkpoint writes only the changed pages, and leaves merging to the next.
       this.#isLast || this.#priority.isOverdue ? 0 : MERGED_ALONG_BYTES,
     );
   }
 
-  #written(index: LogIndex, error: Error | null, done: Answer): void {
+  #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
     this.#running = false;
@@ -226,12 +239,12 @@ export class Checkpointer {
     this.#lastAt = this.#node.now();
     this.#logBytesThen = log.bytes;
     if (error) {
-      // The log still holds everything: the node serves on, says so, and tries again.
+      // The log still holds everything, so the node keeps serving and retries later.
       if (!stopped && !this.#isLast) logger.error('checkpoint failed', { error: error.message });
       this.#problem = `the last checkpoint failed: ${error.message}`;
       const failed = new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
-      const waiting = [done, ...this.#again];
-      this.#again = [];
+      const waiting = [done, ...this.#queued];
+      this.#queued = [];
       for (const callback of waiting) callback(failed, null);
       return;
     }
@@ -243,12 +256,15 @@ export class Checkpointer {
     this.#node.memory.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
     done(null, { index, bytes: snapshots.bytes });
-    const again = this.#again;
-    this.#again = [];
-    for (const callback of again) if (this.#asked.has(callback)) this.#take(callback);
+    const again = this.#queued;
+    this.#queued = [];
+    for (const callback of again) if (this.#requests.has(callback)) this.#take(callback);
   }
 
-  /** Forgets log that neither the previous checkpoint nor a live follower needs (rule S6). */
+  /**
+   * Discards the log entries that neither the previous checkpoint nor a live follower needs (rule
+   * S6).
+   */
   #compact(): void {
     const { log, snapshots } = this.#node.options.storage;
     const { raft } = this.#node.replica;

@@ -1,7 +1,6 @@
 /**
- * Takes in a snapshot from another node, or refuses it, and puts it in place of log and state. Everything fallible
- * comes first, then one atomic switch, then the state machine is opened from what was switched to (rules S2 to S5,
- * S11).
+ * Receives a snapshot and replaces the log and state with it. All fallible work comes first, then
+ * one atomic switch, and then the state machine is reopened (rules S2 to S5, S11).
  */
 
 import type { SnapshotReceiver } from '../../storage/contract.ts';
@@ -12,13 +11,17 @@ import type { NodeInside } from '../inside.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import { numberOf } from '../reports/role-log.ts';
-import { cannotTake } from './cannot-take.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
-/** Pause before a replica that is busy (applying, writing a checkpoint) is asked again. */
+/** Retry interval while the replica is applying an entry or writing a checkpoint. */
 const BUSY_MS = 5;
-/** The same refusal is logged again after so long, milliseconds. */
-const SAY_AGAIN_MS = 60_000;
+/** Minimum interval between log lines for the same refusal. */
+const LOG_AGAIN_MS = 60_000;
+
+/** The status message for a node that cannot install a snapshot. The caller prepends the subject. */
+export function cannotTake(reason: string): string {
+  return `cannot install the snapshot that it needs: ${reason}`;
+}
 
 interface Receiving {
   readonly from: ReplicaId;
@@ -27,11 +30,11 @@ interface Receiving {
   installing: boolean;
 }
 
-/** At most one snapshot at a time that this node receives. */
+/** Receives at most one snapshot at a time. */
 export class SnapshotInstaller {
   readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
   #receiving: Receiving | null = null;
-  #saidAt = Number.NEGATIVE_INFINITY;
+  #loggedAt = Number.NEGATIVE_INFINITY;
   /** Why the newest snapshot was refused; '' when it was not. */
   problem = '';
   receivedBytes = 0;
@@ -46,7 +49,7 @@ export class SnapshotInstaller {
     try {
       const receiver = this.#node.options.storage.snapshots.receive(manifest);
       const { applied } = this.#node.replica.stateMachine;
-      // What is here already is as good as received: the log goes on behind it.
+      // A snapshot that is already applied counts as received, and replication continues after it.
       if (receiver === null || receiver.meta.index <= applied.index) {
         receiver?.abort();
         this.#note('');
@@ -97,14 +100,14 @@ export class SnapshotInstaller {
       return;
     }
     if (receiving.receiver.meta.index <= replica.stateMachine.applied.index) {
-      // The log has overtaken it: going back is not an option (rule S2).
+      // The log has overtaken the snapshot, and the state must never go back (rule S2).
       replica.installFailed();
       this.#receiving = null;
       receiving.receiver.abort();
       this.#acknowledge(receiving.from, receiving.transfer, null);
       return;
     }
-    // The folder of a node that has stopped may be somebody else's.
+    // The directory of a stopped node may belong to another process.
     receiving.receiver.finish(
       (error) => {
         if (replica.stopped) return;
@@ -120,7 +123,10 @@ export class SnapshotInstaller {
     );
   }
 
-  /** The checkpoint is the newest one on disk: from here on every failure stops the node, and a restart finishes. */
+  /**
+   * The snapshot is now the newest checkpoint on disk. Any failure from here on stops the node, and
+   * a restart completes the installation.
+   */
   #switch(receiving: Receiving): void {
     const { index, term, membership } = receiving.receiver.meta;
     const { replica, options } = this.#node;
@@ -170,8 +176,8 @@ export class SnapshotInstaller {
     const message = error instanceof Error ? error.message : String(error);
     const now = this.#node.now();
     const problem = cannotTake(message);
-    if (problem !== this.problem || now - this.#saidAt >= SAY_AGAIN_MS) {
-      this.#saidAt = now;
+    if (problem !== this.problem || now - this.#loggedAt >= LOG_AGAIN_MS) {
+      this.#loggedAt = now;
       this.#node.options.logger.warn('snapshot refused', { error: message });
     }
     this.#note(problem);

@@ -1,7 +1,7 @@
 /**
- * How soon a snapshot that a follower does not answer or refuses is sent again, and how many chunks are on their way.
- * It goes to followers whose next entry is compacted away, in chunks with a window, and resumes where it stopped (rule
- * S8). A leader whose own checkpoint is at fault hands over (rule S12).
+ * Sends snapshots to followers whose next entry was compacted. Transfers use a window of chunks and
+ * are resumable (rule S8). A leader that cannot read its own checkpoint transfers leadership (rule
+ * S12).
  */
 
 import { randomId } from '../../platform/contract.ts';
@@ -13,18 +13,18 @@ import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
 import { numberOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
-/** Chunks on their way to one follower. */
+/** Maximum chunks in flight to one follower. */
 const WINDOW = 4;
-/** Without an acknowledgement for so long, the transfer is begun again where the follower stands. */
+/** Without an acknowledgement for this long, the transfer restarts from the follower's position. */
 const RETRY_MS = 2000;
-/** After so many begun in vain the follower is reported unreachable and will be probed again. */
+/** After this many restarts the transfer fails, and Raft probes the follower again. */
 const MAX_RETRIES = 5;
-/** A follower that refuses a snapshot is left alone for so long, milliseconds; twice as long each time. */
+/** Backoff after a follower refuses a snapshot. It doubles each time. */
 const PAUSE_MS = 1000;
 const PAUSE_MAX_MS = 60_000;
-/** After so many transfers in a row that failed by this node's checkpoint, another voter is to lead. */
+/** Consecutive read failures of the local checkpoint after which leadership is transferred. */
 const MAX_OWN_FAULTS = 3;
-/** The next leader may be no better: milliseconds until this one hands over again. */
+/** Minimum interval between such transfers, since the next leader may be no better. */
 const HAND_OVER_MS = 60_000;
 
 interface Position {
@@ -42,37 +42,36 @@ interface Transfer {
   retries: number;
 }
 
-/** A follower whose transfer could not go on. */
+/** The backoff of a follower whose transfer failed. */
 interface Pause {
   readonly reason: string;
-  /** How many in a row failed by this node's checkpoint. */
+  /** Consecutive failures caused by the local checkpoint. */
   readonly ownFaults: number;
   readonly ms: number;
   readonly until: number;
-  /** The core has asked for a snapshot meanwhile. */
+  /** Raft requested a snapshot during the backoff. */
   wanted: boolean;
 }
 
-/** Transfers under way, at most one per follower. */
+/** Runs at most one transfer per follower. */
 export class SnapshotSender {
   readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
   readonly #transfers = new Map<ReplicaId, Transfer>();
   readonly #pauses = new Map<ReplicaId, Pause>();
   #nextId = 1;
   #handedOverAt = -Infinity;
-  /** Bytes sent, for metrics. */
   sentBytes = 0;
 
   constructor(node: NodeInside & { readonly checkpointer: Checkpointer }) {
     this.#node = node;
   }
 
-  /** Why a follower does not take the snapshot that it needs; '' when none is known. */
+  /** Why a follower cannot install the snapshot that it needs, or ''. */
   problemOf(replica: ReplicaId): string {
     return this.#pauses.get(replica)?.reason ?? '';
   }
 
-  /** Starts a transfer unless one to this follower is under way; one that refused is given time. */
+  /** Starts a transfer, unless one is running or the follower is in backoff. */
   start(to: ReplicaId): void {
     if (this.#transfers.has(to)) return;
     const pause = this.#pauses.get(to);
@@ -114,7 +113,7 @@ export class SnapshotSender {
     transfer.lastAck = this.#node.now();
     transfer.retries = 0;
     if (failed === BAD_BLOCK) {
-      // Frames are authenticated: the bytes were wrong when they left.
+      // Frames are authenticated, so the block was already corrupt on this node.
       this.#unreadable(transfer, failed);
     } else if (failed !== '') {
       this.#pause(transfer, 'snapshot refused by a follower', failed);
@@ -128,13 +127,13 @@ export class SnapshotSender {
     }
   }
 
-  /** Ends a transfer that cannot go on, and leaves its follower alone for a while. */
+  /** Aborts a failed transfer and starts the follower's backoff. */
   #pause(transfer: Transfer, event: string, reason: string, ownFaults = 0): void {
     const { to } = transfer;
     const before = this.#pauses.get(to)?.ms ?? PAUSE_MS / 2;
     const ms = Math.min(before * 2, PAUSE_MAX_MS);
     const { platform, logger } = this.#node.options;
-    // So that followers which refused together are not asked together.
+    // Jitter keeps followers that refused together from being retried together.
     const jittered = ms * (0.75 + randomId(platform.entropy) / 2 ** 54);
     const until = this.#node.now() + jittered;
     this.#pauses.set(to, { reason, ownFaults, ms, until, wanted: false });
@@ -152,33 +151,32 @@ export class SnapshotSender {
   }
 
   /**
-   * For a leader whose checkpoint is at fault. To any voter that holds all that is committed: by a fixed choice two with bad disks
-   * would take turns for ever.
+   * Transfers leadership to a random voter that has all committed entries. With a fixed choice, two
+   * nodes with bad disks could alternate forever.
    */
   handOver(): void {
     const { replica, self, options } = this.#node;
     const { raft } = replica;
     const now = this.#node.now();
-    const heirs = raft
+    const candidates = raft
       .progress()
       .filter((one) => one.replica !== self && !one.learner && one.match >= raft.commit);
-    if (heirs.length === 0 || now - this.#handedOverAt < HAND_OVER_MS) return;
-    const heir = heirs[randomId(options.platform.entropy) % heirs.length]!.replica;
-    if (replica.withRaft((core) => core.transferLeadership(heir)) !== null) return;
+    if (candidates.length === 0 || now - this.#handedOverAt < HAND_OVER_MS) return;
+    const successor = candidates[randomId(options.platform.entropy) % candidates.length]!.replica;
+    if (replica.withRaft((core) => core.transferLeadership(successor)) !== null) return;
     this.#handedOverAt = now;
-    options.logger.info('transferring leadership', { peer: numberOf(this.#node, heir) });
+    options.logger.info('transferring leadership', { peer: numberOf(this.#node, successor) });
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {
     return this.#node.options.transport.send(to, Lane.snapshot, parts);
   }
 
-  /** Tells the core how it ended. */
   #report(to: ReplicaId, index: LogIndex, ok: boolean): void {
     this.#node.replica.withRaft((raft) => raft.snapshotReport(to, index, ok));
   }
 
-  /** The connection to a follower is gone: who comes back may have found room. */
+  /** A disconnect clears the backoff, because the follower may come back with more disk space. */
   lost(to: ReplicaId): void {
     const pause = this.#pauses.get(to);
     this.#pauses.delete(to);
@@ -202,7 +200,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Null when this node's own disk fails, which ends the transfer. */
+  /** Returns null and aborts the transfer if the local disk fails. */
   #read(transfer: Transfer, file: number, offset: number, length: number): Uint8Array | null {
     try {
       return transfer.reader.read(file, offset, length);
@@ -218,7 +216,7 @@ export class SnapshotSender {
     this.#report(transfer.to, transfer.reader.meta.index, ok);
   }
 
-  /** Begins again what was not acknowledged; called on ticks. */
+  /** Starts delayed transfers, and restarts unacknowledged ones. */
   tick(): void {
     const now = this.#node.now();
     for (const [to, pause] of this.#pauses) {
@@ -234,7 +232,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Ends all transfers: leadership is gone. */
+  /** Aborts all transfers when leadership is lost. */
   stop(): void {
     for (const transfer of this.#transfers.values()) transfer.reader.close();
     this.#transfers.clear();

@@ -1,6 +1,7 @@
 /**
- * Takes the steps of interactive transactions out of a leader's writes: finds their transaction, knows copies, and ends what idles
- * (`transactionIdleMs`) or lasts (`transactionMs`). It is there from the first step until the leadership ends or none has come for a while.
+ * The entry point of interactive transactions on the leader. It dispatches each step to its
+ * transaction, deduplicates resent steps, and enforces `transactionIdleMs` and `transactionMs`. A
+ * gate exists from the first step until leadership is lost or it has been unused for a while.
  */
 import type { TimerHandle } from '../../platform/contract.ts';
 import { FLAG_SCRIPT, LOST_TRANSCRIPT } from '../../state-machine/interactive/transcript.ts';
@@ -19,39 +20,40 @@ import {
 import type { NodeInside } from '../inside.ts';
 import { overloaded } from '../overloaded.ts';
 import { encodeCommand } from '../writes/encode-command.ts';
-import { commandBytes, type PendingWrite } from '../writes/pending-write.ts';
-import type { WriteGate } from '../writes/proposals-host.ts';
+import { commandBytes, type PendingWrite, type WriteGate } from '../writes/pending-write.ts';
 import { OpenTransactions, outcomeOf } from './open-transactions.ts';
 import type { Transaction } from './transaction.ts';
 
-/** How often the times of transactions are looked at. */
-const LOOK_MS = 100;
-/** Instances of the engine, and why transactions ended, are kept for so long after the last step. */
+/** Interval for checking transaction timeouts. */
+const CHECK_MS = 100;
+/** The gate, with its engine instances and abort reasons, closes this long after the last step. */
 const LINGER_MS = 60_000;
-/** Transactions whose end is remembered. */
-const ENDS_KEPT = 1024;
-/** Steps are answered at once for so long: a client in the same process would never let go of the loop. */
+/** Minimum number of finished transactions that are remembered. */
+const MAX_FINISHED = 1024;
+/**
+ * Steps run synchronously for at most this long. Otherwise an in-process client would starve the
+ * event loop.
+ */
 const SLICE_MS = 5;
 const TICKET_BYTES = 6;
 
-/** See the file's comment. */
 export class TransactionGate implements WriteGate {
   readonly #node: NodeInside;
   readonly #open: OpenTransactions;
   readonly #byId = new Map<string, Transaction>();
   readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
-  /** Commits whose transcripts are on their way into the log, as their clients sent them. */
+  /** The original commands of commits whose transcripts are being proposed. */
   readonly #commits = new Map<PendingWrite, Uint8Array>();
   #timer: TimerHandle;
   #usedAt: number;
-  /** When the first step of this turn of the loop came; null before. */
-  #turnAt: number | null = null;
+  /** Arrival time of the first step in this event-loop tick, or null. */
+  #sliceStart: number | null = null;
 
   constructor(node: NodeInside) {
     this.#node = node;
     this.#open = new OpenTransactions(node, ({ id, ticket }, why) => this.#ended(id, ticket, why));
     this.#usedAt = node.now();
-    this.#timer = node.options.platform.timers.after(LOOK_MS, () => this.#look());
+    this.#timer = node.options.platform.timers.after(CHECK_MS, () => this.#checkTimeouts());
   }
 
   holds(code: number): boolean {
@@ -62,7 +64,8 @@ export class TransactionGate implements WriteGate {
     const { options, replica } = this.#node;
     const command = decodeCommand(commandBytes(write));
     if (!isStep(command.body[0])) this.#open.lock.hold(write);
-    else if (this.#isTurnOver()) options.platform.timers.soon(() => replica.proposals.route(write));
+    else if (this.#isSliceUsedUp())
+      options.platform.timers.soon(() => replica.proposals.route(write));
     else {
       try {
         this.#step(write, command, decodeStep(command.body));
@@ -72,12 +75,12 @@ export class TransactionGate implements WriteGate {
     }
   }
 
-  #isTurnOver(): boolean {
+  #isSliceUsedUp(): boolean {
     this.#usedAt = this.#node.now();
-    if (this.#turnAt !== null) return this.#usedAt - this.#turnAt > SLICE_MS;
-    this.#turnAt = this.#usedAt;
+    if (this.#sliceStart !== null) return this.#usedAt - this.#sliceStart > SLICE_MS;
+    this.#sliceStart = this.#usedAt;
     this.#node.options.platform.timers.soon(() => {
-      this.#turnAt = null;
+      this.#sliceStart = null;
     });
     return false;
   }
@@ -88,7 +91,8 @@ export class TransactionGate implements WriteGate {
     const { scope = '' } = command;
     const transaction = named?.ticket === ticket && named.scope === scope ? named : undefined;
     const { proposals, stateMachine } = this.#node.replica;
-    // The node that took the step may not know of a revocation yet. A commit is judged by the log.
+    // The node that accepted the step may not know of a revocation yet. A commit is checked when it
+    // is applied.
     if (scope && action !== 'commit' && action !== 'rollback') {
       stateMachine.acting?.admitScope(scope, stateMachine.elapsed);
     }
@@ -97,7 +101,7 @@ export class TransactionGate implements WriteGate {
         this.#commit(write, command, step, transaction);
         return;
       case 'rollback':
-        // Its begin may not be answered yet, or may still come.
+        // The begin may still be pending, or arrive later.
         if (named) this.#open.end(named, null);
         else if (!this.#ends.has(id)) this.#ended(id, 0, null);
         proposals.answer(write, outcomeOf(undefined, []));
@@ -121,19 +125,19 @@ export class TransactionGate implements WriteGate {
     scope: string,
   ): void {
     const { limits, platform } = this.#node.options;
-    // Those who may only read leave room for the others.
+    // Read-only transactions may use only half of the slots.
     if (this.#byId.size >= limits.maxTransactions / (mode === 'readonly' ? 2 : 1))
       throw overloaded(`${this.#byId.size} transactions are open`, 'maxTransactions');
-    const chance = new Uint8Array(SEED_BYTES + TICKET_BYTES);
-    platform.entropy.fill(chance);
+    const random = new Uint8Array(SEED_BYTES + TICKET_BYTES);
+    platform.entropy.fill(random);
     const transaction: Transaction = {
       id,
-      ticket: chance.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
+      ticket: random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
       mode,
       scope,
       slow: (flags & FLAG_SLOW) !== 0,
       isBrief: (flags & FLAG_BRIEF) !== 0,
-      seed: chance.slice(0, SEED_BYTES),
+      seed: random.slice(0, SEED_BYTES),
       snapshot: null,
       holdsLock: false,
       isInThread: false,
@@ -159,7 +163,7 @@ export class TransactionGate implements WriteGate {
       this.#repeated(write, step, transaction);
       return;
     }
-    // A view would keep the whole frame that it came in.
+    // Copy the bytes, because a view would retain the whole frame.
     const bytes = new Uint8Array(step.statement!);
     if (endOfEncoded(bytes, 0, bytes.length) !== bytes.length) throw malformed('statement');
     transaction.numbers.add(step.number);
@@ -180,10 +184,11 @@ export class TransactionGate implements WriteGate {
     else this.#open.run(transaction, statement);
   }
 
-  /** A step that is not run: a copy of the newest one gets the same answer. */
+  /** Handles a step that must not run. A duplicate of the newest step gets the same response. */
   #repeated(write: PendingWrite, { number }: Step, transaction: Transaction): void {
     const { proposals } = this.#node.replica;
-    if (number !== transaction.number) proposals.answer(write, outcomeOf(transaction, outOfTurn()));
+    if (number !== transaction.number)
+      proposals.answer(write, outcomeOf(transaction, outOfOrder()));
     else if (transaction.answer !== null) proposals.answer(write, transaction.answer);
     else transaction.waiting = [...transaction.waiting.filter(({ done }) => done), write];
   }
@@ -196,7 +201,8 @@ export class TransactionGate implements WriteGate {
       this.#node.replica.proposals.enqueue(write);
     };
     if (transaction === undefined) {
-      // Unless it is known to have failed here, only the log can tell whether an earlier copy was committed.
+      // Unless the transaction is known to have failed here, only the log can show whether an
+      // earlier attempt committed.
       const why = this.#why(step);
       if (why !== null || !mayLog) throw why ?? gone();
       propose(LOST_TRANSCRIPT);
@@ -213,7 +219,10 @@ export class TransactionGate implements WriteGate {
     }
   }
 
-  /** Answers without the log. Later, since sessions count on no answer before they have numbered the write. */
+  /**
+   * Completes a write without a log entry. It is deferred, because sessions must number a write
+   * before it completes.
+   */
   #conclude(write: PendingWrite, error: QuorliteError | null, index: number = 0): void {
     const { options, replica } = this.#node;
     options.platform.timers.soon(() =>
@@ -227,18 +236,18 @@ export class TransactionGate implements WriteGate {
   #ended(id: string, ticket: number, why: QuorliteError | null): void {
     this.#byId.delete(id);
     this.#ends.set(id, { ticket, why });
-    if (this.#ends.size < 2 * ENDS_KEPT) return;
-    for (const old of [...this.#ends.keys()].slice(0, ENDS_KEPT)) this.#ends.delete(old);
+    if (this.#ends.size < 2 * MAX_FINISHED) return;
+    for (const old of [...this.#ends.keys()].slice(0, MAX_FINISHED)) this.#ends.delete(old);
   }
 
-  /** The error that has ended the transaction of a step, if that is known. */
+  /** The error that aborted the step's transaction, if known. */
   #why({ id, ticket }: Step): QuorliteError | null {
     const end = this.#ends.get(id);
     if (end?.ticket !== ticket || end.why === null) return null;
     return end.why.code === 'TRANSACTION_ENDED' ? end.why : transactionEnded(end.why.message);
   }
 
-  #look(): void {
+  #checkTimeouts(): void {
     const { options, replica, shuttingDown } = this.#node;
     const now = this.#node.now();
     for (const transaction of [...this.#byId.values()]) {
@@ -255,7 +264,7 @@ export class TransactionGate implements WriteGate {
     }
     this.#open.lock.prune();
     for (const write of this.#commits.keys()) if (write.done === null) this.#commits.delete(write);
-    this.#timer = options.platform.timers.after(LOOK_MS, () => this.#look());
+    this.#timer = options.platform.timers.after(CHECK_MS, () => this.#checkTimeouts());
     if (this.#byId.size === 0 && now - this.#usedAt > LINGER_MS) replica.proposals.closeGate();
   }
 
@@ -275,12 +284,13 @@ export class TransactionGate implements WriteGate {
   }
 
   close(): PendingWrite[] {
-    // The next leader only asks the log. Given the transcript, it would put the times of this one among its own.
+    // Restore the original commands. With a transcript, the next leader would mix this leader's
+    // timestamps into its own.
     for (const [write, command] of this.#commits) write.command = command;
     this.#node.options.platform.timers.cancel(this.#timer);
     const writes = this.#open.lock.close();
     for (const transaction of [...this.#byId.values()]) {
-      // What has not begun begins at the next leader.
+      // A transaction that has not begun is resent to the next leader.
       if (transaction.begunAt === Infinity) writes.push(...transaction.waiting.splice(0));
       this.#open.end(transaction, transactionEnded('the leader changed'));
     }
@@ -289,7 +299,7 @@ export class TransactionGate implements WriteGate {
   }
 }
 
-/** Whether the first word says so; of other statements the view finds it out. */
+/** Whether the first keyword shows that the statement writes. The view detects other writes. */
 function writes(statement: Uint8Array): boolean {
   const input = new ByteReader(statement);
   const head = input.raw(Math.min(input.uint(), 16));
@@ -300,6 +310,6 @@ function gone(): QuorliteError {
   return transactionEnded('the leader has changed, or does not have it any more');
 }
 
-function outOfTurn(): QuorliteError {
+function outOfOrder(): QuorliteError {
   return badRequest('the statements of a transaction must be sent sequentially, and only once');
 }

@@ -1,4 +1,7 @@
-/** What begin, statement, commit and rollback do on the leader: which snapshot they see, when they take the lock, what they answer. */
+/**
+ * Executes begin, statement, commit and rollback of interactive transactions on the leader,
+ * including their snapshots and the write lock.
+ */
 import {
   type Answer,
   encodeTranscript,
@@ -18,27 +21,26 @@ import { type Transaction, takeSnapshot } from './transaction.ts';
 import { Views } from './views.ts';
 import { WriteLock } from './write-lock.ts';
 
-/** Of an entry, what is left for the headers around a transcript. */
+/** Bytes of an entry that are reserved for the headers around a transcript. */
 const HEADER_BYTES = 8192;
-/** How long other nodes have to answer a roll call, and how often that is looked for. */
-const ROLL_CALL = { ms: 1000, lookMs: 10 } as const;
+/** Timeout and polling interval for other nodes to resend their waiting steps (`recallWaiters`). */
+const RECALL = { ms: 1000, lookMs: 10 } as const;
 
-/** See the file's comment. */
 export class OpenTransactions {
   readonly lock: WriteLock;
   readonly #node: NodeInside;
   readonly #ended: (transaction: Transaction, why: QuorliteError | null) => void;
   readonly #writing: Views;
   readonly #reading: Views;
-  /** All that earlier leaders have committed stands at or before this index. */
+  /** Every entry committed by earlier leaders is at or before this index. */
   readonly #floor: number;
-  /** Of all transcripts. */
+  /** Total size of all transcripts. */
   #bytes = 0;
-  /** Of the answers that are kept for copies of their steps. */
+  /** Total size of the responses that are retained for duplicate steps. */
   #answerBytes = 0;
-  #rollCallEndsAt = -Infinity;
+  #recallEndsAt = -Infinity;
 
-  /** `ended` hears of each end, with the error unless the client asked for it. */
+  /** `ended` is called when a transaction finishes, with an error unless the client finished it. */
   constructor(node: NodeInside, ended: (it: Transaction, why: QuorliteError | null) => void) {
     this.#node = node;
     this.#ended = ended;
@@ -63,7 +65,8 @@ export class OpenTransactions {
       this.#whenReadable(transaction, again);
       return;
     }
-    // Not when it came: it may have waited for the lock, behind writes with later times.
+    // Take the time now: the statement may have waited for the lock, after writes with later
+    // timestamps.
     statement.wall = this.#node.replica.proposals.wall();
     this.#viewsOf(transaction).run(transaction, statement, (result) =>
       this.#ran(transaction, statement, result),
@@ -74,7 +77,7 @@ export class OpenTransactions {
     if (result.type === 'ended') this.end(transaction, result.answer);
     else if (result.type === 'answered') {
       statement.digest = result.digest;
-      // What it has read of commits under way holds only if the log says so.
+      // Reads of uncommitted transactions are valid only if the log confirms them.
       transaction.needsLog ||= result.hasWritten || must(transaction.snapshot).ahead > 0;
       const refusal = this.#record(transaction, statement, result.isSetting);
       if (refusal === null) this.#answer(transaction, result.answer);
@@ -83,7 +86,10 @@ export class OpenTransactions {
     else this.runLocked(transaction, statement);
   }
 
-  /** Runs the first write of a deferred transaction. The view that takes it up finds out whether its reads still hold. */
+  /**
+   * Runs the first write of a deferred transaction. The view checks whether its earlier reads are
+   * still valid.
+   */
   runLocked(transaction: Transaction, statement: Recorded): void {
     this.#reading.leave(transaction);
     transaction.snapshot?.pages.close();
@@ -106,7 +112,10 @@ export class OpenTransactions {
     return overloaded(`open transactions hold ${this.#bytes} bytes`, 'maxPendingBytes');
   }
 
-  /** Ends one that `needsLog`; `propose` is given its transcript before anybody else gets the lock. */
+  /**
+   * Commits a transaction with `needsLog`. `propose` receives its transcript before the lock is
+   * released.
+   */
   commit(transaction: Transaction, propose: (operation: Uint8Array) => void): void {
     const { isKept, isSlow } = must(this.#writing.leave(transaction, this.lock.hasHeir));
     must(transaction.snapshot).ahead++;
@@ -114,7 +123,7 @@ export class OpenTransactions {
     this.end(transaction, null, isKept);
   }
 
-  /** Nothing is left of it afterwards. A step of it that still runs is told `why`. */
+  /** Releases everything that the transaction holds. A running step fails with `why`. */
   end(transaction: Transaction, why: QuorliteError | null, isCurrent: boolean = true): void {
     if (transaction.hasEnded) return;
     transaction.hasEnded = true;
@@ -131,8 +140,8 @@ export class OpenTransactions {
     const granted = (): void => {
       if (transaction.hasEnded) return;
       if (transaction.waiting.some(({ done }) => done !== null)) run();
-      else if (this.#node.now() < this.#rollCallEndsAt)
-        this.#node.options.platform.timers.after(ROLL_CALL.lookMs, granted);
+      else if (this.#node.now() < this.#recallEndsAt)
+        this.#node.options.platform.timers.after(RECALL.lookMs, granted);
       else
         this.end(
           transaction,
@@ -143,8 +152,9 @@ export class OpenTransactions {
   }
 
   /**
-   * Nobody tells the leader when a client of another node is gone, and each of its transactions would idle with the lock in turn. So
-   * forwarded steps go back: those that are still wanted come again, and keep their place in line.
+   * The leader is not notified when a client of another node disconnects, so each of its
+   * transactions would hold the lock until it times out. This returns all forwarded steps that
+   * wait. Those with a live client are resent, and keep their place in the queue.
    */
   callTheRoll(): void {
     const again = notDone(
@@ -154,12 +164,15 @@ export class OpenTransactions {
     );
     for (const write of this.lock.waiters.flatMap(({ waiting }) => waiting)) {
       if (write.deadline !== Infinity) continue;
-      this.#rollCallEndsAt = this.#node.now() + ROLL_CALL.ms;
+      this.#recallEndsAt = this.#node.now() + RECALL.ms;
       this.#node.replica.proposals.answer(write, again);
     }
   }
 
-  /** A majority confirms the snapshot of one that cannot write now, that of others at their commit. */
+  /**
+   * Takes a snapshot. A quorum confirms it now for a read-only transaction, and at commit for
+   * others.
+   */
   #whenReadable(transaction: Transaction, run: () => void): void {
     const { applyWaiters, raft, stateMachine } = this.#node.replica;
     const take = (): void =>
@@ -173,7 +186,7 @@ export class OpenTransactions {
     else this.whenConfirmed((error) => (error ? this.end(transaction, error) : take()));
   }
 
-  /** Calls back when a majority has said that this node still leads, or with the reason why not. */
+  /** Calls `done` once a quorum has confirmed this node's leadership, or with an error. */
   whenConfirmed(done: (error: QuorliteError | null) => void): void {
     const { replica, options } = this.#node;
     const { term } = replica.raft;
@@ -197,7 +210,10 @@ export class OpenTransactions {
     for (const write of waiting) this.#node.replica.proposals.answer(write, outcome);
   }
 
-  /** Room for its newest answer, in the place of the one before; false when there is none. */
+  /**
+   * Reserves memory for the transaction's newest response, replacing the previous one. Returns
+   * false if it does not fit.
+   */
   #reserve(transaction: Transaction, bytes: number): boolean {
     const others = this.#answerBytes - transaction.answerBytes;
     const fits = others + bytes <= this.#node.options.limits.maxPendingBytes;
@@ -206,14 +222,14 @@ export class OpenTransactions {
     return fits;
   }
 
-  /** Frees instances and threads; all transactions have ended. */
+  /** Frees the engine instances and threads. All transactions must have finished. */
   close(): void {
     this.#writing.close();
     this.#reading.close();
   }
 }
 
-/** The answer to a step, with what its transaction is by now. */
+/** The outcome of a step, including the transaction's current state. */
 export function outcomeOf(transaction: Transaction | undefined, results: Answer): CommandOutcome {
   if (transaction === undefined || transaction.hasEnded)
     return stepOutcome({ state: State.ended, ticket: 0, results });

@@ -1,4 +1,4 @@
-/** What the leader keeps of an open interactive transaction, and the snapshot that it works on. */
+/** The leader's state for an open interactive transaction, and its snapshot. */
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
@@ -6,18 +6,18 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 
-/** The database as of one index, with what transactions have written on top of it. */
+/** The database at one log index, plus the writes of transactions on top of it. */
 export interface Snapshot {
   readonly pages: ReturnType<StateMachine['scratch']>;
   readonly index: number;
   readonly schemaAt: number;
   readonly settings: ClusterSettings;
   readonly level: number;
-  /** Transactions whose writes it holds though their commits may still be under way. */
+  /** Number of transactions whose writes it contains, but whose commits may still be in flight. */
   ahead: number;
 }
 
-/** Takes one, between two entries. Its pages have to be closed. */
+/** Must be called between two entries. The caller closes `pages`. */
 export function takeSnapshot(machine: StateMachine): Snapshot {
   return {
     pages: machine.scratch(),
@@ -29,7 +29,6 @@ export function takeSnapshot(machine: StateMachine): Snapshot {
   };
 }
 
-/** See the file's comment. */
 export interface Transaction {
   readonly id: string;
   readonly ticket: number;
@@ -42,24 +41,24 @@ export interface Transaction {
   /** Null before its first statement, and while it waits for the lock. */
   snapshot: Snapshot | null;
   holdsLock: boolean;
-  /** It holds the lock, and a thread has what it wrote. */
+  /** It holds the lock, and its writes are in a thread's view. */
   isInThread: boolean;
   /** Its commit goes through the log. */
   needsLog: boolean;
   hasEnded: boolean;
-  /** Its statements; of one that cannot write, only those in `settings`. */
+  /** Its statements. A read-only transaction records only those in `settings`. */
   readonly transcript: Recorded[];
-  /** Those that set savepoints or PRAGMAs. */
+  /** The statements that set savepoints or PRAGMAs. */
   readonly settings: Recorded[];
   bytes: number;
-  /** Numbers of all its steps, and that of the newest. */
+  /** The numbers of all its steps; `number` is the newest. */
   readonly numbers: Set<number>;
   number: number;
-  /** Copies of the newest step while it runs; afterwards its answer. */
+  /** Duplicates of the newest step while it runs. Afterwards `answer` holds its response. */
   waiting: PendingWrite[];
   answer: CommandOutcome | null;
   answerBytes: number;
-  /** When its begin and its newest step were answered, monotonic; Infinity before. */
+  /** Monotonic times of the responses to its begin and its newest step; Infinity until then. */
   begunAt: number;
   idleSince: number;
 }

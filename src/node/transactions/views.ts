@@ -1,6 +1,7 @@
 /**
- * Where a statement of an interactive transaction runs. The holder of the lock has a view to itself, all others share one; what takes
- * long in either moves to a thread, where there are any.
+ * Runs the statements of interactive transactions in views of the database. The lock holder has its
+ * own view, and all other transactions share one. Long statements move to a thread if the runtime
+ * has threads.
  */
 import type { EntryThread } from '../../state-machine/database/entry-work.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
@@ -30,12 +31,12 @@ function* keeping(running: Sliced<ViewResult>, keep: Done): Sliced<void> {
 /** One view, which runs one statement at a time. */
 class Lane {
   readonly #options: PartOptions;
-  /** The view is in this thread; else it is on the loop. */
+  /** The thread that hosts the view; undefined for the main thread. */
   readonly #thread: EntryThread | undefined;
   readonly #queue = new Map<Transaction, { statement: Recorded; mayLeave: boolean; done: Done }>();
   #pace!: Pace;
   #view!: View;
-  /** Whose statements the view has run. */
+  /** The transaction whose statements the view has run. */
   #current: Transaction | null = null;
 
   constructor(options: PartOptions, thread?: EntryThread) {
@@ -103,7 +104,7 @@ class Lane {
     };
   }
 
-  /** `takesLong` when the thread cannot do it. */
+  /** Returns `takesLong` if the thread is unavailable. */
   *#inThread(thread: EntryThread, transaction: Transaction, work: ViewWork): Sliced<ViewResult> {
     const { pages } = must(transaction.snapshot);
     const ask = (asked: ViewWork): Sliced<ThreadResult | null> =>
@@ -117,7 +118,7 @@ class Lane {
     return { ...result.rest, answer } as ViewResult;
   }
 
-  /** Forgets a transaction, also amid its statement. Null when the view did not have it. */
+  /** Removes a transaction, even during its statement. Returns null if the view did not have it. */
   leave(transaction: Transaction, keep: boolean): Left | null {
     this.#queue.delete(transaction);
     if (transaction !== this.#current) return null;
@@ -137,46 +138,49 @@ class Lane {
   }
 }
 
-/** A view on the loop and one in a thread; instance and thread are made when they are first needed. */
+/**
+ * One view on the main thread and one in a worker. The engine instance and the thread are created
+ * on first use.
+ */
 export class Views {
   readonly #thread: EntryThread | undefined;
-  readonly #here: Lane;
-  readonly #away: Lane;
+  readonly #local: Lane;
+  readonly #threaded: Lane;
 
   constructor(options: PartOptions) {
     this.#thread = threadOf(options);
-    this.#here = new Lane(options);
-    this.#away = new Lane(options, this.#thread);
+    this.#local = new Lane(options);
+    this.#threaded = new Lane(options, this.#thread);
   }
 
-  /** `done` is not called once the transaction was left, and never with `takesLong`. */
+  /** `done` is never called after `leave`, and never with `takesLong`. */
   run(transaction: Transaction, statement: Recorded, done: Done): void {
     if (transaction.isInThread) {
-      this.#runAway(transaction, statement, done);
+      this.#runThreaded(transaction, statement, done);
       return;
     }
-    this.#here.run(transaction, statement, this.#thread?.isUsable === true, (result) => {
-      if (result.type === 'takesLong') this.#runAway(transaction, statement, done);
+    this.#local.run(transaction, statement, this.#thread?.isUsable === true, (result) => {
+      if (result.type === 'takesLong') this.#runThreaded(transaction, statement, done);
       else done(result);
     });
   }
 
-  #runAway(transaction: Transaction, statement: Recorded, done: Done): void {
-    this.#away.run(transaction, statement, false, (result) => {
+  #runThreaded(transaction: Transaction, statement: Recorded, done: Done): void {
+    this.#threaded.run(transaction, statement, false, (result) => {
       transaction.isInThread = transaction.holdsLock && result.type === 'answered';
-      if (!transaction.isInThread) this.#away.leave(transaction, false);
-      if (result.type === 'takesLong') this.#here.run(transaction, statement, false, done);
+      if (!transaction.isInThread) this.#threaded.leave(transaction, false);
+      if (result.type === 'takesLong') this.#local.run(transaction, statement, false, done);
       else done(result);
     });
   }
 
   /** See `View.leave`. Null when no view has the transaction. */
   leave(transaction: Transaction, keep: boolean = false): Left | null {
-    return this.#away.leave(transaction, false) ?? this.#here.leave(transaction, keep);
+    return this.#threaded.leave(transaction, false) ?? this.#local.leave(transaction, keep);
   }
 
   close(): void {
-    this.#here.close();
-    this.#away.close();
+    this.#local.close();
+    this.#threaded.close();
   }
 }

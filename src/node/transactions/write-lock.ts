@@ -1,24 +1,26 @@
 /**
- * The write lock of interactive transactions: who waits for it, in which order, and what its holder sees. Other writes of SQL wait in
- * the same queue. It spares conflicts; whether a commit is right never depends on it.
+ * The write lock of interactive transactions. Other SQL writes wait in the same FIFO queue. The
+ * lock only avoids conflicts: the correctness of a commit never depends on it.
  */
 import type { Replica } from '../replica/replica.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { type Snapshot, type Transaction, takeSnapshot } from './transaction.ts';
 
-/** So many transactions in a row begin on the pages of the one before, and share syncs; then the next waits for the log. */
+/**
+ * Up to this many consecutive transactions start on their predecessor's pages and share syncs. The
+ * next one waits for the log.
+ */
 const CHAIN_MAX = 64;
-/** The same for the bytes of pages that they have written. */
+/** The same limit for the bytes of their written pages. */
 const CHAIN_BYTES = 1024 * 1024;
 
-/** See the file's comment. */
 export class WriteLock {
   readonly #replica: Replica;
   readonly #soon: (run: () => void) => void;
-  /** In the order of arrival; transactions with what they do once they have the lock. */
+  /** In arrival order. A transaction maps to its callback, and a plain write to null. */
   readonly #queue = new Map<Transaction | PendingWrite, (() => void) | null>();
   #holder: Transaction | null = null;
-  /** Handovers of the holder's snapshot. */
+  /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
 
   constructor(replica: Replica, soon: (run: () => void) => void) {
@@ -30,19 +32,18 @@ export class WriteLock {
     return this.#holder !== null;
   }
 
-  /** Whether the holder's pages are of use to the next in line. */
+  /** Whether the next waiter can inherit the holder's snapshot. */
   get hasHeir(): boolean {
     const [next] = this.#queue.values();
     const bytes = this.#holder?.snapshot?.pages.bytesHeld ?? Infinity;
     return Boolean(next) && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
   }
 
-  /** The transactions in line. */
   get waiters(): Transaction[] {
     return [...this.#queue.keys()].filter((next) => 'ticket' in next);
   }
 
-  /** Keeps a write back until those before it have had their turn. */
+  /** Queues a plain write. */
   hold(write: PendingWrite): void {
     this.#queue.set(write, null);
   }
@@ -53,7 +54,10 @@ export class WriteLock {
     else this.#queue.set(transaction, granted);
   }
 
-  /** `transaction` has ended; its snapshot is closed, or handed on if it `isCurrent`: it shows what the log will lead to. */
+  /**
+   * Releases a finished transaction. Its snapshot is closed, or passed on if it `isCurrent`, that
+   * is, equals the state that the log will produce.
+   */
   release(transaction: Transaction, isCurrent: boolean): void {
     const { snapshot } = transaction;
     const isHolder = transaction === this.#holder;
@@ -69,7 +73,8 @@ export class WriteLock {
     for (const [next, granted] of this.#queue) {
       this.#queue.delete(next);
       if ('ticket' in next) {
-        // A chain goes into one entry if it is quick. The next begins in a turn of its own: a thousand may end at once.
+        // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop
+        // tick, because a thousand transactions may finish together.
         this.#grant(next, inherited, inherited ? granted! : () => this.#soon(granted!));
         return;
       }
@@ -96,7 +101,7 @@ export class WriteLock {
     );
   }
 
-  /** Calls back when all that was let through is applied. */
+  /** Calls `run` when all writes that passed the lock are applied. */
   #whenDrained(run: () => void): void {
     const { proposals, applyWaiters, raft } = this.#replica;
     const later = (): void => this.#soon(run);
@@ -105,13 +110,13 @@ export class WriteLock {
     else run();
   }
 
-  /** Forgets writes that nobody waits for any more. */
+  /** Removes abandoned writes from the queue. */
   prune(): void {
     for (const next of this.#queue.keys())
       if ('done' in next && next.done === null) this.#queue.delete(next);
   }
 
-  /** Nobody gets the lock any more; gives the writes that waited. */
+  /** Empties the queue, and returns the writes that were waiting. */
   close(): PendingWrite[] {
     const writes = [...this.#queue.keys()].filter((next) => 'done' in next);
     this.#queue.clear();

@@ -11,7 +11,7 @@ function sent(answers: KeptAnswers): KeptAnswers {
   return KeptAnswers.read(new ByteReader(out.bytes, 0, out.length));
 }
 
-test('answers are kept and dropped as by a map, in whatever order they come', () => {
+test('retained outcomes behave like a map, in any order of arrival', () => {
   const property = fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
     let answers = new KeptAnswers();
     const model = new Map<number, Answer>();

@@ -1,35 +1,39 @@
 /**
- * The outcomes that one sender has not acknowledged. They take room by their number, not by how far their sequences lie apart:
- * anybody may begin a session here, at any sequence.
+ * The outcomes that one sender has not acknowledged. Memory use depends on their number, not on the
+ * range of their sequence numbers, because any client may start a session at any sequence.
  */
 import { wasSet } from '../../modules/cache/rules.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 
-/** What became of a write. Of most it is enough to know the version that they set, which takes no object on any replica. */
+/**
+ * The outcome of a write. Most are stored as just the version that they set, which needs no
+ * allocation.
+ */
 export type Answer = CommandOutcome | number;
 
-/** An answer as the entry `index` gives it. */
 export function outcomeOf(answer: Answer, index: number): CommandOutcome {
   if (typeof answer !== 'number') return answer;
   return { ok: true, index, result: { type: 'statement', result: wasSet(answer) } };
 }
 
-/** Hears of outcomes that are not kept any more. */
+/** Notified of each outcome that is discarded. */
 export interface Dropping {
   drop(answer: Answer): void;
 }
 
-/** See the file's comment. */
 export class KeptAnswers {
   /** The first sequence that is not acknowledged. */
   base: number;
-  /** Of the sequences from `#first` on without a gap, as nearly all are: a map costs a write three times as much. */
+  /**
+   * The contiguous sequences from `#first`, which is nearly all of them. A map would triple the
+   * cost of a write.
+   */
   readonly #run: Answer[];
   #first: number;
   readonly #others: Map<number, Answer>;
 
-  /** Empty, or a copy. */
+  /** Copies `original` if it is given. */
   constructor(original?: KeptAnswers) {
     this.base = original?.base ?? 1;
     this.#run = original ? [...original.#run] : [];
@@ -42,20 +46,19 @@ export class KeptAnswers {
     return at >= 0 && at < this.#run.length ? this.#run[at] : this.#others.get(sequence);
   }
 
-  /** `sequence` has none yet. */
+  /** `sequence` must not have an outcome yet. */
   add(sequence: number, answer: Answer): void {
     if (this.#run.length === 0) this.#first = sequence;
     if (sequence === this.#first + this.#run.length) this.#run.push(answer);
     else this.#others.set(sequence, answer);
   }
 
-  /** All of them, each behind its sequence. */
   *entries(): Generator<[number, Answer]> {
     for (const [at, answer] of this.#run.entries()) yield [this.#first + at, answer];
     yield* this.#others;
   }
 
-  /** The sender has every answer below `acknowledged`. */
+  /** Discards the outcomes below `acknowledged`. */
   acknowledge(acknowledged: number, keeper: Dropping): void {
     const { base } = this;
     const dropped = this.#run.splice(0, acknowledged - this.#first);
@@ -77,7 +80,7 @@ export class KeptAnswers {
     keeper.drop(answer);
   }
 
-  /** Appends them to a snapshot. */
+  /** Serializes the outcomes for a snapshot. */
   write(out: ByteWriter): void {
     out.uint(this.base);
     out.uint(this.#run.length + this.#others.size);
@@ -88,7 +91,6 @@ export class KeptAnswers {
     }
   }
 
-  /** The opposite of `write`. */
   static read(input: ByteReader): KeptAnswers {
     const answers = new KeptAnswers();
     answers.base = input.uint();

@@ -1,6 +1,6 @@
 /**
- * What a node answers for volatile caches, and when. It says how many writes of one sender may be unanswered, which reads need a majority, and how
- * long a node that starts holds `/readyz` back for its copy. Answers carry the index 0, since callers know the main log alone.
+ * The volatile caches of a node: accepts their writes and reads, and delays readiness until this
+ * node's replica has caught up. Responses carry index 0, because callers know only the main log.
  */
 
 import { Lookups } from '../../modules/cache/lookups.ts';
@@ -20,28 +20,30 @@ import { overloaded } from '../overloaded.ts';
 import { CacheTouches } from '../reads/cache-touches.ts';
 import { lateRead } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
-import { codeOf } from '../writes/encode-command.ts';
-import { NO_SESSION } from '../writes/no-session.ts';
-import { OwnSession } from '../writes/own-session.ts';
+import { NO_SESSION } from '../writes/encode-command.ts';
+import { OwnSession } from '../writes/node-session.ts';
+import { codeOf } from '../writes/proposals.ts';
 import type { VolatilePart } from './contract.ts';
 import { VolatileGroup, type VolatileHost } from './group.ts';
 
-/** Sequences between the oldest unanswered write of a sender and its newest one, unless `sessionWindow` allows more. */
+/** Maximum sequence range of the node's own pending writes, unless `sessionWindow` is larger. */
 const WINDOW = 65_536;
-/** A voter that starts is not ready before its copy counts, so that a rolling restart loses nothing; for so long at most, milliseconds. */
+/**
+ * A starting voter is not ready until its volatile replica votes, so that a rolling restart loses
+ * nothing. This is the longest such delay.
+ */
 const ARRIVAL_MS = 30_000;
 
 const GET_NAME = ofKind(GET, true).name;
 const KEYS_NAME = ofKind(KEYS, true).name;
 
-/** See the file's comment. */
 export class VolatileCaches implements VolatilePart {
   readonly #node: VolatileHost;
   readonly group: VolatileGroup;
   readonly #scans: Scans;
-  /** The session of writes that bring none. */
+  /** The session for writes without their own. */
   readonly #session: OwnSession;
-  /** 0 when it has arrived. */
+  /** Deadline of the readiness delay; 0 once it is over. */
   #arrivesBy: number;
   readonly #lookups = new Lookups();
   readonly #touches: CacheTouches;
@@ -73,7 +75,7 @@ export class VolatileCaches implements VolatilePart {
     const { proposals } = this.group.replica;
     const header = this.#headerOf(request);
     const open = header.sequence - header.acknowledged;
-    // Every node keeps a slot for each sequence in between.
+    // Every node reserves memory for each sequence in the window.
     const least = header === this.#session ? WINDOW : SETTINGS.sessionWindow.default;
     if (open >= least && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
       throw new QuorliteError('OVERLOADED', 'too many pending writes to volatile caches');
@@ -103,14 +105,19 @@ export class VolatileCaches implements VolatilePart {
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     const { replica, isMember } = this.group;
-    const atOnce = request.consistency === 'stale' && isMember;
+    const isLocal = request.consistency === 'stale' && isMember;
     const answer: Callback<StatementResult> = (error, found) =>
       done(
         error,
-        found && { columns: found.columns!, rows: found.rows!, index: 0, lagMs: atOnce ? null : 0 },
+        found && {
+          columns: found.columns!,
+          rows: found.rows!,
+          index: 0,
+          lagMs: isLocal ? null : 0,
+        },
       );
     let stop: (() => void) | undefined;
-    if (atOnce) stop = this.#read(request, answer);
+    if (isLocal) stop = this.#read(request, answer);
     else if (replica.reads.pending >= this.#node.options.limits.maxPendingReads) {
       throw overloaded('too many reads are waiting on this node', 'maxPendingReads');
     } else {
@@ -131,7 +138,7 @@ export class VolatileCaches implements VolatilePart {
     return value;
   }
 
-  /** Returns how to give up, unless it is done. */
+  /** Returns a cancel function if the read is still running. */
   #read(
     { sql, params, timeoutMs }: QueryRequest,
     done: Callback<StatementResult>,

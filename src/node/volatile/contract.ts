@@ -1,23 +1,23 @@
-/** What a node asks of its volatile caches, once somebody uses them. */
+/** The interface of a node's volatile caches. */
 import type { Peer } from '../../transport/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { NodeService } from '../contract.ts';
 
-/** See the file's comment. `write` and `query` throw what they refuse at once. */
+/** `write` and `query` may throw instead of calling `done`. */
 export interface VolatilePart extends Required<Pick<NodeService, 'write' | 'query' | 'peek'>> {
-  /** Calls that are not answered yet. */
+  /** Number of calls in progress. */
   readonly pending: number;
-  /** Why a node that has just started does not call itself ready; '' when it may. */
+  /** Why a starting node is not ready yet, or ''. */
   readonly waiting: string;
-  /** What the connections to peers bring. */
+  /** Receives connection events and frames. */
   readonly group: {
     met(peer: Peer): void;
     receive(peer: Peer, bytes: Uint8Array): void;
     lost(peer: Peer, reason: string, clean: boolean): void;
   };
   tick(count: number): void;
-  /** What metrics say, by their names. */
+  /** Values by metric name. */
   stats(): { readonly [name: string]: number };
-  /** Ends it; what waits is answered with `error`. */
+  /** Fails all pending calls with `error`. */
   stop(error: QuorliteError): void;
 }

@@ -1,7 +1,7 @@
 /**
- * When volatile caches are given up and begin empty: after how many election timeouts without a leader. Replicas without one tell
- * the voters how they stand, and the leader of the main group decides. To decide too early costs the entries, never consistency
- * (`fence.ts`).
+ * Decides when the volatile group has lost its quorum and must restart empty, in a new epoch.
+ * Replicas without a leader report their status to the voters, and the leader of the main group
+ * decides. Deciding too early loses the cache entries, but never consistency (see `fence.ts`).
  */
 import type { Raft } from '../../raft/contract.ts';
 import { isVoter, voteResult } from '../../raft/quorum.ts';
@@ -11,29 +11,28 @@ import type { NodeInside } from '../inside.ts';
 import { type Links, Says } from './links.ts';
 import { FOUNDING } from './replica.ts';
 
-/** How a replica stands, from worst to best. */
-const Standing = {
-  /** It has nothing of this epoch. */
+/** The status of a replica, from worst to best. */
+const Status = {
+  /** It has no state from this epoch. */
   empty: 0,
-  /** It reaches no majority. */
+  /** It cannot reach a majority. */
   stranded: 1,
-  /** It reaches one: an election should follow. */
+  /** It can reach a majority, so an election should follow. */
   electing: 2,
   led: 3,
 } as const;
 
-/** Election timeouts after which an epoch is given up, by the best standing of any voter. */
-const PATIENCE: readonly number[] = [0, 3, 8];
+/** Election timeouts before an epoch is abandoned, indexed by the best status of any voter. */
+const TIMEOUT_ELECTIONS: readonly number[] = [0, 3, 8];
 
-/** See the file's comment. */
 export class EpochWatch {
   readonly #node: NodeInside;
   readonly #links: Links;
   readonly #own: { readonly raft: Raft };
-  /** What replicas have said within the last election timeout. */
-  readonly #heard = new Map<ReplicaId, { readonly standing: number; readonly at: number }>();
+  /** Statuses reported within the last election timeout. */
+  readonly #reports = new Map<ReplicaId, { readonly standing: number; readonly at: number }>();
   #ticks = 0;
-  /** The tick since which this node has led the main group and known of no leader of the other. */
+  /** The tick since which this node has led the main group without knowing a volatile leader. */
   #since = 0;
 
   constructor(node: NodeInside, links: Links, own: { readonly raft: Raft }) {
@@ -42,74 +41,80 @@ export class EpochWatch {
     this.#own = own;
   }
 
-  get #standing(): number {
+  get #status(): number {
     const { leader, electionElapsed, membership, lastIndex, id } = this.#own.raft;
-    if (leader !== 0 && electionElapsed < this.#node.timing.electionTicks) return Standing.led;
-    if (lastIndex === FOUNDING.index && !isVoter(membership, id)) return Standing.empty;
+    if (leader !== 0 && electionElapsed < this.#node.timing.electionTicks) return Status.led;
+    if (lastIndex === FOUNDING.index && !isVoter(membership, id)) return Status.empty;
     const result = voteResult(membership, (voter) => this.#links.reaches(voter));
-    return result === 'won' ? Standing.electing : Standing.stranded;
+    return result === 'won' ? Status.electing : Status.stranded;
   }
 
-  /** Another epoch has begun. */
+  /** Called when a new epoch begins. */
   reset(): void {
-    this.#heard.clear();
+    this.#reports.clear();
     this.#since = this.#ticks;
   }
 
   tick(): void {
     const { electionTicks, heartbeatTicks } = this.#node.timing;
     this.#ticks++;
-    for (const [replica, { at }] of this.#heard) {
-      if (at + electionTicks < this.#ticks) this.#heard.delete(replica);
+    for (const [replica, { at }] of this.#reports) {
+      if (at + electionTicks < this.#ticks) this.#reports.delete(replica);
     }
     if (this.#ticks % heartbeatTicks === 0) this.seekLeader();
   }
 
-  /** Tells the voters when this replica has no leader, which also makes them start theirs. */
+  /**
+   * Reports to the voters if this replica has no leader, which also starts their volatile replicas.
+   */
   seekLeader(): void {
-    if (this.#standing === Standing.led) return;
+    if (this.#status === Status.led) return;
     for (const voter of this.#node.replica.raft.membership.voters)
       this.tell(this.#links.beside(voter));
   }
 
-  /** Says how this replica stands. */
   tell(to: ReplicaId): void {
-    this.#links.begin(Says.standing).u8(this.#standing);
+    this.#links.begin(Says.standing).u8(this.#status);
     this.#links.send(to, Lane.control);
   }
 
   heard(from: ReplicaId, standing: number): void {
-    this.#heard.set(from, { standing, at: this.#ticks });
-    if (standing !== Standing.led && this.#standing === Standing.led) this.tell(from);
+    this.#reports.set(from, { standing, at: this.#ticks });
+    if (standing !== Status.led && this.#status === Status.led) this.tell(from);
   }
 
-  /** Whether a replica looks for a leader. */
+  /** Whether a replica has recently reported its status, as it does while it has no leader. */
   asks(replica: ReplicaId): boolean {
-    return this.#heard.has(replica);
+    return this.#reports.has(replica);
   }
 
-  /** Node and replica of each founder when it is for this node to begin another epoch now; else null. */
+  /**
+   * If this node should start a new epoch now, returns its initial members as node id and replica
+   * id pairs. Otherwise null.
+   */
   founders(): number[] | null {
     const { ready, membership } = this.#node.replica.raft;
     const { voters, outgoing, members } = membership;
     const links = this.#links;
     const hasMajority = voteResult(membership, (voter) => links.beside(voter) !== 0) === 'won';
-    const best = Math.max(...voters.map((voter) => this.#standingOf(links.beside(voter))));
-    if (!ready || !hasMajority || outgoing.length > 0 || best === Standing.led) {
+    const best = Math.max(...voters.map((voter) => this.#statusOf(links.beside(voter))));
+    if (!ready || !hasMajority || outgoing.length > 0 || best === Status.led) {
       this.#since = this.#ticks;
       return null;
     }
-    const patience = links.epoch === 0 ? 0 : PATIENCE[best]! * this.#node.timing.electionTicks;
-    if (this.#ticks - this.#since < patience) return null;
-    // Who is away counts for the majority all the same, under a number that no volatile replica has.
+    const timeoutTicks =
+      links.epoch === 0 ? 0 : TIMEOUT_ELECTIONS[best]! * this.#node.timing.electionTicks;
+    if (this.#ticks - this.#since < timeoutTicks) return null;
+    // A disconnected voter still counts towards the majority, under an id that no volatile replica
+    // has.
     return members
       .filter(({ replica }) => voters.includes(replica))
       .flatMap(({ node, replica }) => [node, links.beside(replica) || replica]);
   }
 
-  #standingOf(replica: ReplicaId): number {
-    if (replica === 0) return Standing.empty;
-    if (replica === this.#links.self) return this.#standing;
-    return this.#heard.get(replica)?.standing ?? Standing.electing;
+  #statusOf(replica: ReplicaId): number {
+    if (replica === 0) return Status.empty;
+    if (replica === this.#links.self) return this.#status;
+    return this.#reports.get(replica)?.standing ?? Status.electing;
   }
 }

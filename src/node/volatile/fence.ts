@@ -1,7 +1,8 @@
 /**
- * Why two epochs of volatile caches never answer at the same time. A node takes part in one epoch only, and all voters of the main
- * group found each; so a majority of the new one leaves none for the old one, as long as both groups have the same voters. A node
- * that sees them differ has the main group confirm the epoch before it takes in a frame.
+ * Prevents two epochs of the volatile group from serving concurrently. A node takes part in only
+ * one epoch, and each epoch starts with all voters of the main group. So while both groups have the
+ * same voters, a majority in the new epoch leaves none for the old. If the voters differ, a node
+ * has the main group confirm the epoch before it accepts a frame.
  */
 import type { Raft } from '../../raft/contract.ts';
 import { EntryKind, type LogIndex } from '../../wire/entry.ts';
@@ -9,21 +10,20 @@ import type { Membership } from '../../wire/membership.ts';
 import type { NodeInside } from '../inside.ts';
 import { haveSameVoters } from './members.ts';
 
-/** See the file's comment. */
 export class Fence {
   readonly #node: NodeInside;
-  /** What was compared last. */
+  /** The memberships that were compared last. */
   #own: Membership | null = null;
   #main: Membership | null = null;
   #areSame = false;
-  /** Up to here the main log holds no change of members that is not applied. */
+  /** The main log has no unapplied membership change up to this index. */
   #searched: LogIndex = 0;
 
   constructor(node: NodeInside) {
     this.#node = node;
   }
 
-  /** Whether majorities alone keep epochs apart. */
+  /** Whether quorum intersection alone separates the epochs. */
   holds({ membership: own }: Raft): boolean {
     const { membership: main } = this.#node.replica.raft;
     if (own !== this.#own || main !== this.#main) {

@@ -1,4 +1,4 @@
-/** Takes in writes to volatile caches that other nodes hand to the leader, and the leader's answers to those of this node. */
+/** Receives forwarded writes to volatile caches on the leader, and their outcomes on followers. */
 import type { Platform } from '../../platform/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
@@ -7,7 +7,6 @@ import { isLongOutcomes, readFrame } from '../peers/frames.ts';
 import type { Proposals } from '../writes/proposals.ts';
 import { type Links, Says } from './links.ts';
 
-/** What forwarded writes need. */
 export interface ForwardedHost {
   readonly platform: Platform;
   readonly links: Links;
@@ -15,16 +14,15 @@ export interface ForwardedHost {
   refused(error: unknown): void;
 }
 
-/** See the file's comment. */
 export class Forwarded {
-  readonly #host: ForwardedHost;
+  readonly #options: ForwardedHost;
   readonly #answers = new Map<ReplicaId, Answers>();
 
-  constructor(host: ForwardedHost) {
-    this.#host = host;
+  constructor(options: ForwardedHost) {
+    this.#options = options;
   }
 
-  /** A frame of writes or of outcomes has come. */
+  /** Receives a frame of writes or outcomes. */
   take(from: ReplicaId, bytes: Uint8Array): void {
     const answers = this.#answers.get(from) ?? this.#open(from);
     const frame = isLongOutcomes(bytes) ? null : readFrame(bytes);
@@ -33,13 +31,13 @@ export class Forwarded {
       for (const { id, outcome } of frame.outcomes) answers.take(id, outcome);
     } else if (frame.kind === 'writes') {
       for (const { id, command } of answers.taken.admit(frame.writes)) {
-        this.#host.proposals.submitForwarded(command, (outcome) => answers.give(id, outcome));
+        this.#options.proposals.submitForwarded(command, (outcome) => answers.give(id, outcome));
       }
     }
   }
 
   #open(peer: ReplicaId): Answers {
-    const { platform, links, proposals, refused } = this.#host;
+    const { platform, links, proposals, refused } = this.#options;
     const answers: Answers = new Answers(platform, {
       isOpen: () => this.#answers.get(peer) === answers,
       send(frame) {
@@ -53,12 +51,12 @@ export class Forwarded {
     return answers;
   }
 
-  /** The connection to a peer is gone: it will ask again. */
+  /** The peer resends its writes after it reconnects. */
   lost(peer: ReplicaId): void {
     this.#answers.delete(peer);
   }
 
-  /** The epoch is over, or the node stops. */
+  /** Called when the epoch ends or the node stops. */
   clear(): void {
     this.#answers.clear();
   }

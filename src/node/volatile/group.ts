@@ -1,6 +1,6 @@
 /**
- * What keeps the volatile group of a node in step with its main group. It enters the epoch that the main log names, follows its
- * members and its leader, and takes in the frames of its peers.
+ * Keeps a node's volatile group in step with the main group. It enters the epoch recorded in the
+ * main log, follows the main group's membership and leader, and dispatches incoming frames.
  */
 import { EPOCH, FOUND, RESERVE, RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import type { EpochRow } from '../../modules/volatile/state.ts';
@@ -24,28 +24,32 @@ import type { Bounds } from './machine.ts';
 import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';
 
-/** The node around a volatile group. */
 export interface VolatileHost extends NodeInside {
   readonly session: NodeSession;
   readonly features: FeatureLevels;
 }
 
-/** See the file's comment. */
 export class VolatileGroup {
   readonly links: Links;
   readonly replica: VolatileReplica;
-  /** This replica has applied the entry that took it in. */
+  /** This replica has applied the entry that added it. */
   isMember = false;
   readonly #node: VolatileHost;
   readonly #watch: EpochWatch;
   readonly #fence: Fence;
   readonly #forwarded: Forwarded;
-  /** It runs once the main group has confirmed what this node knows of epochs: before, its log may tell of one that is long over. */
+  /**
+   * The group runs only after the main group has confirmed the epoch, because the local log may
+   * name an obsolete one.
+   */
   #phase: 'starts' | 'refused' | 'runs' = 'starts';
-  /** The main group is asked for something. */
+  /** A request to the main group is in flight. */
   #isAsking = false;
   #ceiling = 0;
-  /** What was committed up to an election timeout ago: who has that is caught up, also from afar. */
+  /**
+   * The commit index of up to one election timeout ago. A replica that has reached it counts as
+   * caught up, even on a slow link.
+   */
   #committed = 0;
   #ticks = 0;
 
@@ -55,7 +59,7 @@ export class VolatileGroup {
     this.#fence = new Fence(node);
     this.replica = new VolatileReplica(node, this.links, {
       bounds: () => this.#bounds(),
-      // An only voter needs no frame to answer, so none can be held back.
+      // A sole voter serves without receiving frames, so the fence must be checked here.
       mayServe: () => {
         const { raft } = this.replica;
         return onlyVoter(raft.membership) !== raft.id || this.#fence.holds(raft);
@@ -76,13 +80,13 @@ export class VolatileGroup {
     this.#start();
   }
 
-  /** Whether this replica counts for every majority. */
+  /** Whether this replica is a voter of a non-joint membership. */
   get votes(): boolean {
     const { membership, id } = this.replica.raft;
     return membership.voters.includes(id) && membership.outgoing.length === 0;
   }
 
-  /** Whether it votes, or is known not to be meant to. */
+  /** Whether this replica votes, or is known not to become a voter. */
   get hasArrived(): boolean {
     if (this.#phase !== 'runs') return this.#phase === 'refused';
     return this.votes || !this.#node.replica.raft.membership.voters.includes(this.#node.self);
@@ -102,11 +106,14 @@ export class VolatileGroup {
       this.#isAsking = false;
       if (this.#phase !== 'runs') return;
       this.#watch.seekLeader();
-      this.#lookAfter();
+      this.#maintain();
     });
   }
 
-  /** Enters the epoch that is in force by now; `done` hears whether the main group could tell. */
+  /**
+   * Enters the current epoch after a linearizable read of the main group. `done` receives whether
+   * that succeeded.
+   */
   #confirm(done: (isConfirmed: boolean) => void): void {
     const { replica: main, timing, features } = this.#node;
     main.reads.whenFresh({ consistency: 'linearizable', timeoutMs: timing.electionMs }, (error) => {
@@ -148,22 +155,25 @@ export class VolatileGroup {
     this.#enterEpoch();
     replica.tick(count);
     this.#watch.tick();
-    this.#lookAfter();
+    this.#maintain();
     if (++this.#ticks % this.#node.timing.electionTicks === 0)
       this.#committed = replica.raft.commit;
   }
 
-  #lookAfter(): void {
+  #maintain(): void {
     const { raft, machine } = this.replica;
     const founders = this.#watch.founders();
-    if (founders !== null) this.#tellMain(FOUND, [this.links.epoch, ...founders]);
+    if (founders !== null) this.#proposeToMain(FOUND, [this.links.epoch, ...founders]);
     if (!raft.ready) return;
     if (this.#ceiling - machine.store.version < RESERVED_VERSIONS / 2)
-      this.#tellMain(RESERVE, [this.#ceiling]);
+      this.#proposeToMain(RESERVE, [this.#ceiling]);
     this.#followMain();
   }
 
-  /** Leader: takes a step towards the members of the main group, or else to its leader, whom clients follow. */
+  /**
+   * On the leader: takes one step towards the main group's membership, or else transfers leadership
+   * to the main leader, which clients follow.
+   */
   #followMain(): void {
     const { links } = this;
     const { raft } = this.replica;
@@ -175,13 +185,13 @@ export class VolatileGroup {
       asks: (replica) => this.#watch.asks(replica),
       isCaughtUp,
     });
-    const heir = links.beside(main.leader);
+    const successor = links.beside(main.leader);
     if (changes.length > 0) raft.proposeMembership({ type: 'change', changes });
-    else if (isCaughtUp(heir)) raft.transferLeadership(heir);
+    else if (isCaughtUp(successor)) raft.transferLeadership(successor);
   }
 
-  /** Whatever fails is due again at the next tick. */
-  #tellMain({ code }: ModuleOperation, params: readonly number[]): void {
+  /** Proposes an operation to the main group. A failure is retried on the next tick. */
+  #proposeToMain({ code }: ModuleOperation, params: readonly number[]): void {
     if (this.#isAsking) return;
     const { session, timing } = this.#node;
     this.#isAsking = true;
@@ -223,7 +233,7 @@ export class VolatileGroup {
     }
   }
 
-  /** A frame that fails its checks is as good as lost; anything else is a broken invariant. */
+  /** An invalid frame is treated as lost. Any other error is a broken invariant. */
   #refused(error: unknown): void {
     const { replica: main, options } = this.#node;
     if (error instanceof QuorliteError)
@@ -242,7 +252,7 @@ export class VolatileGroup {
         return;
       case Says.standing:
         this.#watch.heard(from, input.u8());
-        this.#lookAfter();
+        this.#maintain();
         return;
       case Says.chunk:
         transfers.take(from, input);
@@ -252,7 +262,9 @@ export class VolatileGroup {
     }
   }
 
-  /** A peer is connected: one that has just started hears that there is something to take over. */
+  /**
+   * Informs a newly connected voter that the volatile group exists, so that it starts its replica.
+   */
   met({ hello }: Peer): void {
     const votes = this.#node.replica.raft.membership.voters.includes(hello.replica);
     if (votes && this.isMember) this.#watch.tell(replicaOf(hello));
@@ -263,7 +275,6 @@ export class VolatileGroup {
     this.#forwarded.clear();
   }
 
-  /** The connection to a peer is gone. */
   lost({ hello }: Peer, reason: string, clean: boolean): void {
     const { raft, proposals } = this.replica;
     const peer = replicaOf(hello);

@@ -1,6 +1,7 @@
 /**
- * Which replica of the volatile group a node is, and how frames reach it. It has forgotten its votes and entries after each start, so
- * it is another replica each time: the number that the node drew at that boot, which its hello tells. Frames carry the epoch.
+ * Addressing and framing for the volatile group. A restart loses the replica's votes and entries,
+ * so each boot is a new replica. Its id is the random boot id from the node's hello. Every frame
+ * carries the epoch.
  */
 import type { Lane } from '../../transport/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -8,10 +9,13 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { VOLATILE_FRAME } from '../peers/frames.ts';
 
-/** What a frame holds behind its epoch. `calls` are forwarded writes or their outcomes, as in the main group. */
+/**
+ * The frame kind, which follows the epoch. `calls` are forwarded writes or their outcomes, as in
+ * the main group.
+ */
 export const Says = { raft: 1, calls: 2, standing: 3, chunk: 4, chunkTaken: 5 } as const;
 
-/** The volatile replica of a node in one boot; 0 when it tells none. */
+/** The volatile replica id for a node's current boot; 0 if it reports none. */
 export function replicaOf({
   lineage,
 }: {
@@ -20,14 +24,13 @@ export function replicaOf({
   return lineage?.[0] ?? 0;
 }
 
-/** See the file's comment. */
 export class Links {
   readonly self: ReplicaId;
   /** 0 before the first one is known. */
   epoch = 0;
   readonly #node: NodeInside;
   readonly #head = new ByteWriter(128);
-  /** Who was connected when that was looked up last. */
+  /** Cached main replica ids of the connected peers, by volatile replica id. */
   #mains = new Map<ReplicaId, ReplicaId>();
 
   constructor(node: NodeInside) {
@@ -35,7 +38,7 @@ export class Links {
     this.self = replicaOf(node.identity);
   }
 
-  /** The volatile replica beside one of the main group; 0 when that is not connected. */
+  /** The volatile replica on the same node as a main replica; 0 if that node is not connected. */
   beside(main: ReplicaId): ReplicaId {
     const { self, peers } = this.#node;
     if (main === self) return this.self;
@@ -48,7 +51,7 @@ export class Links {
     return replica === this.self || this.#mainOf(replica) !== 0;
   }
 
-  /** The opposite of `beside`, for peers. */
+  /** The inverse of `volatileIdOf`, for peers. */
   #mainOf(replica: ReplicaId): ReplicaId {
     const known = this.#mains.get(replica);
     if (known !== undefined && this.beside(known) === replica) return known;
@@ -58,17 +61,20 @@ export class Links {
     return this.#mains.get(replica) ?? 0;
   }
 
-  /** Begins a frame; what is written behind goes with `send`. */
-  begin(says: number): ByteWriter {
+  /** Starts a frame. `send` sends it, with everything written to the returned writer. */
+  begin(kind: number): ByteWriter {
     const out = this.#head;
     out.length = 0;
     out.u8(VOLATILE_FRAME);
     out.uint(this.epoch);
-    out.u8(says);
+    out.u8(kind);
     return out;
   }
 
-  /** Sends the frame that was begun, and `rest`, under the frame's checksum unless it has its own. False when it was dropped. */
+  /**
+   * Sends the current frame followed by `rest`, which the frame's checksum covers unless
+   * `hasChecksums`. Returns false if it was dropped.
+   */
   send(
     to: ReplicaId,
     lane: Lane,

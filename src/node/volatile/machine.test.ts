@@ -53,7 +53,7 @@ function contentOf({ store }: VolatileMachine): unknown {
   return [store.entries, store.bytes, store.version, lists];
 }
 
-test('a snapshot that is taken while writes go on, and the log behind it, give the same answers', () => {
+test('a snapshot taken during writes, plus the later log, gives the same outcomes', () => {
   const { random } = createVirtualWorld('snapshots');
   let elapsed = 0;
   function next(): Entry {
@@ -105,7 +105,7 @@ test('an entry of feature level 2 refuses the operations of level 3, as release 
   expect(machine.store.version).toBe(0);
 });
 
-test('a large cache is empty at once when it is cleared, and freed in steps', () => {
+test('clearing a large cache empties it immediately and frees it incrementally', () => {
   const machine = new VolatileMachine(1);
   const { store } = machine;
   const sets = Array.from(
@@ -130,7 +130,7 @@ test('a large cache is empty at once when it is cleared, and freed in steps', ()
   expect([store.get('c', '5000')?.value, store.nextEnd]).toEqual(['"new"', Infinity]);
 });
 
-test('what is remembered of senders is bounded in time and in bytes', () => {
+test('the outcomes retained for senders are bounded in time and size', () => {
   const machine = new VolatileMachine(1);
   const swap = (at: number, sequence: number, set: unknown): CommandOutcome =>
     apply(machine, entryOf(at, [[1, sequence, { key: 'k', set }]]))[0]!;

@@ -1,6 +1,7 @@
 /**
- * What an entry of the volatile log does, alike on all replicas, and the bytes of a snapshot. The two logs run side by side, so a
- * replica must not look at the cluster's settings itself: the leader writes them into each entry, where those of SQL have their seed.
+ * The state machine of the volatile group, and its snapshot format. The volatile and main logs are
+ * not ordered against each other, so replicas must not read cluster settings themselves. The leader
+ * writes them into each entry, in place of the random seed.
  */
 
 import { readArguments } from '../../modules/cache/encoded.ts';
@@ -55,15 +56,15 @@ const WRITES: ReadonlyMap<number, Write> = new Map([
 /** The first feature level with volatile caches. Entries store it as 0, because release 0.2 reads that field as part of `valueBytes`. */
 const FIRST_LEVEL = 2;
 
-/** What a snapshot consists of, in this order. */
+/** The parts of a snapshot, in order. */
 const Part = { sender: 1, entries: 2, end: 3 } as const;
 
-/** What an entry is applied under. */
+/** The settings under which an entry is applied. */
 export interface Bounds {
   readonly cacheEntries: number;
   readonly cacheBytes: number;
   readonly valueBytes: number;
-  /** The highest version that may be given. */
+  /** The highest version that may be assigned. */
   readonly ceiling: number;
   /** The feature level of the cluster, as the leader knew it. */
   readonly level: number;
@@ -71,7 +72,7 @@ export interface Bounds {
 
 type Moment = CacheMoment & { readonly settings: Bounds };
 
-/** Appends what stands in the place of an entry's seed. */
+/** Encodes the bounds in place of an entry's seed. */
 export function writeBounds(out: ByteWriter, bounds: Bounds): void {
   out.u53(bounds.cacheEntries);
   out.u53(bounds.cacheBytes);
@@ -99,29 +100,31 @@ function readList(input: ByteReader): readonly BoundValue[] {
   return args;
 }
 
-/** A state as it was at one moment. */
+/** A point-in-time copy of the state. */
 export interface FrozenMachine {
-  /** Appends its next parts until `out` has so many bytes, or the last one. */
+  /** Appends parts until `out` has `bytes` bytes or the snapshot is complete. */
   write(out: ByteWriter, bytes: number): void;
 }
 
-/** See the file's comment. */
 export class VolatileMachine {
   readonly store: Store;
   readonly #senders = new Senders();
 
-  /** `seed`: of the hashes of keys. */
+  /** `seed` seeds the key hashes. */
   constructor(seed: number) {
     this.store = new Store(seed);
   }
 
-  /** Applies an entry of commands, and tells what became of each if anybody asks; returns how many entries of caches were evicted. */
+  /**
+   * Applies an entry of commands and reports each outcome. Returns the number of evicted cache
+   * entries.
+   */
   apply(
     { bytes, index }: Entry,
-    tell: ((ordinal: number, outcome: CommandOutcome) => void) | null,
+    onOutcome: ((ordinal: number, outcome: CommandOutcome) => void) | null,
   ): number {
     const { store } = this;
-    // Behind the time of day, which nothing here depends on.
+    // Skip the wall-clock time, which is not used here.
     const input = new ByteReader(bytes, ENTRY_HEADER_BYTES + 8);
     const at = { elapsed: input.f64(), settings: readBounds(input), strict: false };
     const count = input.u32();
@@ -135,7 +138,7 @@ export class VolatileMachine {
       const answer: Answer = isTick
         ? { ok: true, index, result: { type: 'done' } }
         : this.#senders.once(command, index, run);
-      tell?.(ordinal, outcomeOf(answer, index));
+      onOutcome?.(ordinal, outcomeOf(answer, index));
     }
     return store.tidy(count, at.settings);
   }
@@ -167,14 +170,14 @@ export class VolatileMachine {
     }
   }
 
-  /** The state as it is now, whatever is applied while it is written. */
+  /** Takes a copy-on-write snapshot of the current state. */
   freeze(): FrozenMachine {
     const { now, version } = this.store;
     const senders = this.#senders.freeze().reverse();
     const entries = this.store.freeze();
     let written = 0;
 
-    /** False for the last one. */
+    /** Returns false for the last part. */
     function writePart(out: ByteWriter): boolean {
       const sender = senders.pop();
       if (sender !== undefined) {
@@ -197,7 +200,7 @@ export class VolatileMachine {
     };
   }
 
-  /** Takes in what one `write` of a frozen state gave; true when that was all. */
+  /** Loads the output of one `FrozenMachine.write`. Returns true after the last chunk. */
   restore(input: ByteReader): boolean {
     const { store } = this;
     store.now = input.f64();

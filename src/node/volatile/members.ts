@@ -1,21 +1,21 @@
 /**
- * Who belongs to the volatile group: the voters of the main group, each as the replica of its newest start, and those learners that
- * ask. A newcomer learns first, and takes the place of its node's lost replica in one joint change.
+ * Membership of the volatile group: the main group's voters, each as the replica of its current
+ * boot, and the learners that ask. A new replica joins as a learner, then replaces its node's lost
+ * replica in one joint change.
  */
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberChange, Membership } from '../../wire/membership.ts';
 
-/** What the leader knows of the nodes. */
+/** The leader's view of the nodes. */
 export interface Presence {
-  /** The volatile replica beside one of the main group; 0 when that is not connected. */
+  /** The volatile replica on the same node as a main replica; 0 if that node is not connected. */
   beside(main: ReplicaId): ReplicaId;
-  /** Whether a replica looks for a leader. */
+  /** Whether a replica is looking for a leader. */
   asks(replica: ReplicaId): boolean;
-  /** Whether a replica has nearly all of the log. */
   isCaughtUp(replica: ReplicaId): boolean;
 }
 
-/** The next step that brings `own` nearer to `main`; empty when there is none, or none yet. */
+/** The next change that brings `own` closer to `main`; empty if none is needed or possible yet. */
 export function nextChange(own: Membership, main: Membership, presence: Presence): MemberChange[] {
   for (const { node, replica: inMain } of main.members) {
     const replica = presence.beside(inMain);
@@ -43,7 +43,10 @@ function removal({ replica }: { readonly replica: ReplicaId }): MemberChange {
   return { type: 'remove', replica };
 }
 
-/** Whether the same nodes vote in both, and in each half of a joint one: then any two majorities have a node in common. */
+/**
+ * Whether all memberships, and both halves of joint ones, have the same voting nodes, so that any
+ * two majorities intersect.
+ */
 export function haveSameVoters(...both: readonly Membership[]): boolean {
   const halves = both.flatMap(({ voters, outgoing, members }) =>
     (outgoing.length > 0 ? [voters, outgoing] : [voters]).map((half) =>

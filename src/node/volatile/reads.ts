@@ -1,4 +1,6 @@
-/** When a read of a volatile cache may run that is not `stale`: after a round to a majority, shared by all that wait. */
+/**
+ * The read gate of the volatile group. Reads that are not `stale` wait for a shared quorum round.
+ */
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -6,15 +8,14 @@ import type { QuorliteError } from '../../wire/error.ts';
 interface Waiting {
   readonly deadline: number;
   readonly pass: (error: QuorliteError | null) => void;
-  /** 0 until one is asked for. */
+  /** 0 until a round is requested. */
   round: number;
-  /** What has to be applied; `Infinity` until its round is granted. */
+  /** The read index; `Infinity` until its round is granted. */
   index: LogIndex;
 }
 
-/** See the file's comment. */
 export class VolatileReads {
-  /** In the order in which they came. */
+  /** In arrival order. */
   readonly #waiting = new Set<Waiting>();
   #rounds = 0;
   #wantsRound = false;
@@ -23,7 +24,7 @@ export class VolatileReads {
     return this.#waiting.size;
   }
 
-  /** Returns how to give up. */
+  /** Returns a cancel function. */
   add(deadline: number, pass: Waiting['pass']): () => void {
     const waiting: Waiting = { deadline, pass, round: 0, index: Infinity };
     this.#waiting.add(waiting);
@@ -31,7 +32,7 @@ export class VolatileReads {
     return () => void this.#waiting.delete(waiting);
   }
 
-  /** Asks for one round for all that have none. */
+  /** Requests one round for all reads that have none. */
   flush(raft: Raft): void {
     if (!this.#wantsRound || raft.leader === 0) return;
     this.#wantsRound = false;
@@ -40,7 +41,7 @@ export class VolatileReads {
     raft.readIndex(round);
   }
 
-  /** A round is good for those that were asked for before it, too. */
+  /** A granted round also covers all earlier rounds. */
   granted({ context, index }: ReadGrant): void {
     for (const waiting of this.#waiting) {
       if (waiting.round === 0 || waiting.round > context) return;
@@ -56,18 +57,18 @@ export class VolatileReads {
     }
   }
 
-  /** A round was lost: the next one stands for it. */
+  /** A round was dropped, so the next one must cover it. */
   askAgain(): void {
     this.#wantsRound = this.#waiting.size > 0;
   }
 
-  /** Another epoch has begun: what was granted means nothing in its log. */
+  /** A new epoch began, and granted indexes are meaningless in its log. */
   startOver(): void {
     for (const waiting of this.#waiting) waiting.index = Infinity;
     this.askAgain();
   }
 
-  /** Refuses those whose deadline is not behind `now`. */
+  /** Fails the reads whose deadline is at or before `now`. */
   refuse(now: number, error: () => QuorliteError): void {
     for (const waiting of [...this.#waiting])
       if (waiting.deadline <= now) this.#settle(waiting, error());

@@ -1,6 +1,7 @@
 /**
- * The loop of the volatile group: the main group's consensus core and proposals, over a log that is "stored" as soon as the core has
- * it. Says how much is applied in one turn, and how often the clock of an idle group is written down. Calls outlive an epoch.
+ * The main loop of the volatile group. It uses the same Raft core and `Proposals` as the main
+ * group, with an in-memory log whose writes complete immediately. Pending calls survive a change of
+ * epoch.
  */
 import { type EpochRow, NO_EPOCH } from '../../modules/volatile/state.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
@@ -27,23 +28,24 @@ import { VolatileReads } from './reads.ts';
 import { Retention } from './retention.ts';
 import { type TransferHost, Transfers } from './transfers.ts';
 
-/** Bytes of entries after which a turn ends. */
-const TURN_BYTES = 128 * 1024;
-/** While entries have an end the clock is written down so often, milliseconds: a new leader goes on from there. */
+/** Maximum bytes of entries applied per iteration. */
+const MAX_APPLY_BYTES = 128 * 1024;
+/**
+ * While cache entries have a TTL, the clock is logged at this interval. A new leader continues from
+ * the logged time.
+ */
 const CLOCK_MS = 250;
-/** Every epoch begins behind this entry, as if a snapshot had brought its founders. */
+/** Every epoch starts after this entry, as if a snapshot had installed its initial members. */
 export const FOUNDING: { readonly index: number; readonly term: number } = { index: 1, term: 1 };
 
-/** What the loop asks of those around it. */
 export interface VolatileHooks {
   bounds(): Bounds;
-  /** Whether calls may go to the core now. */
+  /** Whether calls may be passed to Raft now. */
   mayServe(): boolean;
-  /** Leader or membership is another one. */
+  /** The leader or the membership changed. */
   changed(): void;
 }
 
-/** See the file's comment. */
 export class VolatileReplica implements TransferHost {
   raft: Raft;
   machine: VolatileMachine;
@@ -59,7 +61,7 @@ export class VolatileReplica implements TransferHost {
   readonly #hooks: VolatileHooks;
   #waiters = new ApplyWaiters(FOUNDING.index);
   readonly #pacer: Pacer;
-  /** Wakes a leader when an entry ends before the next tick. */
+  /** Wakes the leader when a cache entry expires before the next tick. */
   #alarm: TimerHandle | null = null;
   #scheduled = false;
   #stopped = false;
@@ -103,7 +105,7 @@ export class VolatileReplica implements TransferHost {
     });
   }
 
-  /** Calls that are not answered yet. */
+  /** Number of calls in progress. */
   get pending(): number {
     return this.proposals.pending + this.reads.pending;
   }
@@ -112,7 +114,7 @@ export class VolatileReplica implements TransferHost {
     return this.#waiters.applied;
   }
 
-  /** Forgets the epoch before, and begins this one empty. Writes that were in doubt are sent again. */
+  /** Discards the previous epoch and starts an empty one. Writes in doubt are resent. */
   begin(epoch: EpochRow): void {
     const committed = this.#waiters;
     this.transfers.endAll();
@@ -139,21 +141,24 @@ export class VolatileReplica implements TransferHost {
       compacted: FOUNDING,
       membership: foundersOf(epoch),
       entries: [],
-      limits: { ...this.#node.replica.start.limits, maxApplyBytes: TURN_BYTES },
+      limits: { ...this.#node.replica.start.limits, maxApplyBytes: MAX_APPLY_BYTES },
       seed: id >>> 0,
       recovering: false,
     });
   }
 
-  /** Schedules a turn, after pending I/O had its chance to add to it. */
+  /** Schedules an iteration, after pending I/O callbacks. */
   wake(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
     this.clock.begin();
-    this.#node.options.platform.timers.soon(() => this.#turn());
+    this.#node.options.platform.timers.soon(() => this.#iterate());
   }
 
-  /** Takes in a message. It is acknowledged, or what it commits is answered, at once: the next writes of the same callers are in the coming turn. */
+  /**
+   * Handles a message synchronously, so that the next writes of the callers it completes make the
+   * coming iteration.
+   */
   step(message: Message): void {
     this.#pacer.heard(message);
     this.raft.step(message);
@@ -169,13 +174,13 @@ export class VolatileReplica implements TransferHost {
     this.wake();
   }
 
-  #turn(): void {
+  #iterate(): void {
     this.#scheduled = false;
     if (this.#stopped) return;
     const { raft, proposals } = this;
     const serves = this.#hooks.mayServe();
     try {
-      // What was committed or lost meanwhile decides on what is proposed.
+      // Process commits and leader changes first, because they affect what is proposed.
       this.#drain();
       if (serves) {
         this.#passTime();
@@ -189,12 +194,12 @@ export class VolatileReplica implements TransferHost {
     }
     const { store } = this.machine;
     store.sweep();
-    const goesOn = !store.isSwept || raft.hasEffects();
-    if (goesOn || (serves && proposals.canPropose)) this.wake();
+    const hasMoreWork = !store.isSwept || raft.hasEffects();
+    if (hasMoreWork || (serves && proposals.canPropose)) this.wake();
     if (!this.#scheduled) this.clock.end();
   }
 
-  /** Leader: proposes a tick when something is due to go and no write comes. */
+  /** On the leader: proposes a tick if an expiry or eviction is due and no write is pending. */
   #passTime(): void {
     if (this.raft.role !== 'leader' || this.proposals.pending > 0) return;
     const { nextEnd, now } = this.machine.store;
@@ -208,19 +213,22 @@ export class VolatileReplica implements TransferHost {
     }
   }
 
-  /** Takes effects until there are none or enough was applied. Acknowledgements leave before anything is. */
+  /**
+   * Executes effects until none are left or `MAX_APPLY_BYTES` are applied. Acknowledgements are
+   * sent before entries are applied.
+   */
   #drain(): void {
     const { raft, retention } = this;
-    const until = retention.bytes + TURN_BYTES;
+    const until = retention.bytes + MAX_APPLY_BYTES;
     while (raft.hasEffects() && retention.bytes < until) {
       const committed: Entry[] = [];
-      while (raft.hasEffects()) this.#act(raft.takeEffects(), committed);
+      while (raft.hasEffects()) this.#execute(raft.takeEffects(), committed);
       for (const entry of committed) this.#apply(entry);
     }
     this.reads.applied(this.applied);
   }
 
-  #act(effects: Effects, committed: Entry[]): void {
+  #execute(effects: Effects, committed: Entry[]): void {
     if (effects.softState) this.#roleChanged();
     for (const message of effects.messages) this.#pacer.send(message);
     for (const { token } of effects.writes) this.raft.storageDone(token);
@@ -286,7 +294,6 @@ export class VolatileReplica implements TransferHost {
     this.#hooks.changed();
   }
 
-  /** Answers all calls that wait with `error`. */
   refuseAll(error: QuorliteError): void {
     this.proposals.answerAll(error);
     this.reads.refuse(Infinity, () => error);

@@ -1,18 +1,20 @@
-/** How many bytes of the volatile log stay in memory when they are applied: few, and more while a replica catches up. */
+/**
+ * Compacts the in-memory log of the volatile group. It retains little, except while a replica is
+ * catching up.
+ */
 import type { Raft } from '../../raft/contract.ts';
 import type { Entry, LogIndex } from '../../wire/entry.ts';
 
 const MIB = 1024 * 1024;
-/** Kept in any case, so that a replica that was away for a moment needs no snapshot. */
-const KEPT_BYTES = 2 * MIB;
-/** Kept at most for one that is connected. */
-const MOST_BYTES = 128 * MIB;
-/** The log is cut in pieces of this size. */
+/** Always retained, so that a briefly disconnected replica needs no snapshot. */
+const MIN_BYTES = 2 * MIB;
+/** Maximum retained for a connected replica that lags. */
+const MAX_BYTES = 128 * MIB;
+/** The unit of compaction. */
 const PIECE_BYTES = MIB / 4;
-/** What an entry takes in memory beside its bytes. */
+/** Memory overhead per entry. */
 const ENTRY_BYTES = 512;
 
-/** See the file's comment. */
 export class Retention {
   bytes = 0;
   /** Oldest first, each with its last index. */
@@ -29,10 +31,10 @@ export class Retention {
     }
   }
 
-  /** Cuts the log; all who are connected have it up to `everywhere`. */
-  compact(raft: Raft, everywhere: LogIndex): void {
+  /** `minMatch` is the index that all connected replicas have reached. */
+  compact(raft: Raft, minMatch: LogIndex): void {
     for (let piece = this.#pieces[0]; piece; piece = this.#pieces[0]) {
-      if (this.bytes <= (piece.index > everywhere ? MOST_BYTES : KEPT_BYTES)) return;
+      if (this.bytes <= (piece.index > minMatch ? MAX_BYTES : MIN_BYTES)) return;
       this.#pieces.shift();
       this.bytes -= piece.bytes;
       raft.compact(piece.index);

@@ -1,7 +1,7 @@
 /**
- * How long volatile caches remember what became of a write, so that one that is sent again takes effect once; of how many senders,
- * how many writes, and how many bytes of values. Sessions are not opened here: one begins with its first write. An idempotency key is a session of
- * one write.
+ * Write deduplication for volatile caches: retains the outcomes of each sender, within bounds, so
+ * that a resent write takes effect once. A session starts implicitly with its first write. An
+ * idempotency key is a session of one write.
  */
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
@@ -10,41 +10,43 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
 import { type Answer, KeptAnswers } from './answers.ts';
 
-/** A sender that is silent for so long is forgotten, replicated milliseconds. */
+/** An inactive sender expires after this many replicated milliseconds. */
 const SENDER_MS = 600_000;
-/** Beyond so many those are forgotten that have been silent longest. */
+/** Beyond this, the least recently active senders are evicted. */
 const MAX_SENDERS = 100_000;
-/** The same beyond so many outcomes of all senders together. */
+/** The same limit for the total number of outcomes. */
 const MAX_OUTCOMES = 400_000;
-/** Values that `swap` and `take` answered are kept up to this length, all together. */
-const KEPT_BYTES = 32 * 1024 * 1024;
-/** How exactly it is known when a sender wrote last, milliseconds. */
+/** Total size of the retained values that `swap` and `take` returned. */
+const MAX_VALUE_BYTES = 32 * 1024 * 1024;
+/** Resolution of `Sender.used`. */
 const GRAIN_MS = 1000;
 
-/** A session, or a key. */
+/** A session or an idempotency key. */
 export interface Sender {
   readonly name: number | string;
-  /** Of the request that brought a key; '' for a session. */
+  /** The request hash of an idempotency key; '' for a session. */
   readonly hash: string;
   readonly answers: KeptAnswers;
-  /** Senders of earlier generations may be in a snapshot, and are not changed. */
+  /**
+   * A sender of an earlier generation may be part of a snapshot, and is copied before it is
+   * changed.
+   */
   readonly generation: number;
-  /** When it wrote last, replicated milliseconds. */
+  /** Replicated time of its last write. */
   used: number;
 }
 
-/** See the file's comment. */
 export class Senders {
-  /** The one that has been silent longest comes first. */
+  /** Least recently active first. */
   readonly #all = new Map<number | string, Sender>();
   #generation = 0;
   #outcomes = 0;
-  #keptBytes = 0;
+  #valueBytes = 0;
   #now = 0;
-  /** Commands of one sender mostly follow each other. */
+  /** Consecutive commands usually have the same sender. */
   #last: Sender | undefined;
 
-  /** An entry begins at this moment. */
+  /** Advances the clock at the start of an entry, and evicts senders. */
   begin(elapsed: number): void {
     const now = elapsed - (elapsed % GRAIN_MS);
     if (now === this.#now) return;
@@ -58,7 +60,7 @@ export class Senders {
     }
   }
 
-  /** What became of a command of the entry `index`: what `run` gives, unless it was here before. */
+  /** Returns the retained outcome of a duplicate command, and otherwise the result of `run`. */
   once(command: CommandHeader, index: number, run: () => Answer): Answer {
     const { key, acknowledged } = command;
     const hash = key ? key.hash.join() : '';
@@ -75,7 +77,7 @@ export class Senders {
     if (known !== undefined) return known;
     const outcome = run();
     const kept =
-      this.#keptBytes + bytesOf(outcome) > KEPT_BYTES ? notKept(index, 'applied') : outcome;
+      this.#valueBytes + bytesOf(outcome) > MAX_VALUE_BYTES ? notKept(index, 'applied') : outcome;
     answers.add(sequence, kept);
     this.#keep(kept);
     return outcome;
@@ -104,23 +106,22 @@ export class Senders {
 
   #keep(outcome: Answer): void {
     this.#outcomes++;
-    this.#keptBytes += bytesOf(outcome);
+    this.#valueBytes += bytesOf(outcome);
   }
 
-  /** An outcome is not kept any more. */
   drop(outcome: Answer): void {
     this.#outcomes--;
-    this.#keptBytes -= bytesOf(outcome);
+    this.#valueBytes -= bytesOf(outcome);
   }
 
-  /** All of them as they are now. */
+  /** Returns a copy-on-write snapshot of all senders. */
   freeze(): Sender[] {
     this.#generation++;
     this.#last = undefined;
     return [...this.#all.values()];
   }
 
-  /** Takes in what `writeSender` wrote. */
+  /** Loads the output of `writeSender`. */
   restore(input: ByteReader): void {
     const name = readValue(input) as number | string;
     const hash = input.text();

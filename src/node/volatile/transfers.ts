@@ -1,6 +1,7 @@
 /**
- * How a replica gets the volatile caches when the log does not reach back far enough. They come in chunks from the leader's memory, the next
- * one when the last is taken, the same one again after an election timeout of silence. It builds the new state beside its old one.
+ * Snapshot transfers of the volatile group. The leader sends one chunk at a time from memory, and
+ * resends it after an election timeout without a response. The receiver builds the new state next
+ * to its old one.
  */
 import type { Raft } from '../../raft/contract.ts';
 import type { InstalledSnapshot } from '../../raft/follower.ts';
@@ -11,7 +12,7 @@ import { decodeMembership, encodeMembership } from '../../wire/membership-bytes.
 import { type Links, Says } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
 
-/** What transfers need of their replica. */
+/** Implemented by `VolatileReplica`. A separate interface avoids an import cycle. */
 export interface TransferHost {
   readonly raft: Raft;
   readonly machine: VolatileMachine;
@@ -19,14 +20,14 @@ export interface TransferHost {
   install(machine: VolatileMachine, snapshot: InstalledSnapshot): void;
 }
 
-/** What a receiver says of a chunk. */
+/** The receiver's response to a chunk. */
 const Taken = { more: 0, all: 1, refused: 2 } as const;
 
 interface Outgoing {
   readonly id: number;
   readonly index: LogIndex;
   readonly frozen: FrozenMachine;
-  /** The one that is under way, and its number from 1 on. */
+  /** The chunk in flight. `ordinal` counts from 1. */
   chunk: ByteWriter;
   ordinal: number;
   silentTicks: number;
@@ -35,29 +36,27 @@ interface Outgoing {
 interface Incoming {
   readonly id: number;
   readonly snapshot: InstalledSnapshot;
-  /** Null when it is whole. */
+  /** Null once the snapshot is installed. */
   machine: VolatileMachine | null;
   ordinal: number;
 }
 
-/** See the file's comment. */
 export class Transfers {
-  readonly #host: TransferHost;
+  readonly #replica: TransferHost;
   readonly #links: Links;
   readonly #chunkBytes: number;
   readonly #outgoing = new Map<ReplicaId, Outgoing>();
   #incoming: Incoming | null = null;
   #begun = 0;
 
-  constructor(host: TransferHost, links: Links, chunkBytes: number) {
-    this.#host = host;
+  constructor(replica: TransferHost, links: Links, chunkBytes: number) {
+    this.#replica = replica;
     this.#links = links;
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Begins to send the state as it is now. */
   start(to: ReplicaId): void {
-    const { raft, machine, applied: index } = this.#host;
+    const { raft, machine, applied: index } = this.#replica;
     const chunk = new ByteWriter();
     chunk.uint(index);
     chunk.uint(raft.termAt(index)!);
@@ -88,7 +87,7 @@ export class Transfers {
     this.#links.send(to, Lane.snapshot, [transfer.chunk.view()]);
   }
 
-  /** The answer to a chunk. */
+  /** Handles the response to a chunk. */
   taken(from: ReplicaId, input: ByteReader): void {
     const transfer = this.#outgoing.get(from);
     if (transfer?.id !== input.uint() || transfer.ordinal !== input.uint()) return;
@@ -97,11 +96,11 @@ export class Transfers {
     else this.#end(from, transfer, taken === Taken.all);
   }
 
-  /** A chunk has come. */
+  /** Receives a chunk. */
   take(from: ReplicaId, input: ByteReader): void {
     const [id, ordinal] = [input.uint(), input.uint()];
     const taken =
-      from === this.#host.raft.leader ? this.#restore(id, ordinal, input) : Taken.refused;
+      from === this.#replica.raft.leader ? this.#restore(id, ordinal, input) : Taken.refused;
     const out = this.#links.begin(Says.chunkTaken);
     for (const number of [id, ordinal, taken]) out.uint(number);
     this.#links.send(from, Lane.control);
@@ -124,19 +123,19 @@ export class Transfers {
     incoming.ordinal = ordinal;
     if (!machine.restore(input)) return Taken.more;
     incoming.machine = null;
-    this.#host.install(machine, incoming.snapshot);
+    this.#replica.install(machine, incoming.snapshot);
     return Taken.all;
   }
 
   tick(electionTicks: number): void {
     for (const [to, transfer] of this.#outgoing) {
-      const isMember = this.#host.raft.membership.members.some(({ replica }) => replica === to);
+      const isMember = this.#replica.raft.membership.members.some(({ replica }) => replica === to);
       if (!isMember || !this.#links.reaches(to)) this.#end(to, transfer, false);
       else if (++transfer.silentTicks >= electionTicks) this.#send(to, transfer);
     }
   }
 
-  /** Leader, term or epoch is another one. */
+  /** Called when the leader, term or epoch changes. */
   endAll(): void {
     for (const [to, transfer] of this.#outgoing) this.#end(to, transfer, false);
     this.#incoming = null;
@@ -144,6 +143,6 @@ export class Transfers {
 
   #end(to: ReplicaId, { index }: Outgoing, ok: boolean): void {
     this.#outgoing.delete(to);
-    this.#host.raft.snapshotReport(to, index, ok);
+    this.#replica.raft.snapshotReport(to, index, ok);
   }
 }

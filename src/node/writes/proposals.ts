@@ -11,13 +11,7 @@
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
-import {
-  ENTRY_SLOW,
-  EntryKind,
-  type LogIndex,
-  type ReplicaId,
-  type Term,
-} from '../../wire/entry.ts';
+import { ENTRY_SLOW, EntryKind, type LogIndex, type Term } from '../../wire/entry.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
@@ -47,8 +41,8 @@ export interface ProposalsOptions extends ForwardingOptions {
   readonly limits: NodeLimits;
   /** Returns the random seed of a new entry. */
   seed(): Uint8Array;
-  /** Returns the gate for interactive transactions. Absent if the group has none. */
-  openGate?(write: PendingWrite): WriteGate | null;
+  /** Creates the gate for interactive transactions. Absent if the group has none. */
+  openGate?(): WriteGate;
   /** Schedules an iteration of the replica's loop. */
   wake(): void;
   needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
@@ -292,7 +286,7 @@ export class Proposals {
       this.#requeue(write);
       this.#options.wake();
     } else if (this.#isForGate(body[0]!)) {
-      (this.#gate ??= this.#options.openGate!(write))?.take(write);
+      (this.#gate ??= this.#options.openGate!()).take(write);
     } else this.enqueue(write, body);
   }
 
