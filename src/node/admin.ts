@@ -1,6 +1,7 @@
 /**
- * How requests of operators (add, remove or promote a member, move leadership) reach the leader, and how soon they are
- * tried again. Deadlines are moments of a node's monotonic clock; what is not proposed by then never is.
+ * Administrative requests: add, remove or promote a member, and transfer leadership. Any node
+ * accepts them, forwards them to the leader, and retries after a leader change. Deadlines are
+ * monotonic times, and nothing is proposed after its deadline.
  */
 import type { Raft } from '../raft/contract.ts';
 import { bestSuccessor } from '../raft/successor.ts';
@@ -10,25 +11,27 @@ import type { AdminRequest, Callback, ClusterStatus } from './contract.ts';
 import type { NodeInside } from './inside.ts';
 import type { MembershipManager } from './members/membership-manager.ts';
 
-/** Pause before a request goes to the next leader. */
+/** Delay before a request is retried. */
 const RETRY_MS = 50;
-/** What the work itself says when it takes too long is worth more than that time is up: it ends so much sooner. */
-const LAST_WORD_MS = 400;
-const LAST_WORD_PART = 4;
-/** How often, and how long at most, a node looks whether what the leader did is known here, too. */
-const LOOK_MS = 10;
-const LOOKS = 100;
+/**
+ * The work's deadline is this much earlier than the request's (at most a quarter), so that its more
+ * specific error wins over a plain timeout.
+ */
+const MARGIN_MS = 400;
+const MARGIN_DIVISOR = 4;
+/** Interval and maximum number of checks for the leader's change to become visible on this node. */
+const POLL_MS = 10;
+const MAX_POLLS = 100;
 
 type Done = (error: QuorliteError | null) => void;
 
-/** Carries out administrative requests, wherever the leader is. */
 export class Admin {
   readonly #node: NodeInside & { readonly membership: MembershipManager };
-  /** Called when the leader changes: transfers wait for it. */
+  /** Leadership transfers that wait for the next leader. */
   #onLeaderChange: ((leader: ReplicaId) => void)[] = [];
-  /** Requests of this node that are not answered. */
+  /** Pending requests of this node. */
   readonly #open = new Set<Done>();
-  /** Transfers under way: each ends with an error. */
+  /** Pending leadership transfers. */
   readonly #transfers = new Set<Done>();
   #stopped: QuorliteError | null = null;
 
@@ -40,14 +43,14 @@ export class Admin {
     return this.#node.replica.raft;
   }
 
-  /** Runs something later; the returned function prevents it. */
+  /** Starts a timer, and returns a cancel function. */
   #after(ms: number, run: () => void): () => void {
     const { timers } = this.#node.options.platform;
     const timer = timers.after(ms, run);
     return () => timers.cancel(timer);
   }
 
-  /** Runs a request wherever the leader is. Answers once, and by `deadline`. */
+  /** Runs a request on the current leader. Calls `done` once, by `deadline`. */
   run(request: AdminRequest, deadline: number, done: Callback<ClusterStatus>): void {
     const timeoutMs = Math.max(0, deadline - this.#node.now());
     let open = true;
@@ -60,10 +63,10 @@ export class Admin {
       else done(null, this.#node.status());
     };
     const { term } = this.#raft;
-    const inForce = (looks: number): void => {
+    const inForce = (polls: number): void => {
       if (!open) return;
-      if (looks === 0 || isInForce(request, this.#node.status(), term)) finish(null);
-      else this.#after(LOOK_MS, () => inForce(looks - 1));
+      if (polls === 0 || isInForce(request, this.#node.status(), term)) finish(null);
+      else this.#after(POLL_MS, () => inForce(polls - 1));
     };
     const cancel = this.#after(timeoutMs, () => {
       const what =
@@ -75,19 +78,19 @@ export class Admin {
       return;
     }
     this.#open.add(finish);
-    const lastWordMs = Math.min(LAST_WORD_MS, timeoutMs / LAST_WORD_PART);
-    this.#attempt(request, deadline - lastWordMs, (error) => {
+    const marginMs = Math.min(MARGIN_MS, timeoutMs / MARGIN_DIVISOR);
+    this.#attempt(request, deadline - marginMs, (error) => {
       if (error) finish(error);
-      else inForce(LOOKS);
+      else inForce(MAX_POLLS);
     });
   }
 
   #attempt(request: AdminRequest, deadline: number, done: Done): void {
-    // Whoever asked was answered when the node stopped.
+    // `stop` has already failed the request.
     if (this.#stopped) return;
     const left = deadline - this.#node.now();
     const retry: Done = (error) => {
-      if (!isPassing(error)) done(error);
+      if (!isLeaderChange(error)) done(error);
       else if (deadline - this.#node.now() <= RETRY_MS) {
         done(error?.outcome === 'unknown' ? error : noLeader());
       } else {
@@ -104,17 +107,18 @@ export class Admin {
     if (role === 'leader') this.lead(request, deadline, retry);
     else if (!peer?.heardAt) retry(new QuorliteError('NOT_LEADER', 'no leader is known'));
     else {
-      // The leader's clock showed `theirSentAt` no later than this one showed `heardAt`.
+      // Convert the deadline to the leader's clock, which showed `theirSentAt` no later than ours
+      // showed `heardAt`.
       const until = peer.theirSentAt + (deadline - peer.heardAt);
       const forwarded = { op: 'admin', request, timeoutMs: left, until } as const;
-      this.#node.requests.ask(leader, forwarded, left + LAST_WORD_MS, (error) => retry(error));
+      this.#node.requests.ask(leader, forwarded, left + MARGIN_MS, (error) => retry(error));
     }
   }
 
   /** Runs a request as the leader. */
   lead(request: AdminRequest, deadline: number, done: Done): void {
     const { membership, invitations } = this.#node;
-    // A tick would come too late for whoever has little time to hear why.
+    // Check right at the deadline. The next tick could be too late to report the specific error.
     const cancel = this.#after(Math.max(0, deadline - this.#node.now()) + 1, () => {
       invitations.expire();
       membership.step();
@@ -161,7 +165,7 @@ export class Admin {
       refusal ||
       self.membership.members.some((one) => one.replica === self.id && one.node === id)
     ) {
-      // The leader is a member already.
+      // Either refused, or a no-op because the node to add is the leader.
       done(refusal);
       return;
     }
@@ -204,7 +208,7 @@ export class Admin {
     const refused = target === null ? 'not-caught-up' : raft.transferLeadership(target);
     this.#node.replica.wake();
     if (refused === 'not-caught-up' && leftMs > 2 * RETRY_MS) {
-      // It may only not have been heard of since a moment ago.
+      // The target may just not have responded recently.
       this.#after(RETRY_MS, () => {
         if (this.#stopped) done(this.#stopped);
         else if (this.#raft.role === 'leader') this.lead({ op: 'transfer', to }, deadline, done);
@@ -233,11 +237,13 @@ export class Admin {
           : new QuorliteError('LEADER_CHANGED', 'a node other than the target became leader'),
       );
     });
-    const cancel = this.#after(leftMs, () => finish(this.#lateTransfer(target!)));
+    const cancel = this.#after(leftMs, () => finish(this.#transferTimedOut(target!)));
   }
 
-  /** Withdraws a transfer whose time is over, where that is still possible and nobody else waits for it. */
-  #lateTransfer(target: ReplicaId): QuorliteError {
+  /**
+   * Cancels a transfer that timed out, if that is still possible and no other request waits for it.
+   */
+  #transferTimedOut(target: ReplicaId): QuorliteError {
     const isWithdrawn =
       this.#transfers.size === 1 &&
       this.#node.replica.withRaft((raft) => raft.withdrawTransfer(target));
@@ -246,7 +252,7 @@ export class Admin {
       : new QuorliteError('TIMEOUT', 'the leadership transfer timed out', { outcome: 'unknown' });
   }
 
-  /** Answers everything: the node stops. */
+  /** Fails all pending and future requests. */
   stop(error: QuorliteError): void {
     this.#stopped = error;
     this.#onLeaderChange = [];
@@ -254,7 +260,6 @@ export class Admin {
     for (const finish of [...this.#open]) finish(error);
   }
 
-  /** A leader is known (again). */
   leaderKnown(leader: ReplicaId): void {
     const waiting = this.#onLeaderChange;
     this.#onLeaderChange = [];
@@ -263,8 +268,9 @@ export class Admin {
 }
 
 /**
- * Whether a node sees what it was asked for: the leader knows first, and an answer that shows the cluster as it was would
- * look like a failure. `term` is that of the moment when it was asked.
+ * Whether the requested change is visible in this node's status. The leader knows first, and a
+ * response with the old status would look like a failure. `term` is the term when the request
+ * arrived.
  */
 function isInForce(request: AdminRequest, status: ClusterStatus, term: number): boolean {
   if (request.op === 'transfer') {
@@ -281,14 +287,14 @@ function noLeader(): QuorliteError {
   return new QuorliteError('NO_QUORUM', 'timed out waiting for a leader');
 }
 
-/** Whether the next leader may do it. */
-function isPassing(error: QuorliteError | null): boolean {
+/** Whether the request may succeed on the next leader. */
+function isLeaderChange(error: QuorliteError | null): boolean {
   return error?.code === 'NOT_LEADER' || error?.code === 'LEADER_CHANGED';
 }
 
 /**
- * Answers for the attempts after one in doubt: it may have removed the member that the next one does not find, and
- * whatever comes of the next one, nobody knows that nothing was done.
+ * Wraps `done` for the retries after an attempt with an unknown outcome. That attempt may have
+ * removed the member that a retry does not find, and no later failure can claim `not-applied`.
  */
 function inDoubt(request: AdminRequest, done: Done): Done {
   return (error) => {

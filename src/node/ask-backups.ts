@@ -1,9 +1,9 @@
-/** What a node without backups answers when it is asked about them. */
+/** Passes backup requests to a node. */
 import { QuorliteError } from '../wire/error.ts';
 import type { BackupRequest } from './backup-contract.ts';
 import type { Callback, NodeService } from './contract.ts';
 
-/** Hands a request to the node's backups. Throws `NOT_SUPPORTED` where there are none. */
+/** Throws `NOT_SUPPORTED` if the node has no backup configured. */
 export function askBackups<T>(
   { backups }: NodeService,
   request: BackupRequest,

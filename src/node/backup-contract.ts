@@ -1,4 +1,7 @@
-/** What a node, its API and its clients know of backups; `src/backup` is loaded only where they are configured. */
+/**
+ * The backup types shared by nodes, APIs and clients. `src/backup` itself is loaded only if backups
+ * are configured.
+ */
 import type { LogIndex } from '../wire/entry.ts';
 import type { RestoreRequest, VerifyRequest } from './restore-contract.ts';
 
@@ -52,35 +55,41 @@ export interface BackupEntry {
   readonly keys: readonly string[];
 }
 
-/** What is asked about backups, as JSON; any node hands it to the leader, but restores and verifies itself. */
+/**
+ * A backup request, as JSON. Any node forwards it to the leader, except `restore` and `verify`,
+ * which it runs itself.
+ */
 export type BackupRequest =
   | { readonly op: 'create' | 'flush' | 'list' }
   | {
       readonly op: 'read';
       readonly name: string;
-      /** Of the page before. */
+      /** The cursor from the previous page. */
       readonly cursor?: string | undefined;
     }
   | ({ readonly op: 'restore' } & RestoreRequest)
   | ({ readonly op: 'verify' } & VerifyRequest)
   | { readonly op: 'close'; readonly cursor: string };
 
-/** The answer to `read`. */
+/** The response to `read`. */
 export interface ArchivePage {
   readonly base64: string;
-  /** Null behind the last one. */
+  /** Null on the last page. */
   readonly cursor: string | null;
 }
 
 /** The backups of one node. */
 export interface BackupPart {
-  /** A restore or a verification is under way here. */
+  /** Whether this node is running a restore or verification. */
   readonly isReplaying: boolean;
   status(): BackupStatus;
   /** Metrics by name. */
   numbers(): { readonly [name: string]: number };
-  /** `isForwarded`: it comes from another node, and goes no further. Rejects with `QuorliteError`. */
+  /**
+   * A request with `isForwarded` came from another node and is not forwarded again. Rejects with
+   * `QuorliteError`.
+   */
   ask(request: BackupRequest, timeoutMs: number, isForwarded?: boolean): Promise<unknown>;
-  /** The node is about to stop: ships what is left, for a bounded time. */
+  /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

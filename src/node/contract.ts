@@ -1,6 +1,6 @@
 /**
- * What a running node offers to the API and to clients, embedded or remote. Everything completes by callback; promises
- * begin at the client.
+ * The interface of a running node, used by the APIs and by embedded and remote clients. All
+ * operations complete by callback; promises are used only from the client outwards.
  */
 
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
@@ -29,78 +29,94 @@ import type { Watchers } from './watchers.ts';
  */
 export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
 
-/** A write. Without `session` and `key` it takes a sequence of the node's own session. */
+/** Without `session` and `key`, the write is deduplicated by the node's own session. */
 export interface WriteRequest {
   /** The operation, encoded, or a function that encodes it (it may throw `BAD_REQUEST`). */
   readonly operation: Uint8Array | ((out: ByteWriter) => void);
-  /** The first byte that such a function writes, where it is an operation of a module or a step of a transaction. */
+  /**
+   * The operation code that such a function writes. Required for module operations and transaction
+   * steps.
+   */
   readonly code?: number | undefined;
-  /** The client's own session (opened before with `openSession`). */
+  /** The client's session, which must have been opened with `openSession`. */
   readonly session?:
     | { readonly id: number; readonly sequence: number; readonly acknowledged: number }
     | undefined;
   readonly key?: IdempotencyKey | undefined;
   /** The caller's span, as a W3C `traceparent`. */
   readonly trace?: string | undefined;
-  /** Its token, and the tables that it may touch (`wire/scope.ts`). */
+  /** The caller's token and the tables that it may access (`wire/scope.ts`). */
   readonly scope?: string | undefined;
-  /** How long to wait for an answer; afterwards `TIMEOUT` with an honest outcome. */
+  /**
+   * After this long the write fails with `TIMEOUT`, whose outcome says whether it may still take
+   * effect.
+   */
   readonly timeoutMs: number;
 }
 
-/** Who asks for reads, such as a connection: the same object for all that it asks. */
+/** Identifies the source of reads, such as a connection. It is compared by identity. */
 export interface ReadClient {
-  /** Bytes of answers that it has not taken yet. */
+  /** Bytes of responses that the client has not consumed yet. */
   readonly bufferedBytes: number;
 }
 
-/** How fresh an answer must be, and how long to wait for that. */
+/** The required consistency of a read, and how long to wait for it. */
 export interface FreshRequest {
   readonly consistency: Consistency;
-  /** Not before this index is applied here (with `session`: the floor). */
+  /** The read waits until this index is applied locally. */
   readonly minIndex?: LogIndex | undefined;
-  /** The history (cluster id) that `minIndex` belongs to; another one is `CLUSTER_MISMATCH`. */
+  /**
+   * The id of the cluster that `minIndex` belongs to. Another cluster fails with
+   * `CLUSTER_MISMATCH`.
+   */
   readonly history?: string | undefined;
   readonly timeoutMs: number;
 }
 
-/** A read. */
 export interface QueryRequest extends FreshRequest {
   /** The statement, or the name of a module's operation. */
   readonly sql: string;
   readonly params?: Params<SqlInput> | undefined;
-  /** It is an operation of a module. */
+  /** `sql` names a module operation. */
   readonly call?: boolean | undefined;
-  /** The tables that it reads are wanted, too. */
+  /** The caller also needs the tables that the query reads. */
   readonly tables?: boolean | undefined;
-  /** As of a write. */
+  /** See `WriteRequest.trace`. */
   readonly trace?: string | undefined;
   /** Defaults from the node's limits; `Infinity` for streams. */
   readonly maxRows?: number | undefined;
   readonly maxBytes?: number | undefined;
-  /** The tables that it may touch (`wire/scope.ts`), and less engine time than the node's limit. */
+  /**
+   * The tables that the query may access (`wire/scope.ts`). `deadlineMs` lowers the node's limit on
+   * engine time.
+   */
   readonly scope?: string | undefined;
   readonly deadlineMs?: number | undefined;
-  /** Clients share a node evenly, whatever each of them asks for at once. */
+  /** Clients get equal shares of the node, however many reads each sends. */
   readonly client?: ReadClient | undefined;
 }
 
-/** What a read gave. */
 export interface QueryResult {
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly SqlValue[])[];
   readonly index: LogIndex;
-  /** How far behind the leader the rows may be, milliseconds; null when unknown. */
+  /** Upper bound of the rows' lag behind the leader; null if unknown. */
   readonly lagMs: number | null;
-  /** Where they were wanted, and `tablesRead` cannot tell: another node has answered, whose schema may be newer. */
+  /**
+   * Set if they were requested and another node ran the query. Its schema may be newer than the one
+   * `tablesRead` uses.
+   */
   readonly tables?: readonly string[] | undefined;
 }
 
-/** Rows as they come. `next` is called again only after the callback. */
+/** A stream of rows. `next` must not be called again before its callback. */
 export interface QueryStream {
   readonly columns: readonly Column[];
   readonly index: LogIndex;
-  /** At most `maxRows` rows; `done` true at the end (the stream is closed then, also after an error). */
+  /**
+   * Returns up to `maxRows` rows. `done` is true at the end or after an error, and the stream is
+   * then closed.
+   */
   next(
     maxRows: number,
     callback: (error: QuorliteError | null, rows: SqlValue[][], done: boolean) => void,
@@ -187,10 +203,10 @@ export interface ClusterStatus {
   readonly backup?: BackupStatus | undefined;
 }
 
-/** The part of the status that every answer carries. */
+/** The part of the status that is included in every response. */
 export interface ClusterSummary {
   readonly clusterId: string;
-  /** Number of the leader, null when unknown. */
+  /** The leader's node id, or null if unknown. */
   readonly leader: number | null;
 }
 
@@ -209,23 +225,26 @@ export type AdminRequest =
   | { readonly op: 'promote'; readonly id: number }
   | { readonly op: 'transfer'; readonly to?: number | undefined };
 
-/** Which entries of the log are asked for. */
+/** Selects a range of the log. */
 export interface LogRequest {
-  /** Index of the first one, or of the first that is still kept; absent: the newest `limit` entries. */
+  /**
+   * The first index, raised to the oldest retained one. By default, the newest `limit` entries are
+   * returned.
+   */
   readonly from?: LogIndex | undefined;
-  /** Most entries in the answer, which is cut sooner when they are large. */
+  /** Maximum number of entries. Fewer are returned if they are large. */
   readonly limit: number;
 }
 
-/** One command of an entry, read. */
+/** A decoded command of a log entry. */
 export interface LogCommand {
-  /** Who sent it: a client with a session, a request with an idempotency key, or a node. */
+  /** Its origin: a client session, a request with an idempotency key, or a node. */
   readonly from: 'session' | 'key' | 'node';
-  /** Null when its bytes make no sense: every replica refused it. */
+  /** Null if it cannot be decoded, in which case every replica rejected it. */
   readonly operation: DecodedOperation | null;
 }
 
-/** One entry of the log, read. */
+/** A decoded log entry. */
 export interface LogEntry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -233,21 +252,21 @@ export interface LogEntry {
   /** Size of the whole record. */
   readonly bytes: number;
   readonly slow: boolean;
-  /** What SQL saw as the time, milliseconds since 1970; null for entries without commands. */
+  /** The time that SQL saw, in Unix milliseconds; null for entries without commands. */
   readonly wallMs: number | null;
-  /** How many commands there are; `commands` holds the first of them. */
+  /** The total number of commands. `commands` may hold only the first ones. */
   readonly commandCount: number;
   readonly commands: readonly LogCommand[];
   readonly membership: MembershipEntry | null;
-  /** The feature level that it raises the cluster to; absent for entries of other kinds. */
+  /** The new feature level, for entries of kind `level`. */
   readonly level?: number | undefined;
 }
 
-/** A part of a node's log. */
+/** A range of a node's log. */
 export interface LogPage {
   /** Ascending. */
   readonly entries: readonly LogEntry[];
-  /** First index that is still kept, and the last one; `last` is one less than `first` when the log is empty. */
+  /** The first retained index. `last` is `first - 1` if the log is empty. */
   readonly first: LogIndex;
   readonly last: LogIndex;
   /** Highest index known to be committed. */
@@ -278,7 +297,7 @@ export type OnApplied = (
 /** Called once. */
 export type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 
-/** The state of a member, and who tells of its changes. */
+/** A member's state machine, and the watchers that are notified when it changes. */
 export interface MemberState {
   readonly replica: { readonly stateMachine: StateMachine };
   readonly watchers: Watchers;
@@ -289,27 +308,30 @@ export interface NodeService {
   readonly id: number;
   readonly url: string;
   readonly replica: ReplicaId;
-  /** Of a member: its gate looks up tokens there. */
+  /** Present on members. Access control looks up tokens in it. */
   readonly inside?: MemberState | undefined;
-  /** Absent: none are configured. */
+  /** Absent if no backup is configured. */
   readonly backups?: BackupPart | undefined;
   /**
-   * Monotonic milliseconds, cheap enough for every call: those of one turn of the loop may share a reading. Absent: ask
-   * a clock.
+   * Monotonic milliseconds, cheap enough to call per request, because calls in one loop iteration
+   * may share a reading.
    */
   now?(): number;
-  /** Runs a write; returns a function that gives up waiting (the write may still happen). */
+  /** Runs a write. Returns a function that aborts the wait; the write may still take effect. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void;
-  /** Runs a read to its end; `stale` reads that fit one slice call back before this returns. */
+  /**
+   * Runs a read. A `stale` read that fits into one slice calls back synchronously. Returns a cancel
+   * function.
+   */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void;
   /**
-   * Calls back when what this node shows is as fresh as was asked for, or with the reason why it cannot be: for what is read
-   * here without SQL. Returns how to give up.
+   * Waits until the local state has the requested consistency, for reads that bypass SQL. Returns a
+   * cancel function.
    */
   whenFresh(request: FreshRequest, done: (error: QuorliteError | null) => void): () => void;
   /**
-   * What a `stale` read finds below a key of a cache, at once; null for nothing, undefined when `query` has to be asked. Throws
-   * `BAD_REQUEST`.
+   * A synchronous `stale` read of one cache key. Returns null for a miss, and undefined if the
+   * caller must use `query`. Throws `BAD_REQUEST`.
    */
   peek?(cache: string, key: string, isVolatile: boolean): string | Uint8Array | null | undefined;
   /** Opens a stream of rows. */
@@ -317,55 +339,60 @@ export interface NodeService {
   /** Waits until a leader is known and this node can serve. */
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void;
   status(): ClusterStatus;
-  /** The same as in `status()`, at no cost: the API asks once per request. Absent: `status()` is asked. */
+  /**
+   * A cheap subset of `status()`, which the API reads for every request. If absent, use `status()`.
+   */
   summary?(): ClusterSummary;
   /**
-   * The cluster as its leader sees it, who knows how far the others are. Null when it cannot be asked: no leader is
-   * known, or it does not answer within `timeoutMs`. Absent: only the own view is there.
+   * The leader's status, which includes the progress of all members. Null if no leader is known or
+   * it does not respond within `timeoutMs`.
    */
   leaderStatus?(timeoutMs: number, done: (status: ClusterStatus | null) => void): void;
-  /** A part of this node's log, for people who look into it. Absent: it cannot be looked into. */
+  /** Lists log entries for operators. */
   log?(request: LogRequest): LogPage;
-  /** What observers are fed from; the same object each time. Absent: this node feeds nobody. */
+  /** The source for replicating to observers. Always returns the same object. */
   feed?(): FeedSource;
   settings(): { readonly [name: string]: number };
-  /** Answers within `timeoutMs`, at the latest with `TIMEOUT`: what was begun may still be finished. */
+  /** Completes within `timeoutMs`. After a `TIMEOUT` the change may still take effect. */
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void;
-  /**
-   * Takes a checkpoint now; answers its index. After `timeoutMs`, when it is given, the answer is `TIMEOUT`: the
-   * checkpoint may still be finished.
-   */
+  /** Takes a checkpoint now. After a `TIMEOUT` the checkpoint may still complete. */
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>, timeoutMs?: number): void;
-  /** The database as a plain SQLite file, chunk by chunk; null at the end. `tables`: all that will be taken of it. */
+  /**
+   * Opens the database as a SQLite file, to be read in chunks. `tables` names all tables that the
+   * caller will use.
+   */
   openExport(tables?: readonly string[]): DatabaseExport;
-  /** What is asked of the schema about failed statements; absent: their errors alone tell. */
+  /** The schema, for explaining failed statements. */
   schema?(): SchemaSource | undefined;
-  /** Tables that a read touches, lower-case, for guarded transactions. */
+  /** The tables that a read accesses, in lower case, for guarded transactions. */
   tablesRead(sql: string): readonly string[];
   databaseHash(): { readonly index: LogIndex; readonly hash: string };
   live(): Health;
   readiness(): Health;
-  /** All metrics by name: numbers, in the units that the names say. */
   metrics(): readonly Metric[];
   /**
-   * Calls back once when the node has stopped by itself (a failed disk, a broken invariant), at once when it has
-   * already. Returns a function that withdraws it. Absent: `live()` says so.
+   * Calls `run` once when the node stops because of a failed disk or a broken invariant, or
+   * immediately if it already has. Returns a cancel function. If absent, poll `live()`.
    */
   whenFailed?(run: (error: QuorliteError) => void): () => void;
   /**
-   * Calls `listener` after more was applied here, at most once for all that came within a moment; a `stale` read shows it.
-   * With `tables`, lower-case, only when one of them may have changed. Returns a function that withdraws it.
+   * Calls `listener` after entries were applied, once per short interval; a `stale` read then sees
+   * them. With `tables` (lower case), only if one of them may have changed. Returns a function that
+   * removes the listener.
    */
   onApplied(
     listener: (change: AppliedChange) => void,
     tables: readonly string[] | null,
   ): () => void;
   /**
-   * Lets another node lead, when this one does and somebody can; everything is served meanwhile, and afterwards. Absent: this
-   * node never leads.
+   * Transfers leadership, if this node leads and has a successor. The node keeps serving. Absent if
+   * it can never lead.
    */
   handOver?(done: () => void): void;
-  /** Hands leadership over, drains, flushes and stops. Whoever asks again hears how it ended. */
+  /**
+   * Transfers leadership, drains requests, flushes the log and stops. Repeated calls get the same
+   * result.
+   */
   shutdown(done: (error: Error | null) => void): void;
 }
 

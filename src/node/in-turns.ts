@@ -1,9 +1,12 @@
-/** Goes on with long work in later turns of the loop, such as encoding a large write, so that others have theirs. */
+/** Runs long work, such as encoding a large write, in time slices that yield to the event loop. */
 import type { Platform } from '../platform/contract.ts';
 import { Pace, type Sliced } from '../state-machine/pace.ts';
 import type { Steps } from '../wire/long-result.ts';
 
-/** Takes the steps of `work`, the first ones now and the others in later turns; `done` hears what came of it, or what it threw. */
+/**
+ * The first slice runs synchronously. `done` receives the value that `work` returns, or the error
+ * that it throws.
+ */
 export function inTurns<T>(
   { clock, timers }: Pick<Platform, 'clock' | 'timers'>,
   work: Steps<T>,

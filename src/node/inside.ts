@@ -1,4 +1,7 @@
-/** A running node, as each of its parts sees it. Parts that need others say which. */
+/**
+ * The view of a running node that all its components share. `Node` implements it; the interface
+ * avoids import cycles.
+ */
 import type { Identity } from '../storage/contract.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import type { BackupPart } from './backup-contract.ts';
@@ -15,7 +18,6 @@ import type { Timing } from './replica/timing.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { Watchers } from './watchers.ts';
 
-/** What all parts of a node share. */
 export interface NodeInside {
   readonly options: PartOptions;
   readonly timing: Timing;
@@ -28,39 +30,38 @@ export interface NodeInside {
   readonly requests: PeerRequests;
   readonly memory: NodeMemory;
   readonly identity: Identity;
-  /** Null until somebody uses volatile caches. */
+  /** Null until volatile caches are first used. */
   volatile: VolatilePart | null;
-  /** Undefined where none are configured. */
+  /** Undefined if no backup is configured. */
   readonly backups: BackupPart | undefined;
-  /** Told whenever role, leader or membership change, and of what is applied. */
+  /** Notified when the role, leader or membership changes, and after each applied entry. */
   readonly watchers: Watchers;
   /** True while the storage holds no membership entry. */
   readonly pristine: boolean;
-  /** True while this replica recovers from a lost boot (relaxed modes). */
+  /** True while this replica may have lost unsynced writes in a crash (relaxed sync modes). */
   readonly recovering: boolean;
-  /** The cluster that this node asked to join; 0 before. */
+  /** The cluster that this node asked to join, or 0. */
   joinedCluster: number;
   /** Set when this node was removed from the cluster. */
   readonly removedAt: LogIndex | null;
   /** Why the node stopped, or null. */
   readonly failure: Error | null;
   shuttingDown: boolean;
-  /** Until when it waits for a successor, since it was first told to hand over. */
+  /** Deadline for a leadership transfer, set by the first `handOver`. */
   staysUntil?: number;
-  /** Elections that this node stood in. */
+  /** Number of elections in which this node was a candidate. */
   readonly elections: number;
-  /** Milliseconds of the monotonic clock. */
+  /** Monotonic milliseconds. */
   now(): number;
   /** Upper bound of this node's lag behind the leader; null if unknown. */
   lagMs(): number | null;
   /** Time since a quorum last confirmed this node as leader; null if it does not lead, or has no confirmation. */
   leaderLagMs(): number | null;
-  /** The cluster as this node sees it. */
   status(): ClusterStatus;
-  /** What the node waits for, in a sentence; '' when it serves. */
+  /** Why the node is not ready, or ''. */
   waiting(): string;
-  /** This replica does not recover any more (relaxed modes): stored, synced, and told to everybody. */
+  /** Ends `recovering`: stores that durably, and announces it to peers. */
   recovered(): void;
-  /** Ends the loop, the clocks and the connections; the log is closed by the caller. */
+  /** Stops the loop, timers and connections. The caller closes the log. */
   halt(): void;
 }

@@ -1,15 +1,14 @@
-/** What a node is opened with. */
+/** The options of `openNode`. */
 
 import type { BackupPart } from './backup-contract.ts';
 import type { PartOptions } from './part-options.ts';
 import type { NodeParts } from './parts.ts';
 
-/** Begins the backups of a node that has applied nothing yet since its start. */
+/** Starts the backups of a node, before it has applied any entry. */
 export type OpenBackups = (node: NodeParts) => BackupPart;
 
-/** What a node is opened with. */
 export interface NodeOptions extends PartOptions {
   readonly openBackups?: OpenBackups | undefined;
-  /** Called again and again while the node leads; absent where the runtime sends none. */
+  /** Called periodically while the node leads. Absent if the runtime does not send webhooks. */
   readonly sendWebhooks?: ((node: NodeParts) => void) | undefined;
 }

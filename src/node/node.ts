@@ -1,4 +1,7 @@
-/** Joins the parts of a running node, and says how often membership and checkpoints are looked after. */
+/**
+ * A running node: creates its components, routes transport and replica events to them, and runs
+ * periodic maintenance.
+ */
 
 import type { SoftState } from '../raft/contract.ts';
 import type { Identity } from '../storage/contract.ts';
@@ -44,10 +47,12 @@ import type { VolatilePart } from './volatile/contract.ts';
 import { Watchers } from './watchers.ts';
 import { NodeSession } from './writes/node-session.ts';
 
-/** How often membership, joining and checkpoints are looked after. */
-const LOOK_MS = 500;
+/** Interval of maintenance: joining, membership changes, feature levels and checkpoints. */
+const MAINTENANCE_MS = 500;
 
-/** The running node's insides; `NodeService` is built over it. */
+/**
+ * Callers use it through `NodeService` (`service.ts`). `NodeInside` documents its public fields.
+ */
 export class Node implements NodeParts {
   readonly options: NodeOptions;
   readonly timing: Timing;
@@ -69,23 +74,18 @@ export class Node implements NodeParts {
   readonly watchers: Watchers = new Watchers();
   /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
   readonly stopWatchers: Watchers = new Watchers();
-  /** True while the storage holds no membership entry. */
   pristine: boolean;
-  /** Set when this node was removed from the cluster. */
   removedAt: LogIndex | null = null;
-  /** Why the node stopped, or null. */
   failure: Error | null = null;
   shuttingDown = false;
   staysUntil?: number;
   elections = 0;
-  /** True while this replica recovers from a lost boot (relaxed modes). */
   recovering: boolean;
-  /** The cluster that this node asked to join; 0 before. */
   joinedCluster = 0;
   readonly #ticker: Ticker;
   readonly joining: Joining;
-  #lookedAt = Number.NEGATIVE_INFINITY;
-  /** Why a connection was refused while there was no leader; '' when none was. */
+  #maintainedAt = Number.NEGATIVE_INFINITY;
+  /** Why a connection was refused while there was no leader, or ''. */
   #refusal = '';
   #leader = 0;
   #stopError: QuorliteError | null = null;
@@ -134,7 +134,6 @@ export class Node implements NodeParts {
     return this.options.platform.clock.monotonicMs();
   }
 
-  /** The cluster as this node sees it. */
   status(): ClusterStatus {
     return clusterStatus(this);
   }
@@ -170,12 +169,12 @@ export class Node implements NodeParts {
     return this.#membership;
   }
 
-  /** A node without address and peers has no member to look after until somebody asks for a change. */
+  /** A node without an address or peers has no membership work until a change is requested. */
   #stepMembership(): void {
     if (this.#membership || this.company || this.options.url !== '') this.membership.step();
   }
 
-  /** Connects, ticks, and founds at once when it is the only configured voter. */
+  /** Starts the transport and the ticker. A sole configured voter bootstraps immediately. */
   start(): void {
     const { transport, logger, node } = this.options;
     logger.info('node starts', {
@@ -198,22 +197,21 @@ export class Node implements NodeParts {
       },
     });
     this.#updatePeers();
-    // Nobody waits for what the first look would find, but the first read waits for the look.
-    if (this.options.mostlyReads && !this.recovering) this.#lookedAt = this.now();
+    // Skip the first maintenance run. It is not urgent, and would delay the first read.
+    if (this.options.mostlyReads && !this.recovering) this.#maintainedAt = this.now();
     this.#ticker.start();
     if (this.pristine) this.joining.step();
     else this.#campaignAlone();
     this.replica.wake();
   }
 
-  /** The only voter has nobody to wait for. */
+  /** A sole voter need not wait for an election timeout. */
   #campaignAlone(): void {
     const { raft } = this.replica;
     if (onlyVoter(raft.membership) !== this.self || raft.leader !== 0) return;
     this.options.platform.timers.soon(() => this.replica.withRaft((core) => core.campaign()));
   }
 
-  /** What the node waits for, in a sentence; '' when it serves. */
   waiting(): string {
     return waitsFor(this, this.#refusal);
   }
@@ -241,18 +239,20 @@ export class Node implements NodeParts {
     this.replica.wake();
   }
 
-  /** A peer said hello: who waited for it is looked after at the next tick. */
+  /**
+   * A peer sent a hello. Maintenance runs on the next tick, since it may be waiting for this peer.
+   */
   #changed({ hello }: Peer): void {
     this.invitations.answered(hello);
     this.lostMajority.met(hello);
-    this.#lookedAt = Number.NEGATIVE_INFINITY;
+    this.#maintainedAt = Number.NEGATIVE_INFINITY;
   }
 
   #down(peer: Peer, reason: string, clean: boolean): void {
     if (!this.peers.down(peer)) return;
     const { replica, node } = peer.hello;
     this.options.logger.info('peer disconnected', { peer: node, reason });
-    // Exactly: what it had acknowledged is what it must still have when it comes back.
+    // Record exactly what the peer acknowledged, which it must still have when it returns.
     this.memory.noteProgress();
     this.requests.lost(replica);
     this.company?.sender.lost(replica);
@@ -263,7 +263,8 @@ export class Node implements NodeParts {
     this.replica.withRaft((raft) => raft.unreachable(replica));
     if (!wasLeader) return;
     this.replica.proposals.leaderChanged();
-    // A connection that a newer one replaces says nothing about its peer, nor does the silence of one that is busy.
+    // The leader is not considered lost if its connection was replaced, or timed out during a slow
+    // command.
     const busy = reason === SILENT && this.replica.awaitsSlow;
     if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === STOPS);
   }
@@ -350,7 +351,7 @@ export class Node implements NodeParts {
     this.watchers.changed();
   }
 
-  /** Nobody is left to recover from. */
+  /** Gives up waiting for recovery if no quorum of intact replicas exists. */
   #recoverAlone(): void {
     if (!this.lostMajority.inVain()) return;
     this.options.logger.warn(
@@ -362,12 +363,12 @@ export class Node implements NodeParts {
     this.#campaignAlone();
   }
 
-  /** This replica counts again: its boot is stored first, synced. */
-  recovered(patience = 0): void {
+  /** The identity is saved before the replica counts towards quorums again. */
+  recovered(delayTicks = 0): void {
     this.recovering = false;
     const { storage, platform } = this.options;
     this.memory.save({ ...this.identity, ...wholeBoot(storage, platform) });
-    this.replica.withRaft((raft) => raft.recovered(patience));
+    this.replica.withRaft((raft) => raft.recovered(delayTicks));
     this.options.transport.refreshHello();
   }
 
@@ -383,7 +384,7 @@ export class Node implements NodeParts {
     if (this.replica.stopped) return;
     const { failure } = this.replica.stateMachine;
     if (failure) {
-      // A read may have met it: nothing that is applied can be relied on to do so soon.
+      // A read may have hit the failure, and there may be no write that would report it soon.
       this.replica.fail(failure);
       return;
     }
@@ -395,13 +396,13 @@ export class Node implements NodeParts {
     this.invitations.expire();
     expireWhenDue(this);
     const now = this.now();
-    if (now - this.#lookedAt >= LOOK_MS) {
-      this.#lookedAt = now;
-      this.#lookAfter();
+    if (now - this.#maintainedAt >= MAINTENANCE_MS) {
+      this.#maintainedAt = now;
+      this.#maintain();
     }
   }
 
-  #lookAfter(): void {
+  #maintain(): void {
     const { raft } = this.replica;
     this.joining.step();
     if (this.sleepers.look()) this.#updatePeers();
@@ -415,7 +416,6 @@ export class Node implements NodeParts {
     if (!this.pristine) this.checkpointer.consider();
   }
 
-  /** Ends the loop, the clocks and the connections; the log is closed by the caller. */
   halt(): void {
     const { stopped } = this.replica;
     const error = new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
@@ -424,7 +424,7 @@ export class Node implements NodeParts {
     if (!stopped) this.memory.savePeers();
   }
 
-  /** Ends the clocks and the connections; whoever waits for something is answered. */
+  /** Stops timers and connections, and fails all pending requests. */
   #stopParts(error: QuorliteError): void {
     this.#stopError = error;
     this.#ticker.stop();

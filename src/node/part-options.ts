@@ -1,4 +1,7 @@
-/** What the parts of a node are made with: its place in the cluster, its runtime, engine, storage and transport. */
+/**
+ * The options that all components of a node share: its cluster configuration, runtime, engine,
+ * storage and transport.
+ */
 
 import type { Engine } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
@@ -10,17 +13,18 @@ import type { OpenThreads } from './reads/thread-pool.ts';
 import type { NodeStorage } from './recovery/recover.ts';
 import type { OpenApplyThread } from './replica/apply-thread.ts';
 
-/** What a node is opened with. */
 export interface PartOptions {
   readonly node: number;
-  /** The URL under which others reach this node. */
+  /** The URL at which peers reach this node. */
   readonly url: string;
-  /** Configured members: number → URL, this node included. */
+  /** URLs of the configured members by node id, including this node. */
   readonly nodes: ReadonlyMap<number, string>;
   readonly role: 'voter' | 'learner';
   readonly expectExisting: boolean;
   readonly foundWith: readonly number[] | null;
-  /** The feature level that this node's cluster shall not go beyond; absent: the newest that it can apply. */
+  /**
+   * The highest feature level that the cluster may rise to. Defaults to the newest supported one.
+   */
   readonly featureLevel?: number | undefined;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -30,18 +34,23 @@ export interface PartOptions {
   readonly logger: Logger;
   readonly monitor?: Probes | undefined;
   readonly engine: Engine;
-  /** Bytes of memory that this runtime can give to the engine for one transaction; absent: any number. */
+  /** Memory that this runtime can give the engine for one transaction. Unlimited by default. */
   readonly engineBytes?: number | undefined;
-  /** Pages that its memory has no room for go to a disk: the database may be large. Absent: it fits into memory. */
+  /** Pages can spill to disk, so the database may be larger than memory. */
   readonly large?: boolean | undefined;
-  /** A learner that sleeps when it is shut down: it is left alone for so long, milliseconds (`sleepers.ts`). */
+  /**
+   * Set for a learner that hibernates when it shuts down: the leader does not wake it for this long
+   * (`hibernation.ts`).
+   */
   readonly wakeMs?: number | undefined;
-  /** Starts are many and most of them only read: what the first write needs is made with that, not ahead of it. */
+  /**
+   * For nodes that start often and mostly read: defers the setup for writes until the first write.
+   */
   readonly mostlyReads?: boolean | undefined;
   readonly storage: NodeStorage;
   readonly transport: Transport;
-  /** Threads for long reads; absent where the runtime has none. */
+  /** Threads for long reads, if the runtime has any. */
   readonly openThreads?: OpenThreads | undefined;
-  /** Threads for what takes long to apply; absent where the runtime has none. */
+  /** Threads for applying long entries, if the runtime has any. */
   readonly openApplyThread?: OpenApplyThread | undefined;
 }

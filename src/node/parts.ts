@@ -1,4 +1,7 @@
-/** A running node with all of its parts, as those see it that deal with most of them. `Node` is the one implementation. */
+/**
+ * The view of a running node with all its components. `Node` implements it; the interface avoids
+ * import cycles.
+ */
 import type { Admin } from './admin.ts';
 import type { FeatureLevels } from './members/feature-levels.ts';
 import type { Joining } from './members/joining.ts';
@@ -10,7 +13,6 @@ import type { ConnectedNode } from './snapshots/exchange.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
-/** See the file's comment. */
 export interface NodeParts extends ConnectedNode {
   readonly session: NodeSession;
   readonly lostMajority: LostMajority;

@@ -1,4 +1,4 @@
-/** What is asked of a restore or a verification, and what they answer. */
+/** The requests and results of restoring and verifying backups. */
 import type { LogIndex } from '../wire/entry.ts';
 
 /** Selects a point in the backups. The default is the latest point. */

@@ -1,4 +1,7 @@
-/** What the API and clients call on a node, and what is refused while it stops or after it was removed. */
+/**
+ * The `NodeService` of a cluster member: the entry point of every request. It passes writes to
+ * `writes/proposals.ts` and reads to `reads/read-gate.ts`.
+ */
 
 import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { DurableCaches } from '../modules/cache/state.ts';
@@ -48,7 +51,7 @@ export function openNode(options: NodeOptions): NodeService {
   return openInspectedNode(options).service;
 }
 
-/** The same, with a view of the insides: for whoever shows or checks what a node does. */
+/** Like `openNode`, but also exposes the node's internals, for the simulator and the demo. */
 export function openInspectedNode(options: NodeOptions): {
   readonly service: NodeService;
   readonly inside: NodeInside;
@@ -61,14 +64,14 @@ export function openInspectedNode(options: NodeOptions): {
 
 class Service implements NodeService {
   readonly #node: Node;
-  /** Every answer over HTTP names the cluster, and 53 bits are slow to spell. */
+  /** Cached because every HTTP response includes the cluster id, and formatting 53 bits is slow. */
   #cluster = { id: 0, text: '' };
-  /** Whoever waits for the end of a shutdown. */
+  /** Callbacks that wait for the shutdown. */
   readonly #ending: ((error: Error | null) => void)[] = [];
-  /** How the shutdown ended; undefined before. */
+  /** The result of the shutdown; undefined until it completes. */
   #ended: Error | null | undefined;
   readonly #applied: AppliedListeners;
-  /** Made when somebody reads what a module has. */
+  /** Created by the first module read. */
   #moduleReads: ModuleReads | null = null;
   /** Created by the first read of a durable cache. */
   #touches: CacheTouches | null = null;
@@ -155,7 +158,7 @@ class Service implements NodeService {
   #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const { timeoutMs } = given;
     const deadline = this.now() + timeoutMs;
-    // The bytes of a frame are used again.
+    // Copy the bytes, because the frame's buffer is reused.
     const operation = operationBytes(given.operation).slice();
     let abort: (() => void) | undefined;
     const refuse = (error: QuorliteError): void => {
@@ -236,7 +239,7 @@ class Service implements NodeService {
     return () => {};
   }
 
-  /** A removed node shows what it had, and says no more than that. */
+  /** A removed node serves only stale reads. */
   #refuseRead({ consistency }: FreshRequest): QuorliteError | null {
     if (this.#node.removedAt === null || consistency === 'stale') return null;
     return removed();
@@ -336,7 +339,7 @@ class Service implements NodeService {
     return nodeMetrics(this.#node);
   }
 
-  /** Why the node stopped by itself. */
+  /** The error that stopped the node, if any. */
   get #failure(): QuorliteError | undefined {
     const { failure } = this.#node;
     if (failure === null) return undefined;

@@ -1,21 +1,20 @@
 /**
- * How long a node that stops waits for what is under way, and for its last answers to leave. It hands leadership over,
- * answers what waits, and flushes the log. Well under a second, unless a last checkpoint spares the next start more
- * than it takes, or the last entries are on their way to a backup.
+ * Graceful shutdown: transfers leadership, drains pending requests and flushes the log. It takes
+ * well under a second, unless a final checkpoint is worthwhile or log entries are still being
+ * uploaded to a backup.
  */
 
 import { bestSuccessor } from '../raft/successor.ts';
 import type { NodeParts } from './parts.ts';
 import { numberOf } from './reports/role-log.ts';
 
-/** Between losing leadership and closing, at least: the last answers leave. */
+/** Minimum time between giving up leadership and closing, so that the last responses are sent. */
 const LINGER_MS = 20;
-/** What is under way may take so long to be answered. */
+/** Maximum wait for pending requests. */
 const DRAIN_MS = 300;
-/** How often it is looked whether anything still waits. */
-const LOOK_MS = 5;
+const POLL_MS = 5;
 
-/** Stops a node; `done` is called once, with what went wrong while the log was closed. */
+/** `done` receives any error from closing the log. */
 export function shutdownNode(node: NodeParts, done: (error: Error | null) => void): void {
   node.shuttingDown = true;
   node.watchers.changed();
@@ -23,14 +22,14 @@ export function shutdownNode(node: NodeParts, done: (error: Error | null) => voi
   handOver(node, () => drain(node, () => (node.backups ? node.backups.last(close) : close())));
 }
 
-/** Lets another voter lead, when this node does and somebody can; `next` is called once. */
+/** Transfers leadership, if this node leads and another voter is connected. Calls `next` once. */
 export function handOver(node: NodeParts, next: () => void): void {
   const { platform, logger } = node.options;
-  // Whoever does not take over in time must not keep this node from stopping, however often it is asked to hand over.
+  // One deadline covers all calls, so that a slow successor cannot delay the shutdown repeatedly.
   node.staysUntil ??= platform.clock.monotonicMs() + node.timing.electionMs / 2;
   const until = node.staysUntil;
-  let told = false;
-  const look = (): void => {
+  let isLogged = false;
+  const poll = (): void => {
     const { raft, stopped } = node.replica;
     if (stopped || raft.role !== 'leader' || platform.clock.monotonicMs() >= until) {
       next();
@@ -42,22 +41,23 @@ export function handOver(node: NodeParts, next: () => void): void {
       return;
     }
     const to = bestSuccessor(raft);
-    // Nobody may be heard of yet since the leader last counted who answers; that takes a heartbeat.
+    // There may be no active follower yet, for up to one heartbeat after the leader's last quorum
+    // check.
     const asked = to !== null && node.replica.withRaft((core) => core.transferLeadership(to));
-    if (asked === null && !told) {
-      told = true;
+    if (asked === null && !isLogged) {
+      isLogged = true;
       logger.info('transferring leadership', { peer: numberOf(node, to) });
     }
-    platform.timers.after(LOOK_MS, look);
+    platform.timers.after(POLL_MS, poll);
   };
-  look();
+  poll();
 }
 
-/** Lets what is under way be answered. */
+/** Waits for pending requests to complete. */
 function drain(node: NodeParts, next: () => void): void {
   const { clock, timers } = node.options.platform;
   const from = clock.monotonicMs();
-  const look = (): void => {
+  const poll = (): void => {
     const { proposals, reads, stopped } = node.replica;
     const passed = clock.monotonicMs() - from;
     const idle =
@@ -66,9 +66,9 @@ function drain(node: NodeParts, next: () => void): void {
       !node.volatile?.pending &&
       passed >= LINGER_MS;
     if (idle || stopped || passed >= DRAIN_MS) next();
-    else timers.after(LOOK_MS, look);
+    else timers.after(POLL_MS, poll);
   };
-  look();
+  poll();
 }
 
 function end(node: NodeParts, done: (error: Error | null) => void): void {

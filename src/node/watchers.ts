@@ -1,7 +1,6 @@
-/** Whoever wants to know when a node's state changes, and whoever waits until it is as they need it. */
+/** Change notifications for a node's state, and waiting for a condition on it. */
 import type { Timers } from '../platform/contract.ts';
 
-/** See the file's comment. */
 export class Watchers {
   readonly #all = new Set<() => void>();
 
@@ -11,17 +10,19 @@ export class Watchers {
     return () => void this.#all.delete(run);
   }
 
-  /** Tells everybody. */
   changed(): void {
     if (this.#all.size === 0) return;
     for (const run of [...this.#all]) run();
   }
 
-  /** Calls `done` once, as soon as `look` gives something else than undefined, perhaps at once. Returns how to give up. */
-  until<T>(look: () => T | undefined, done: (found: T) => void): () => void {
+  /**
+   * Calls `done` once, possibly synchronously, when `poll` returns a value other than undefined.
+   * Returns a cancel function.
+   */
+  until<T>(poll: () => T | undefined, done: (found: T) => void): () => void {
     let open = true;
     const check = (): void => {
-      const found = open ? look() : undefined;
+      const found = open ? poll() : undefined;
       if (found === undefined) return;
       leave();
       done(found);
@@ -35,9 +36,9 @@ export class Watchers {
     return leave;
   }
 
-  /** The same for at most `ms`; what `late` gives counts then. */
+  /** Like `until`, but completes with the value of `late` after `ms`. */
   untilLate<T>(
-    look: () => T | undefined,
+    poll: () => T | undefined,
     { timers, ms, late }: { readonly timers: Timers; readonly ms: number; late(): T },
     done: (found: T) => void,
   ): () => void {
@@ -45,7 +46,7 @@ export class Watchers {
       leave();
       done(late());
     });
-    const leave = this.until(look, (found) => {
+    const leave = this.until(poll, (found) => {
       timers.cancel(timer);
       done(found);
     });

@@ -42,8 +42,7 @@ interface Member {
 
 export type OpenThreads = (options: ThreadPoolHost) => ThreadPool;
 
-/**
- * Returns a pool factory for a runtime's threads. Runtimes without threads do not import this
+/** Returns a pool factory for a runtime's threads. Runtimes without threads do not import this
  * module.
  */
 export function threadPoolOver(threads: ReaderThreads | undefined): OpenThreads | undefined {

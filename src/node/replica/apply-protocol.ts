@@ -1,19 +1,19 @@
 /**
- * What a node and its thread that applies entries say to each other. Pages go through shared memory as for threads that read
- * (`wasm/reader-thread/protocol.ts`), and changed ones come back through it.
+ * The messages between a node and its apply thread. Pages travel in both directions through shared
+ * memory, as for reader threads (`wasm/reader-thread/protocol.ts`).
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
 import type { EntryResult, EntryWork } from '../../state-machine/database/entry-work.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 
-/** What such a thread is told: first what it is made of, then an entry at a time. */
+/** First one `load-applier`, then one `apply` at a time. */
 export type ToApplier =
   | {
       readonly op: 'load-applier';
       readonly engine: EngineParts;
       readonly control: SharedArrayBuffer;
       readonly slot: SharedArrayBuffer;
-      /** Where batches of changed pages stand. */
+      /** Holds the batches of changed pages. */
       readonly outbox: SharedArrayBuffer;
     }
   | {
@@ -21,23 +21,24 @@ export type ToApplier =
       /** Never 0. */
       readonly id: number;
       readonly work: EntryWork | ViewWork;
-      /** The newest commit and its pages. */
+      /** The newest commit of the page store. */
       readonly epoch: number;
       readonly pageCount: number;
-      /** Pages that changed since the thread had the last entry; null when none that it has may be used. */
+      /**
+       * Pages that changed since the thread's last entry. Null invalidates all its cached pages.
+       */
       readonly stale: Int32Array | null;
     };
 
-/** What it says. */
 export type FromApplier =
   | { readonly op: 'ready' }
-  /** Sleeps until `count` pages from `first` on are answered, at least the first of them. */
+  /** The thread blocks until at least the first of these pages is served. */
   | { readonly op: 'pages'; readonly first: number; readonly count: number }
-  /** So many changed pages stand in the next batch. */
+  /** The next batch holds this many changed pages. */
   | { readonly op: 'written'; readonly count: number }
   | { readonly op: 'truncated'; readonly pages: number }
-  /** What was written since the entry began is dropped. */
+  /** Discards the pages written since the entry began. */
   | { readonly op: 'aborted' }
   | { readonly op: 'applied'; readonly result: EntryResult | ThreadResult }
-  /** Nothing came of it. */
+  /** The thread could not apply the entry. */
   | { readonly op: 'failed'; readonly reason: string };

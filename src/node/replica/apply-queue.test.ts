@@ -1,4 +1,4 @@
-/** When committed entries are applied, with a clock that the test moves. */
+/** Tests the scheduling of committed entries, with a manual clock. */
 import { beforeEach, expect, test } from 'vitest';
 import { ENTRY_SLOW, EntryKind, makeEntry } from '../../wire/entry.ts';
 import { ApplyQueue } from './apply-queue.ts';
@@ -11,7 +11,7 @@ let applied: number[];
 let due: { at: number; run: () => void }[];
 let queue: ApplyQueue;
 let last: number;
-/** What applying an entry takes. */
+/** Time to apply one entry. */
 let costMs: number;
 
 beforeEach(() => {
@@ -59,7 +59,7 @@ function pass(ms: number): void {
   for (const { run } of ready) run();
 }
 
-test('the first entry after a quiet time is applied at once', () => {
+test('the first entry after an idle period is applied immediately', () => {
   pass(GATHER_MS);
   commit();
   expect(queue.ready()).toBe(true);
@@ -67,7 +67,7 @@ test('the first entry after a quiet time is applied at once', () => {
   expect(applied).toEqual([1, 2]);
 });
 
-test('those close behind it are applied together, without another turn', () => {
+test('entries that follow closely are applied together, from one timer', () => {
   commit();
   expect(queue.run()).toBe(false);
   commit();
@@ -77,12 +77,12 @@ test('those close behind it are applied together, without another turn', () => {
   expect(applied).toEqual([1]);
   pass(1);
   expect(applied).toEqual([1, 2, 3]);
-  // And the next ones are gathered from then on.
+  // The next batching interval starts now.
   commit();
   expect(queue.ready()).toBe(false);
 });
 
-test('nothing is gathered where somebody waits', () => {
+test('entries are not delayed while a reader waits', () => {
   commit();
   expect(queue.ready()).toBe(false);
   isAwaited = true;
@@ -93,21 +93,21 @@ test.each([
   ['a change of the membership', { kind: EntryKind.membership }],
   ['a slow command', { flags: ENTRY_SLOW }],
   ['many bytes', { bytes: 64 * 1024 }],
-])('%s does not wait, nor does what stands before it', (_, entry) => {
+])('%s is applied immediately, with the entries before it', (_, entry) => {
   commit();
   commit(entry);
   queue.run();
   expect(applied).toEqual([1, 2, 3]);
 });
 
-test('many entries do not wait', () => {
+test('a full batch of entries is applied immediately', () => {
   for (let i = 0; i < 63; i++) commit();
   expect(queue.ready()).toBe(false);
   commit();
   expect(queue.ready()).toBe(true);
 });
 
-test('S11: nothing is applied while a snapshot takes the place of the state, and then what is behind it', () => {
+test('S11: applying pauses during a snapshot install, and resumes after the snapshot index', () => {
   isAwaited = true;
   queue.paused = true;
   for (let i = 0; i < 3; i++) commit();
@@ -118,7 +118,7 @@ test('S11: nothing is applied while a snapshot takes the place of the state, and
   expect(applied).toEqual([1, 4]);
 });
 
-test('a rest that is ended leaves no timer, which could keep a process for minutes', () => {
+test('ending the throttle cancels its timer, which could keep the process alive for minutes', () => {
   isAwaited = true;
   costMs = 1000;
   queue.rest(60);

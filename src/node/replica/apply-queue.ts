@@ -1,63 +1,60 @@
 /**
- * When committed entries are applied: at once, or gathered for `applyGatherMs`; in slices of so many milliseconds that
- * leave sockets and timers their turn.
- *
- * A follower does not run after every entry: nobody waits there for most of what is committed, and a turn for each costs
- * as much as the entry. What comes within `gatherMs` of the last entry applied is gathered and applied in one go, unless
- * somebody waits for it.
+ * The queue of committed entries. It applies them in time slices that yield to sockets and timers.
+ * On a follower most entries have no waiter, and a loop iteration per entry costs as much as the
+ * entry itself. Entries that arrive within `applyGatherMs` of the last applied one are therefore
+ * batched, unless a reader waits.
  */
 import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
 import { type Entry, EntryKind, entryIsSlow, type LogIndex } from '../../wire/entry.ts';
 import { Fifo } from '../../wire/fifo.ts';
 
-/** Applying yields after so many milliseconds. */
 const SLICE_MS = 10;
-/** Gathered entries and bytes that wait no longer. */
+/** A batch of this size is applied without further delay. */
 const GATHERED_ENTRIES = 64;
 const GATHERED_BYTES = 64 * 1024;
 
-/** What the queue needs of its replica. */
 export interface ApplyQueueOptions {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** How long entries are gathered, milliseconds; 0: not at all. */
+  /** The batching interval; 0 disables batching. */
   readonly gatherMs: number;
-  /** Whether entries are applied as they come: this replica leads, or somebody waits for an index or follows a query. */
+  /**
+   * Whether entries must be applied immediately: this replica leads, or has a waiting read or a
+   * live query.
+   */
   isAwaited(): boolean;
-  /** Applies one entry and calls `done` after it, at once or later. */
+  /** Applies one entry. `done` may be called synchronously. */
   apply(entry: Entry, done: () => void): void;
   readonly durations?: { observe(ms: number): void } | undefined;
-  /** Asks for a turn. */
+  /** Schedules an iteration of the replica's loop. */
   wake(): void;
 }
 
-/** Committed and not yet applied. */
 export class ApplyQueue {
   readonly entries: Fifo<Entry> = new Fifo();
   readonly #options: ApplyQueueOptions;
   #bytes = 0;
-  /** One is among them that others wait for: it changes the membership, or takes long. */
+  /** The queue holds a membership change or a slow command, which must not be delayed. */
   #urgent = false;
   #applying = false;
-  /** Time that applying took, milliseconds: about what a replay of the same entries costs. */
+  /** Total time spent applying, which estimates the cost of replaying the same entries. */
   spentMs = 0;
-  /** The clock as it was last read while applying. */
+  /** The last clock reading while applying. */
   #now = 0;
-  /** Gathering ends here, monotonic. */
+  /** End of the current batching interval. */
   #gatheredAt = 0;
-  /** Asks for the turn in which it has ended. */
+  /** Wakes the loop when batching or throttling ends. */
   #timer: TimerHandle | null = null;
-  /** A snapshot takes the place of the state: nothing is applied meanwhile. */
+  /** Set while a snapshot is being installed. */
   paused = false;
-  /** Applying rests so many times as long as it worked, for the sake of what runs beside it. */
-  #rests = 0;
-  #restsUntil = 0;
+  /** After each slice, applying pauses for this multiple of the slice's duration. */
+  #throttle = 0;
+  #pausedUntil = 0;
 
   constructor(options: ApplyQueueOptions) {
     this.#options = options;
   }
 
-  /** Whether an entry is being applied. */
   get applying(): boolean {
     return this.#applying;
   }
@@ -68,30 +65,33 @@ export class ApplyQueue {
     if (entry.kind === EntryKind.membership || entryIsSlow(entry)) this.#urgent = true;
   }
 
-  /** Forgets entries up to `index`, which a snapshot contains. */
+  /** Discards the entries up to `index`, which a snapshot contains. */
   skip(index: LogIndex): void {
     this.entries.filter((entry) => entry.index > index);
   }
 
-  /** Sets how long applying rests after each slice, in times of the slice; 0 ends it at once. */
-  rest(times: number): void {
-    const ended = times === 0 && this.#rests > 0;
-    this.#rests = times;
+  /** Sets the throttle factor. 0 also ends the current pause. */
+  rest(factor: number): void {
+    const ended = factor === 0 && this.#throttle > 0;
+    this.#throttle = factor;
     if (!ended) return;
-    // A rest may be minutes long, and a process does not end before its timers.
+    // A pause may last minutes, and its timer would keep the process alive.
     if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
     this.#timer = null;
     if (this.entries.length > 0) this.#options.wake();
   }
 
-  /** Whether a turn would apply something now. When entries are being gathered, a timer asks for the turn that will. */
+  /**
+   * Whether `run` would apply something now. If entries are being delayed, sets a timer for when it
+   * will.
+   */
   ready(): boolean {
     if (this.entries.length === 0 || this.#applying || this.paused) return false;
     const { clock, gatherMs, isAwaited } = this.#options;
-    if (this.#rests > 0) {
-      const restMs = this.#restsUntil - clock.monotonicMs();
-      if (restMs > 0) this.#wakeAfter(restMs);
-      if (restMs > 0) return false;
+    if (this.#throttle > 0) {
+      const pauseMs = this.#pausedUntil - clock.monotonicMs();
+      if (pauseMs > 0) this.#wakeAfter(pauseMs);
+      if (pauseMs > 0) return false;
     }
     if (gatherMs === 0 || this.#urgent || isAwaited()) return true;
     if (this.entries.length >= GATHERED_ENTRIES || this.#bytes >= GATHERED_BYTES) return true;
@@ -107,7 +107,10 @@ export class ApplyQueue {
     });
   }
 
-  /** Applies for a slice; false when nothing could be done, or its time is over. */
+  /**
+   * Applies entries for one slice. Returns false if none was ready, or the slice ended with entries
+   * left.
+   */
   run(): boolean {
     if (!this.ready()) return false;
     const { clock, gatherMs } = this.#options;
@@ -116,7 +119,7 @@ export class ApplyQueue {
     this.#now = from;
     do this.#next();
     while (this.entries.length > 0 && !this.#applying && this.#now < until);
-    if (!this.#applying) this.#restFrom(from);
+    if (!this.#applying) this.#throttleFrom(from);
     if (this.entries.length > 0) return this.#now < until;
     this.#bytes = 0;
     this.#urgent = false;
@@ -132,13 +135,13 @@ export class ApplyQueue {
       this.#now = this.#options.clock.monotonicMs();
       this.spentMs += this.#now - from;
       this.#options.durations?.observe(this.#now - from);
-      // An entry that was applied in several turns has outlived the slice that began it.
-      this.#restFrom(from);
+      // An entry that was applied asynchronously finishes after `run` has returned.
+      this.#throttleFrom(from);
     });
   }
 
-  /** Rests for the sake of the work that began at `from` and has just ended. */
-  #restFrom(from: number): void {
-    this.#restsUntil = this.#now + this.#rests * (this.#now - from);
+  /** Starts the throttle pause for the work that began at `from`. */
+  #throttleFrom(from: number): void {
+    this.#pausedUntil = this.#now + this.#throttle * (this.#now - from);
   }
 }

@@ -1,4 +1,7 @@
-/** Entries that take long, applied in real threads: the same comes of them, whatever happens to the thread. */
+/**
+ * Tests that long entries give the same results in real apply threads, whatever happens to the
+ * thread.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { engineUnderTest } from '../../../test/kit/engine.ts';
@@ -23,20 +26,20 @@ const { clock, timers } = createNodePlatform();
 const { parts } = engineUnderTest();
 
 let threads: TestThreads;
-/** One has a thread, the other does all by itself. */
+/** `threaded` has an apply thread, and `alone` does not. */
 let threaded: StateMachine;
 let alone: StateMachine;
-let said: string[];
+let events: string[];
 
-/** `now` is the clock of the loop. */
+/** `now` is the main thread's clock. */
 async function open(entry?: URL, now = (): number => clock.monotonicMs()): Promise<void> {
   threads = await testThreads(3, entry);
-  said = [];
+  events = [];
   const logger = createLogger({
     level: 'info',
     format: 'json',
     wallMs: () => 0,
-    write: (line) => said.push(JSON.parse(line).event),
+    write: (line) => events.push(JSON.parse(line).event),
   });
   const thread = applyThreadOver(threads)!({ engine: parts!, clock, timers, logger });
   const turns = { now, soon: (run: () => void) => timers.soon(run) };
@@ -50,7 +53,10 @@ afterEach(() => {
   expect(threads.running).toHaveLength(0);
 });
 
-/** Applies an entry to both and compares what came of it; `meanwhile` is called again and again until it ends. */
+/**
+ * Applies an entry to both machines and compares the results. `meanwhile` is polled until it
+ * finishes.
+ */
 async function apply(
   operations: readonly Operation[],
   meanwhile: () => void = () => {},
@@ -76,11 +82,11 @@ async function apply(
 const left = (): number => threaded.stats()['leftEntries']!;
 
 const CREATE = 'CREATE TABLE t (id INTEGER PRIMARY KEY, name UNIQUE, r DEFAULT (random()))';
-/** Steps enough for several turns. */
+/** Long enough for several time slices. */
 const FILL = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 12000)
   INSERT INTO t (name) SELECT printf('%050d', i) FROM n`;
 
-test('what takes long is done by a thread, and what follows builds on it', async () => {
+test('a long entry runs in the thread, and later entries see its result', async () => {
   await open();
   await apply([execute(CREATE)]);
   expect(left()).toBe(0);
@@ -101,7 +107,7 @@ test('what takes long is done by a thread, and what follows builds on it', async
   expect(threads.started).toBe(1);
 });
 
-test('the change feed is the same, and many rows are reason enough for a thread', async () => {
+test('the change feed is the same with a thread, and many captured rows move an entry there', async () => {
   await open();
   for (const machine of [threaded, alone]) raiseLevel(machine);
   await apply([{ op: 'settings', patch: { changeMs: 1e9 } }, execute(CREATE)]);
@@ -112,7 +118,7 @@ test('the change feed is the same, and many rows are reason enough for a thread'
   expect(eventsBehind(threaded, 0).flatMap(({ changes }) => changes)).toHaveLength(24_003);
 });
 
-test('a long text is compiled there, one that fails leaves nothing', async () => {
+test('long SQL is compiled in the thread, and a failure there leaves no changes', async () => {
   await open();
   await apply([execute(CREATE)]);
   const rows = Array.from({ length: 18_000 }, (_, i) => `('n${i}')`);
@@ -124,32 +130,32 @@ test('a long text is compiled there, one that fails leaves nothing', async () =>
   expect(left()).toBe(4);
 });
 
-test('an entry whose thread ends is applied without it', async () => {
+test('an entry whose thread crashes is applied on the main thread', async () => {
   await open();
   await apply([execute(CREATE)]);
   await apply([execute(FILL)]);
-  let looks = 0;
+  let polls = 0;
   await apply([execute('UPDATE t SET name = -id')], () => {
-    // Pages are on their way by then.
-    if (looks++ === 20) threads.running[0]!.crash();
+    // Pages are in transit by then.
+    if (polls++ === 20) threads.running[0]!.crash();
   });
   expect(left()).toBe(1);
-  expect(said).toEqual(['apply thread exited']);
+  expect(events).toEqual(['apply thread exited']);
   await apply([execute('UPDATE t SET name = id')]);
   expect(left()).toBe(2);
   expect(threads.started).toBe(2);
 });
 
-test('where no thread starts, nothing is left to one again', async () => {
+test('after a thread fails to start, no other is tried', async () => {
   await open(new URL('data:text/javascript,throw new Error("broken")'));
   await apply([execute(CREATE)]);
   await apply([execute(FILL)]);
   await apply([execute('UPDATE t SET name = id')]);
   expect(threads.started).toBe(1);
-  expect(said).toEqual(['cannot start the apply thread: long writes will delay other requests']);
+  expect(events).toEqual(['cannot start the apply thread: long writes will delay other requests']);
 });
 
-test('a machine that is closed meanwhile hears nothing more', async () => {
+test('closing the state machine during an entry suppresses its callback', async () => {
   await open();
   await apply([execute(CREATE)]);
   const ends: unknown[] = [];
@@ -189,7 +195,7 @@ test.each<[string, Operation[], { ok: string; count: number; left: number }]>([
     [execute(FILL), counted('no SQL'), counted('SELECT 1', 1)],
     { ok: '+-+', count: 1, left: 0 },
   ],
-])('a long statement with operations of modules %s', async (_, operations, wanted) => {
+])('a long statement with module operations %s', async (_, operations, wanted) => {
   await open();
   for (const machine of [threaded, alone]) raiseLevel(machine);
   await apply([execute(CREATE)]);
@@ -200,7 +206,7 @@ test.each<[string, Operation[], { ok: string; count: number; left: number }]>([
   await apply([execute('UPDATE t SET name = name || hex(zeroblob(60))'), add]);
 });
 
-test('a statement of few steps goes to the thread when these are slow, and only then', async () => {
+test('a statement with few steps moves to the thread only if those steps are slow', async () => {
   let [nowMs, stepMs] = [0, 0];
   await open(undefined, () => (nowMs += stepMs));
   const fill = execute(

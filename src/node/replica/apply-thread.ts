@@ -1,6 +1,6 @@
 /**
- * When the thread that applies long entries is started, and how long it is kept without work. What it cannot do is done
- * by the node itself.
+ * The main thread's handle to the thread that applies long entries. The thread starts on demand and
+ * exits when idle. If it fails, the entry is applied on the main thread.
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
@@ -19,12 +19,11 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { PageSlot, staleSince } from '../reads/page-slot.ts';
 import type { FromApplier, ToApplier } from './apply-protocol.ts';
 
-/** A thread that is not ready after so long will never be, milliseconds. */
+/** Timeout for the thread to become ready. */
 const START_MS = 10_000;
-/** A thread that had nothing to do for so long ends, milliseconds. */
+/** An idle thread exits after this long. */
 const IDLE_MS = 10_000;
 
-/** What it needs of the node around it. */
 export interface ApplyThreadHost {
   readonly engine: EngineParts;
   readonly clock: Clock;
@@ -32,18 +31,17 @@ export interface ApplyThreadHost {
   readonly logger: Logger;
 }
 
-/** Makes the thread of a state machine. */
-export type OpenApplyThread = (host: ApplyThreadHost) => EntryThread;
+export type OpenApplyThread = (options: ApplyThreadHost) => EntryThread;
 
-/** Threads of a runtime that apply entries. */
+/** Returns a factory of apply threads for a runtime's threads. */
 export function applyThreadOver(threads: ReaderThreads | undefined): OpenApplyThread | undefined {
-  return threads && ((host) => new ApplyThread(threads, host));
+  return threads && ((options) => new ApplyThread(threads, options));
 }
 
 interface Task {
   readonly work: EntryWork | ViewWork;
   readonly store: PageStore;
-  /** Hears the kind of result that belongs to the work. */
+  /** The type of result matches the type of work. Null means that the thread failed. */
   done(result: EntryResult | ThreadResult | null): void;
 }
 
@@ -52,27 +50,27 @@ interface Running {
   readonly slot: PageSlot;
   readonly outbox: SharedArrayBuffer;
   isReady: boolean;
-  /** The epoch whose pages it has; null when they are not known to be good. */
+  /** The epoch of the thread's cached pages; null if they may be invalid. */
   epoch: number | null;
-  /** Batches of changed pages that came for the entry at hand. */
+  /** Batches of changed pages received for the current entry. */
   batches: number;
-  /** The open transaction of the store holds pages of it. */
+  /** The store's open transaction contains pages from the thread. */
   hasWritten: boolean;
 }
 
 class ApplyThread implements EntryThread {
   isUsable = true;
   readonly #threads: ReaderThreads;
-  readonly #host: ApplyThreadHost;
+  readonly #options: ApplyThreadHost;
   #running: Running | null = null;
   #task: Task | null = null;
   #tasks = 0;
-  /** Ends a thread that does not start, or has nothing to do. */
+  /** The start timeout or the idle timeout. */
   #timer: TimerHandle | null = null;
 
-  constructor(threads: ReaderThreads, host: ApplyThreadHost) {
+  constructor(threads: ReaderThreads, options: ApplyThreadHost) {
     this.#threads = threads;
-    this.#host = host;
+    this.#options = options;
   }
 
   apply(...of: Parameters<EntryThread['apply']>): ReturnType<EntryThread['apply']> {
@@ -91,7 +89,7 @@ class ApplyThread implements EntryThread {
   }
 
   #start(): void {
-    const { engine, clock, timers } = this.#host;
+    const { engine, clock, timers } = this.#options;
     this.#timer = timers.after(START_MS, () => this.#fail(new Error('the thread did not start')));
     try {
       const slot = new PageSlot(() => clock.monotonicMs());
@@ -102,13 +100,13 @@ class ApplyThread implements EntryThread {
       const outbox = new SharedArrayBuffer(OUTBOX_BYTES);
       const fresh = { isReady: false, epoch: null, batches: 0, hasWritten: false };
       this.#running = { thread, slot, outbox, ...fresh };
-      this.#tell({ op: 'load-applier', engine, control: slot.control, slot: slot.slot, outbox });
+      this.#send({ op: 'load-applier', engine, control: slot.control, slot: slot.slot, outbox });
     } catch (error) {
       this.#fail(error as Error);
     }
   }
 
-  #tell(message: ToApplier, moved?: ArrayBuffer[]): void {
+  #send(message: ToApplier, moved?: ArrayBuffer[]): void {
     this.#running!.thread.send(message, moved);
   }
 
@@ -116,7 +114,7 @@ class ApplyThread implements EntryThread {
     const { work, store } = this.#task!;
     if ('statement' in work) {
       const { epoch, pageCount } = store;
-      this.#tell({ op: 'apply', id: ++this.#tasks, work, epoch, pageCount, stale: null });
+      this.#send({ op: 'apply', id: ++this.#tasks, work, epoch, pageCount, stale: null });
       return;
     }
     const pin = store.pin();
@@ -127,7 +125,7 @@ class ApplyThread implements EntryThread {
     running.hasWritten = false;
     Atomics.store(running.slot.words, CONTROL.credits, WRITES_AHEAD);
     const message = { op: 'apply', id: ++this.#tasks, work, epoch, pageCount, stale } as const;
-    this.#tell(message, [work.bytes.buffer as ArrayBuffer]);
+    this.#send(message, [work.bytes.buffer as ArrayBuffer]);
   }
 
   #receive(message: FromApplier): void {
@@ -142,7 +140,7 @@ class ApplyThread implements EntryThread {
     try {
       this.#serve(message, running, this.#task!);
     } catch (error) {
-      // The pages failed: the node will meet the same.
+      // The page store failed. The main thread will hit the same error.
       this.#fail(error as Error);
     }
   }
@@ -172,15 +170,18 @@ class ApplyThread implements EntryThread {
         store.abort();
         return;
       case 'applied':
-        // Whoever waits publishes what was written.
+        // The caller commits the written pages, which advances the epoch.
         running.epoch = store.epoch + Number(running.hasWritten);
         this.#finish(task, message.result);
         return;
       case 'failed':
-        this.#host.logger.warn('apply thread failed on an entry: applying it on the main thread', {
-          index: 'index' in task.work ? task.work.index : undefined,
-          reason: message.reason,
-        });
+        this.#options.logger.warn(
+          'apply thread failed on an entry: applying it on the main thread',
+          {
+            index: 'index' in task.work ? task.work.index : undefined,
+            reason: message.reason,
+          },
+        );
         running.epoch = null;
         this.#finish(task, null);
     }
@@ -188,19 +189,19 @@ class ApplyThread implements EntryThread {
 
   #finish({ store, done }: Task, result: EntryResult | ThreadResult | null): void {
     this.#task = null;
-    this.#timer = this.#host.timers.after(IDLE_MS, () => this.#end());
+    this.#timer = this.#options.timers.after(IDLE_MS, () => this.#end());
     if (result === null) store.abort();
     done(result);
   }
 
-  /** The thread is no more, or has to go. */
+  /** The thread has exited or must be terminated. */
   #fail(error: Error): void {
-    const { logger } = this.#host;
+    const { logger } = this.#options;
     const isReady = this.#running?.isReady === true;
     const task = this.#task;
     this.#task = null;
     this.#end();
-    // What never started will not start the next time.
+    // A thread that never started will not start next time either.
     this.isUsable &&= isReady;
     if (isReady) logger.warn('apply thread exited', { reason: error.message });
     else {
@@ -220,7 +221,7 @@ class ApplyThread implements EntryThread {
   }
 
   #stopTimer(): void {
-    if (this.#timer !== null) this.#host.timers.cancel(this.#timer);
+    if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
     this.#timer = null;
   }
 

@@ -1,4 +1,7 @@
-/** Whoever waits until an index is applied here: reads, and answers to forwarded writes. */
+/**
+ * Callbacks that wait for a log index to be applied locally: reads, and the outcomes of forwarded
+ * writes.
+ */
 import type { LogIndex } from '../../wire/entry.ts';
 
 interface Waiter {
@@ -6,7 +9,7 @@ interface Waiter {
   readonly run: () => void;
 }
 
-/** Callbacks ordered by the index they wait for; callers of equal index run in the order they came. */
+/** Callbacks run in index order, and in arrival order for the same index. */
 export class ApplyWaiters {
   /** Changed only by `advance`. */
   applied: LogIndex;
@@ -14,7 +17,7 @@ export class ApplyWaiters {
   #waiters: Waiter[] = [];
   readonly #awaited: () => void;
 
-  /** `awaited` is called when somebody begins to wait for an index. */
+  /** `awaited` is called whenever a waiter is added. */
   constructor(applied: LogIndex, awaited: () => void = () => {}) {
     this.applied = applied;
     this.#awaited = awaited;
@@ -24,7 +27,9 @@ export class ApplyWaiters {
     return this.#waiters.length;
   }
 
-  /** Calls `run` at once when `index` is applied already, else when it is. Returns a function that withdraws it. */
+  /**
+   * Calls `run` when `index` is applied, synchronously if it already is. Returns a cancel function.
+   */
   wait(index: LogIndex, run: () => void): () => void {
     if (index <= this.applied) {
       run();
@@ -41,7 +46,6 @@ export class ApplyWaiters {
     };
   }
 
-  /** Tells that everything up to `index` is applied. */
   advance(index: LogIndex): void {
     this.applied = index;
     let due = 0;

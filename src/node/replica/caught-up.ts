@@ -1,21 +1,21 @@
 /**
- * Whether a node that started has caught up: it applied all that was committed when it first heard a leader. Before that it
- * shows what was, and a cluster that relies on it may lose its quorum with the next node that stops.
+ * Tracks whether a starting node has caught up, that is, applied everything that was committed when
+ * it first heard from a leader. Until then its data is stale, and stopping another node may cost
+ * the cluster its quorum.
  */
 import type { Raft } from '../../raft/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 
-/** The way of one start. */
 export class Arrival {
-  /** What is to be applied; null: no leader was heard yet. */
+  /** The index to reach; null until a leader is heard. */
   #target: LogIndex | null = null;
 
-  /** A leader that a quorum follows has committed up to `commit`. */
+  /** A leader confirmed by a quorum has committed up to `commit`. */
   heard(commit: LogIndex): void {
     this.#target ??= commit;
   }
 
-  /** What is missing at `applied`, in a sentence; '' when nothing is. */
+  /** Describes why the node has not caught up, or returns ''. */
   missing({ role, leader }: Raft, applied: LogIndex): string {
     if (role === 'leader') return '';
     if (leader === 0 || this.#target === null) return 'no leader is known';

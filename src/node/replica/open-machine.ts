@@ -1,4 +1,7 @@
-/** Opens the state machine over what a storage holds, with all pages in memory or a cache over disk. */
+/**
+ * Opens the state machine on a node's storage, with all pages in memory or with a page cache over
+ * disk.
+ */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -9,28 +12,30 @@ import type { CheckpointContent, SnapshotStore } from '../../storage/contract.ts
 import type { Logger } from '../../telemetry/logger.ts';
 import type { OpenApplyThread } from './apply-thread.ts';
 
-/** What a state machine is opened over. */
 export interface MachinePlace {
   readonly engine: Engine;
   readonly platform: Platform;
   readonly limits: NodeLimits;
   readonly logger: Logger;
-  /** Threads for what takes long to apply; absent where the runtime has none. */
+  /** Threads for applying long entries, if the runtime has any. */
   readonly openApplyThread?: OpenApplyThread | undefined;
   readonly storage: {
     readonly snapshots: SnapshotStore;
-    /** Absent: all pages are kept in memory. */
+    /** If absent, all pages stay in memory. */
     readonly openPages?: PagePlaces['openBacking'] | undefined;
   };
 }
 
-/** Opens the state machine over a checkpoint, or empty. `sliced`: long entries are applied in many turns of the loop. */
+/**
+ * Opens the state machine on a checkpoint, or empty. With `sliced`, long entries are applied in
+ * time slices or in a thread.
+ */
 export function openMachine(
-  place: MachinePlace,
+  options: MachinePlace,
   checkpoint: CheckpointContent | null,
   sliced: boolean,
 ): StateMachine {
-  const { engine, platform, limits, storage } = place;
+  const { engine, platform, limits, storage } = options;
   return openStateMachine({
     engine,
     checkpoint,
@@ -48,11 +53,11 @@ export function openMachine(
           soon: (run) => platform.timers.soon(run),
         }
       : undefined,
-    thread: sliced ? threadOf(place) : undefined,
+    thread: sliced ? threadOf(options) : undefined,
   });
 }
 
-/** Started with its first work; undefined where there are none. */
+/** The thread starts on first use. Undefined if threads are unavailable. */
 export function threadOf({
   engine: { parts },
   platform: { clock, timers },
@@ -64,7 +69,7 @@ export function threadOf({
   return openApplyThread?.({ engine: parts, clock, timers, logger });
 }
 
-/** Where pages go that the cache has no room for; undefined when all are kept in memory. */
+/** The backing for pages that exceed the cache; undefined if all pages stay in memory. */
 function pagePlaces(storage: MachinePlace['storage'], limits: NodeLimits): PagePlaces | undefined {
   const { openPages, snapshots } = storage;
   const { pageCacheBytes } = limits;

@@ -1,12 +1,11 @@
 /**
- * Which messages of a leader wait for others to go with, since a message costs as much as dozens of writes. To the core that is a
- * network which delays them.
- *
- * A commit notice, a heartbeat that only tells how far a follower may apply, waits for one turn of the loop: the next append usually
- * follows at once and carries the same.
- *
- * Under steady load, appends go at once only to as many followers as a majority takes: those that have answered first. The others get
- * them joined, every `sendGatherMs`, and so sync less often, too. When a prompt one stalls, another overtakes it and has its place.
+ * Batches a leader's messages, because one message costs as much as dozens of writes. To Raft this
+ * is just network delay.
+ * A commit notice (a heartbeat that only advances the commit index) waits one loop iteration,
+ * because the next append usually follows and carries the same index.
+ * Under steady load, appends go immediately only to the fastest followers that form a majority. The
+ * others get merged appends every `sendGatherMs`, and so also sync less often. If a fast follower
+ * stalls, another overtakes and replaces it.
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
@@ -20,62 +19,59 @@ import {
 import type { Membership } from '../../wire/membership.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 
-/** Load is steady after so many appends of which each came within `sendGatherMs` of the one before. */
+/** Load is steady after this many appends, each within `sendGatherMs` of the previous one. */
 const STEADY_APPENDS = 16;
-/** Joined entries of so many bytes wait no longer. */
+/** A merged append of this size is sent without further delay. */
 const GATHERED_BYTES = 64 * 1024;
 
-/** What the pacer needs of a loop. */
 export interface PacerHost {
   readonly limits: Pick<NodeLimits, 'sendGatherMs' | 'maxAppendBytes'>;
   readonly timers: Timers;
   now(): number;
   membership(): Membership;
-  /** Whether somebody at this node waits for what is committed. */
+  /** Whether a request on this node is waiting for a commit. */
   isAwaited(): boolean;
   send(message: Message): void;
 }
 
 class Follower {
-  /** What it acknowledged last, and as which of all answers. */
+  /** Its last acknowledged index. `answer` is the position of that reply among all replies. */
   match: LogIndex = 0;
   answer = 0;
   appendedAt = 0;
   steadyFor = 0;
   notice: Message | null = null;
   noticedIn = 0;
-  /** The first append that waits, with the entries and the commit index of all. */
+  /** The delayed appends, merged into the first one. */
   joined: (Message & { commit: LogIndex; entries: Entry[] }) | null = null;
   bytes = 0;
 }
 
-/** See the file's comment. */
 export class Pacer {
-  readonly #host: PacerHost;
+  readonly #options: PacerHost;
   readonly #followers = new Map<ReplicaId, Follower>();
-  #turn = 0;
+  #iteration = 0;
   #answers = 0;
   #timer: TimerHandle | null = null;
 
-  constructor(host: PacerHost) {
-    this.#host = host;
+  constructor(options: PacerHost) {
+    this.#options = options;
   }
 
-  /** Sends a message, now or soon. */
   send(message: Message): void {
     const { type, to } = message;
     if (type === MessageType.append) this.#append(this.#follower(to), message);
     else if (type === MessageType.heartbeat && message.session === 0) {
       const follower = this.#follower(to);
       follower.notice = message;
-      follower.noticedIn = this.#turn;
+      follower.noticedIn = this.#iteration;
     } else {
-      const urges = type === MessageType.appendReply && this.#host.isAwaited();
-      this.#host.send(urges ? { ...message, force: true } : message);
+      const isUrgent = type === MessageType.appendReply && this.#options.isAwaited();
+      this.#options.send(isUrgent ? { ...message, force: true } : message);
     }
   }
 
-  /** A message has come. */
+  /** Observes an incoming message. */
   heard({ type, from, index, reject, recovering, force }: Message): void {
     const follower = this.#followers.get(from);
     if (follower === undefined) return;
@@ -89,18 +85,21 @@ export class Pacer {
     }
   }
 
-  /** Sends the notices of the turn before; true when another turn is needed for those of this one. */
+  /**
+   * Sends the notices of the previous iteration. Returns true if this iteration's notices need
+   * another one.
+   */
   endTurn(): boolean {
     let isLeft = false;
     for (const follower of this.#followers.values()) {
-      if (follower.noticedIn < this.#turn) this.#notify(follower);
+      if (follower.noticedIn < this.#iteration) this.#notify(follower);
       isLeft ||= follower.notice !== null;
     }
-    this.#turn++;
+    this.#iteration++;
     return isLeft;
   }
 
-  /** Sends everything now, and forgets what it knew of followers. */
+  /** Sends all delayed messages, and resets the state of followers. */
   flush(): void {
     for (const follower of this.#followers.values()) {
       this.#release(follower);
@@ -109,10 +108,10 @@ export class Pacer {
     this.drop();
   }
 
-  /** What waits is lost. */
+  /** Discards all delayed messages. */
   drop(): void {
     this.#followers.clear();
-    if (this.#timer !== null) this.#host.timers.cancel(this.#timer);
+    if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
     this.#timer = null;
   }
 
@@ -126,20 +125,21 @@ export class Pacer {
   }
 
   #append(follower: Follower, append: Message): void {
-    const { limits, timers } = this.#host;
-    const now = this.#host.now();
+    const { limits, timers } = this.#options;
+    const now = this.#options.now();
     follower.steadyFor =
       now - follower.appendedAt < limits.sendGatherMs ? follower.steadyFor + 1 : 0;
     follower.appendedAt = now;
     follower.notice = null;
-    const room = Math.min(GATHERED_BYTES, limits.maxAppendBytes);
+    const maxBytes = Math.min(GATHERED_BYTES, limits.maxAppendBytes);
     const bytes =
       follower.steadyFor >= STEADY_APPENDS && this.#isSpare(follower)
         ? bytesThatMayWait(append)
         : Infinity;
-    if (follower.bytes + bytes > room || !goesOn(follower.joined, append)) this.#release(follower);
-    if (bytes > room) {
-      this.#host.send(append);
+    if (follower.bytes + bytes > maxBytes || !continues(follower.joined, append))
+      this.#release(follower);
+    if (bytes > maxBytes) {
+      this.#options.send(append);
       return;
     }
     follower.joined ??= { ...append, entries: [] };
@@ -152,9 +152,9 @@ export class Pacer {
     });
   }
 
-  /** Whether the voters that are ahead of it make a majority with the leader. */
+  /** Whether the leader has a majority without this follower, from voters that are ahead of it. */
   #isSpare({ match, answer }: Follower): boolean {
-    const { voters, outgoing } = this.#host.membership();
+    const { voters, outgoing } = this.#options.membership();
     let ahead = 0;
     for (const voter of voters) {
       const other = this.#followers.get(voter);
@@ -168,17 +168,20 @@ export class Pacer {
     const { joined } = follower;
     follower.joined = null;
     follower.bytes = 0;
-    if (joined !== null) this.#host.send(joined);
+    if (joined !== null) this.#options.send(joined);
   }
 
   #notify(follower: Follower): void {
     const { notice } = follower;
     follower.notice = null;
-    if (notice !== null) this.#host.send(notice);
+    if (notice !== null) this.#options.send(notice);
   }
 }
 
-/** `Infinity` for a probe, a change of the cluster and a slow command, of which followers have to know. */
+/**
+ * `Infinity` for messages that must not be delayed: probes, entries other than commands, and slow
+ * commands.
+ */
 function bytesThatMayWait({ entries }: Message): number {
   let bytes = 0;
   for (const entry of entries)
@@ -187,7 +190,7 @@ function bytesThatMayWait({ entries }: Message): number {
   return bytes || Infinity;
 }
 
-function goesOn(first: Message | null, next: Message): boolean {
+function continues(first: Message | null, next: Message): boolean {
   return (
     first?.term === next.term &&
     first.session === next.session &&

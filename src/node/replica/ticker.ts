@@ -1,20 +1,19 @@
 /**
- * How much time counts for consensus after a process stood still. After a gap (a stopped process, a frozen tab) at most
- * one election timeout's worth is delivered, and inbound messages come first (rule T1).
+ * Generates Raft's ticks. After a pause (a stopped process, a frozen tab) it delivers at most one
+ * election timeout of ticks, and only after pending messages (rule T1).
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { Timing } from './timing.ts';
 
-/** A gap of so many ticks lets everything that already arrived be read first. */
+/** After a gap of this many ticks, pending I/O is processed first. */
 const GAP_TICKS = 4;
 
-/** Gives out the core's ticks. */
 export class Ticker {
   readonly #platform: Platform;
   readonly #timing: Timing;
   readonly #onTicks: (count: number) => void;
   #timer: TimerHandle | null = null;
-  /** Ticks lie on a grid from a random origin, so that nodes do not tick in step (rule E5). */
+  /** A random phase keeps nodes from ticking in step (rule E5). */
   #origin: number;
   #delivered = 0;
 

@@ -1,23 +1,19 @@
-/**
- * How long a join or a promotion may take, when a leader with a hanging disk gives up, how long a `slow` write holds
- * elections back; and ticks per heartbeat.
- */
+/** The timeouts of a node, derived from `heartbeatMs` and `electionMs`. */
 
-/** Ticks per heartbeat: more would only cost wake-ups. */
+/** More ticks would only cost wake-ups. */
 const TICKS_PER_HEARTBEAT = 3;
 
-/** The leader works so long on a join or a promotion before it gives up, milliseconds. */
+/** The leader's timeout for a join or promotion. */
 export const JOIN_MS = 30_000;
 
-/** The core's clock. */
 export interface Timing {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly electionMs: number;
-  /** A leader whose disk has not answered for so long gives up its leadership (rule P7). */
+  /** A leader whose disk is stalled for this long steps down (rule P7). */
   readonly diskMs: number;
-  /** How long a command marked slow may hold an election back, from its commit on (rule T6). */
+  /** How long a slow command may suspend elections after its commit (rule T6). */
   readonly slowMaxMs: number;
 }
 

@@ -1,43 +1,42 @@
 /**
- * Which time it is within one turn of the loop. Reading a clock costs as much as encoding a write, and writes come by
- * the hundred in one turn: they share a reading.
+ * A monotonic clock that caches its reading during one iteration of a replica's loop. Reading the
+ * clock costs as much as encoding a write, and an iteration may handle hundreds of writes.
  */
 import type { Clock } from '../../platform/contract.ts';
 
-/** Monotonic milliseconds, read when first asked for in a stretch of work. */
 export class TurnClock {
   readonly #clock: Clock;
-  /** A turn is under way or about to come, so a reading may be kept. */
-  #held = false;
-  /** The reading that is kept, −1 without. */
+  /** An iteration is running or scheduled, so readings may be cached. */
+  #isCaching = false;
+  /** The cached reading, or −1. */
   #at = -1;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Milliseconds, never older than the beginning of this stretch of work. */
+  /** Never earlier than the last `begin` or `renew`. */
   now(): number {
     if (this.#at >= 0) return this.#at;
     const now = this.#clock.monotonicMs();
-    if (this.#held) this.#at = now;
+    if (this.#isCaching) this.#at = now;
     return now;
   }
 
-  /** A stretch of work begins: the next reading is kept until it ends. */
+  /** Starts caching, with a fresh reading. */
   begin(): void {
-    this.#held = true;
+    this.#isCaching = true;
     this.#at = -1;
   }
 
-  /** Something took its time: the next reading is a fresh one. */
+  /** Discards the cached reading after slow work. */
   renew(): void {
     this.#at = -1;
   }
 
-  /** It ended, and nothing follows at once: every reading is a fresh one. */
+  /** Stops caching. */
   end(): void {
-    this.#held = false;
+    this.#isCaching = false;
     this.#at = -1;
   }
 }

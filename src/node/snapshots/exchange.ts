@@ -1,9 +1,8 @@
-/** Snapshots to and from peers, and why one is refused: there are none before the first peer connected. */
+/** The snapshot sender and installer of a node, which are created when its first peer connects. */
 import type { NodeInside } from '../inside.ts';
 import type { SnapshotInstaller } from './snapshot-installer.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 
-/** Both ways. */
 export interface SnapshotExchange {
   readonly sender: SnapshotSender;
   readonly installer: SnapshotInstaller;
@@ -11,6 +10,6 @@ export interface SnapshotExchange {
 
 /** A running node that may have peers. */
 export interface ConnectedNode extends NodeInside {
-  /** Null before the first peer connected. */
+  /** Null until the first peer connects. */
   readonly company: SnapshotExchange | null;
 }

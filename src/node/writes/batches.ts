@@ -1,25 +1,31 @@
 /**
- * Which writes go into one log entry together, up to `maxBatchCommands` and `maxBatchBytes`; `proposals.ts` says when
- * they begin to gather.
+ * Groups writes into log entries, up to `maxBatchCommands` and `maxBatchBytes`. `proposals.ts`
+ * decides when they are proposed.
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import { BatchBuilder } from '../../wire/command.ts';
 import { Slabs } from '../../wire/slab.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
-/** Room of the first builder; later ones are as large as what was proposed before them. */
+/** Capacity of the first builder. Later ones are sized after the previous batch. */
 const FIRST_BYTES = 4096;
-/** A builder that stayed empty, as for each step of a transaction, is used again unless it has more room than this. */
+/**
+ * A builder that stayed empty, as for each transaction step, is reused unless it is larger than
+ * this.
+ */
 const SPARE_BYTES = 8192;
 
-/** One log entry to be. */
+/** A future log entry. */
 export interface Batch {
   readonly builder: BatchBuilder;
   readonly writes: PendingWrite[];
-  /** Bytes of the repeated texts that it leaves out. It has them again when one of its writes is given up. */
+  /**
+   * Bytes of repeated SQL that the encoding omits. They count, because a rebuilt batch may need
+   * them again.
+   */
   leftOut: number;
   slow: boolean;
-  /** Nothing may join it: it holds a command that wants an entry of its own. */
+  /** It holds a command that needs its own entry, so no write may be added. */
   sealed: boolean;
 }
 
@@ -30,14 +36,14 @@ export class Batches {
   readonly #slabs = new Slabs();
   #lastBytes = FIRST_BYTES;
   #spare: BatchBuilder | null = null;
-  /** Some write was given up before it was proposed: it must not be. */
+  /** A write in these batches may have been abandoned, and must not be proposed. */
   #withdrawn = false;
 
   constructor(limits: Pick<NodeLimits, 'maxBatchBytes' | 'maxBatchCommands'>) {
     this.#limits = limits;
   }
 
-  /** The batch that takes `extra` more bytes. */
+  /** Returns a batch with capacity for `extra` more bytes. */
   open(extra: number = 0): Batch {
     const last = this.queue[this.queue.length - 1];
     const { maxBatchBytes, maxBatchCommands } = this.#limits;
@@ -60,7 +66,10 @@ export class Batches {
     return batch;
   }
 
-  /** The write that was just encoded into `batch` belongs to it, or gets one of its own. */
+  /**
+   * Registers the write that was just encoded into `batch`. If it must be `alone`, it may move to a
+   * new batch.
+   */
   enter(batch: Batch, write: PendingWrite, slow: boolean, alone: boolean): void {
     if (alone && batch.writes.length > 0) {
       this.takeOut(batch, write);
@@ -74,14 +83,14 @@ export class Batches {
     batch.sealed ||= alone;
   }
 
-  /** The write that was just encoded into `batch` stands alone from now on. */
+  /** Copies the write that was just encoded out of `batch`, and removes it there. */
   takeOut(batch: Batch, write: PendingWrite): void {
     write.command = batch.builder.copy(write);
     batch.builder.cancelLast(write.start);
     this.dropIfEmpty(batch);
   }
 
-  /** Adds a write whose command stands alone, and ends with `body`. */
+  /** Adds a write that is already encoded. `body` is its operation. */
   push(write: PendingWrite, slow: boolean, alone: boolean, body?: Uint8Array): void {
     const command = commandBytes(write);
     const batch = this.open(command.length);
@@ -93,7 +102,7 @@ export class Batches {
     target.sealed ||= alone;
   }
 
-  /** Nothing could be encoded into `batch`, the open one. */
+  /** `batch` must be the open one. */
   dropIfEmpty(batch: Batch): void {
     if (batch.writes.length > 0) return;
     this.queue.pop();
@@ -101,12 +110,12 @@ export class Batches {
     else this.#lastBytes = FIRST_BYTES;
   }
 
-  /** A write that may be in here was given up: it will not be proposed. */
+  /** Notes that a write was abandoned, so that `next` leaves it out. */
   withdrawn(): void {
     this.#withdrawn = true;
   }
 
-  /** The batch to propose next; undefined when there is none. */
+  /** The next batch to propose. */
   next(): Batch | undefined {
     if (this.#withdrawn) this.#dropWithdrawn();
     return this.queue[0];
@@ -124,16 +133,16 @@ export class Batches {
     this.queue = this.queue.filter(({ writes }) => writes.length > 0);
   }
 
-  /** The next batch was proposed, as a record of so many bytes. */
+  /** Removes the batch that `next` returned. `bytes` is the size of its record. */
   proposed(bytes: number): void {
     this.queue.shift();
     this.#lastBytes = bytes + (bytes >> 2);
   }
 
-  /** Takes everything out. */
+  /** Removes and returns all writes. */
   drain(): PendingWrite[] {
     const writes: PendingWrite[] = [];
-    // `flatMap` takes as long as encoding them did.
+    // `flatMap` would take as long as encoding the writes did.
     for (const batch of this.queue) for (const write of batch.writes) writes.push(write);
     this.queue = [];
     this.#withdrawn = false;

@@ -1,4 +1,4 @@
-/** How a write is encoded that goes alone, outside a batch. */
+/** Encodes single commands and operations, outside a batch. */
 import { ByteWriter } from '../../wire/bytes.ts';
 import { BatchBuilder, type CommandHeader } from '../../wire/command.ts';
 import type { WriteRequest } from '../contract.ts';
@@ -6,7 +6,6 @@ import type { WriteRequest } from '../contract.ts';
 /** Header of commands that need no deduplication, such as ticks and the opening of a session. */
 export const NO_SESSION: CommandHeader = { session: 0, sequence: 0, acknowledged: 0 };
 
-/** Encodes one command that stands alone. */
 export function encodeCommand(header: CommandHeader, body: Uint8Array, scope?: string): Uint8Array {
   const builder = new BatchBuilder(body.length + 512);
   builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope);
@@ -14,7 +13,6 @@ export function encodeCommand(header: CommandHeader, body: Uint8Array, scope?: s
   return builder.copy({ start: builder.end(), end: builder.bytes, textAt: 0 });
 }
 
-/** Bytes of an operation, encoded now. */
 export function operationBytes(operation: WriteRequest['operation']): Uint8Array {
   if (typeof operation !== 'function') return operation;
   const out = new ByteWriter();

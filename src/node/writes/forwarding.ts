@@ -1,18 +1,16 @@
 /**
- * When a write that the leader has not answered is sent to it again. Frames may be lost, theirs or the one with the
- * answer, so what is not answered for long is sent again: every command carries a session and a sequence, and takes
- * effect once (rules C1 to C3).
+ * Forwards writes to the leader, and resends those without a response, since either frame may be
+ * lost. Every command carries a session and a sequence number, so it takes effect once (rules C1 to
+ * C3).
  */
 import type { ReplicaId } from '../../wire/entry.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
-/** Commands in one frame to the leader. */
 const MAX_FRAME_WRITES = 512;
-/** Bytes of commands in one frame, beyond which the next one begins. */
 const MAX_FRAME_BYTES = 1024 * 1024;
-/** Election timeouts after which a write that was not answered is sent again for the first time. */
+/** Election timeouts before the first resend. */
 const RESEND_ELECTIONS = 2;
-/** The wait doubles so often. */
+/** Limit of the exponential backoff. */
 const MAX_DOUBLINGS = 5;
 
 export interface ForwardingOptions {
@@ -22,11 +20,10 @@ export interface ForwardingOptions {
   forward(leader: ReplicaId, writes: readonly { id: number; command: Uint8Array }[]): boolean;
 }
 
-/** Writes that the leader was asked to propose. */
 export class Forwarding {
   readonly #options: ForwardingOptions;
   readonly #sent = new Map<number, PendingWrite>();
-  /** By the ids of attempts that were not answered in time: the leader may only be slow. */
+  /** Attempts that timed out, by request id. Their response may still arrive. */
   readonly #overdue = new Map<number, PendingWrite>();
   #nextId = 1;
 
@@ -61,27 +58,26 @@ export class Forwarding {
     return RESEND_ELECTIONS * this.#options.electionMs * 2 ** Math.min(attempts - 1, MAX_DOUBLINGS);
   }
 
-  /** The leader answered `id`: the write that it was, if it still waits. */
+  /** Removes and returns the pending write whose newest attempt has this id. */
   takeCurrent(id: number): PendingWrite | undefined {
     const write = this.#sent.get(id);
     if (write) this.forget(write);
     return write?.done ? write : undefined;
   }
 
-  /** The same for an attempt after which it was sent again. */
+  /** The same for an earlier attempt of a write that was resent. */
   takeSuperseded(id: number): PendingWrite | undefined {
     const write = this.#overdue.get(id);
     this.#overdue.delete(id);
     return write?.done ? write : undefined;
   }
 
-  /** Nobody waits for its answer any more. */
   forget(write: PendingWrite): void {
     this.#sent.delete(write.forwardedAs);
     write.forwardedAs = 0;
   }
 
-  /** Takes what should have been answered by now. */
+  /** Removes and returns the writes that are due for resending. */
   overdue(): PendingWrite[] {
     const now = this.#options.clock.now();
     for (const [id, { done }] of this.#overdue) if (done === null) this.#overdue.delete(id);
@@ -89,7 +85,7 @@ export class Forwarding {
     return this.#take((write) => write.resendAt <= now);
   }
 
-  /** Takes everything: another leader will have to do it. */
+  /** Removes and returns all writes, after a leader change. */
   drain(): PendingWrite[] {
     this.#overdue.clear();
     return this.#take(() => true);

@@ -1,7 +1,6 @@
 /**
- * How writes without a session of their own are kept from taking effect twice, and how many may wait for a leader
- * before they get `OVERLOADED`. They take a sequence of the node's session (rule C1), which is opened through the log
- * when first needed.
+ * The node's own session, which deduplicates writes that have neither a session nor an idempotency
+ * key (rule C1). It is opened through the log when first needed.
  */
 import { randomId } from '../../platform/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -13,7 +12,7 @@ import { NO_SESSION } from './encode-command.ts';
 import type { PendingWrite, SessionCursor } from './pending-write.ts';
 import { noAnswer } from './write-errors.ts';
 
-/** Waiting for the session to open; beyond this, `OVERLOADED`. */
+/** Maximum writes that wait for the session to open. */
 const MAX_WAITING = 10_000;
 
 type Done = (outcome: CommandOutcome) => void;
@@ -25,7 +24,7 @@ interface Waiting {
   readonly handle: WriteHandle;
 }
 
-/** A write that can be given up. */
+/** Identifies a write for `abandon`, across retries. */
 export interface WriteHandle {
   write: PendingWrite | null;
   abandoned: boolean;
@@ -50,11 +49,10 @@ export class OwnSession implements SessionCursor {
   }
 }
 
-/** The node's own session and the writes that wait for it to open. */
 export class NodeSession {
   readonly #node: NodeInside;
   #session: OwnSession | null = null;
-  /** The id that is being opened, again and again until the cluster says that it is; 0 when none is. */
+  /** The session id being opened, which retries reuse; otherwise 0. */
   #wanted = 0;
   #opening = false;
   #waiting: Waiting[] = [];
@@ -86,7 +84,7 @@ export class NodeSession {
   #opened(session: number, outcome: CommandOutcome): void {
     this.#opening = false;
     if (!outcome.ok && isLeaderOrTimeoutError(outcome.error)) {
-      // Whoever has time left waits on: opening the same session twice does no harm.
+      // Retry for the writes that have time left. Opening a session is idempotent.
       this.expire(false);
       if (this.#waiting.length > 0) this.open();
       return;
@@ -125,17 +123,17 @@ export class NodeSession {
     this.open();
   }
 
-  /** Answers those who waited too long for the session; nothing of theirs was sent. Called on ticks. */
+  /** Fails the writes that timed out while waiting for the session. None of them was sent. */
   expire(leaderKnown: boolean): void {
     if (this.#waiting.length === 0) return;
     const now = this.#node.now();
-    const late = this.#waiting.filter(({ deadline }) => deadline <= now);
-    if (late.length === 0) return;
+    const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
+    if (expired.length === 0) return;
     this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
-    for (const { done } of late) done(refused(noAnswer(leaderKnown, 'not-applied')));
+    for (const { done } of expired) done(refused(noAnswer(leaderKnown, 'not-applied')));
   }
 
-  /** Gives up a write: `done` is called with `error`, whose outcome tells what may still happen. */
+  /** Aborts a write. The outcome passed to `error` says whether it may still take effect. */
   abandon(handle: WriteHandle, error: (outcome: 'unknown' | 'not-applied') => QuorliteError): void {
     if (handle.abandoned) return;
     handle.abandoned = true;
@@ -162,10 +160,13 @@ export class NodeSession {
     handle.write = write;
   }
 
-  /** The session is unknown to the cluster. What was sent only once was certainly not applied, and goes again. */
+  /**
+   * The cluster no longer knows the session. A write that was sent only once was not applied, and
+   * is retried.
+   */
   #expired(request: WriteRequest, write: PendingWrite, done: Done, handle: WriteHandle): void {
     if (write.own === this.#session) this.#session = null;
-    // A write that was applied here has no deadline any more.
+    // `takeWaiters` may have set the deadline to Infinity.
     const timeoutMs = Math.min(write.deadline - this.#node.now(), request.timeoutMs);
     if (write.attempts > 1 || handle.abandoned || timeoutMs <= 0) {
       const outcome = write.attempts > 1 ? 'unknown' : 'not-applied';
@@ -184,14 +185,13 @@ export class NodeSession {
   }
 }
 
-/** Whether opening failed for want of a leader or of time. */
 function isLeaderOrTimeoutError({ code }: QuorliteError): boolean {
   return (
     code === 'TIMEOUT' || code === 'NO_QUORUM' || code === 'NOT_LEADER' || code === 'LEADER_CHANGED'
   );
 }
 
-/** Whatever it was, by default nothing of the write was sent: a definite answer. */
+/** A failed outcome with the code and message of an error. By default, the write was never sent. */
 function refused(
   { code, message, hint }: QuorliteError,
   outcome: 'unknown' | 'not-applied' = 'not-applied',

@@ -1,4 +1,4 @@
-/** What a node knows of a write that waits for its outcome: deadline, attempts, where its bytes are. */
+/** The state of a write that waits for its outcome. */
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
@@ -9,30 +9,34 @@ export interface SessionCursor extends CommandHeader {
   settle(sequence: number): void;
 }
 
-/** One write that waits for its outcome. */
 export interface PendingWrite {
-  /** Null once answered or given up. */
+  /** Null once the write is completed or abandoned. */
   done: ((outcome: CommandOutcome) => void) | null;
-  /** Monotonic milliseconds; Infinity for those that another node watches over. */
+  /**
+   * Monotonic milliseconds. Infinity for a write that a follower forwarded, or whose entry is being
+   * applied.
+   */
   deadline: number;
-  /** The session of this node that it took its sequence of. */
+  /** The session of this node that assigned `sequence`, if any. */
   readonly own: SessionCursor | null;
   readonly sequence: number;
-  /** Bytes that may have left this process, or entered the log, how often: decides whether the outcome is unknown. */
+  /** How often it was proposed or forwarded. If it is above 0, a failure has an unknown outcome. */
   attempts: number;
   /** The encoded command: a range of its batch's buffer. */
   builder: BatchBuilder | null;
   start: number;
   end: number;
-  /** Where in that buffer the text stands that it refers to, 0 when it has its own. */
+  /**
+   * Offset of the earlier SQL in that buffer that the command refers to; 0 if it contains its own.
+   */
   textAt: number;
-  /** The bytes when they stand alone. */
+  /** The self-contained encoding, once it has been needed. */
   command: Uint8Array | null;
   /** Request id while it is forwarded, 0 otherwise. */
   forwardedAs: number;
-  /** When it is forwarded again unless it is answered, monotonic milliseconds. */
+  /** Monotonic time at which it is forwarded again. */
   resendAt: number;
-  /** Its size when it stands alone, set before it waits. */
+  /** Size of the self-contained encoding. */
   bytes: number;
   previous: PendingWrite | null;
   next: PendingWrite | null;
@@ -48,7 +52,7 @@ export interface WriteGate {
   close(): PendingWrite[];
 }
 
-/** The command's bytes as it stands alone. */
+/** The self-contained encoding of the command. */
 export function commandBytes(write: PendingWrite): Uint8Array {
   if (write.command !== null) return write.command;
   const { builder, start, end, textAt } = write;
@@ -56,7 +60,7 @@ export function commandBytes(write: PendingWrite): Uint8Array {
   return write.command;
 }
 
-/** The operation in it. */
+/** The encoded operation. */
 export function bodyOf(write: PendingWrite): Uint8Array {
   return decodeCommand(commandBytes(write)).body;
 }

@@ -1,13 +1,13 @@
 /**
- * Which refusals a node that has just started must not give yet. The feature level and `entryBytes` stand in the log: until that is
- * applied, the node knows those of its last checkpoint.
+ * Detects errors that a node must not return before it has caught up. The feature level and
+ * `entryBytes` come from the log, so a restarted node knows only the values of its last checkpoint.
  */
 import type { QuorliteError } from '../../wire/error.ts';
 import type { NodeInside } from '../inside.ts';
 
 const BY_STATE: readonly string[] = ['NOT_SUPPORTED', 'SQL_NOT_ALLOWED', 'ENTRY_TOO_LARGE'];
 
-/** Whether what was refused with `error` may be taken once the node has caught up. */
+/** Whether the rejected request might be accepted once the node has caught up. */
 export function isPremature({ replica, arrival }: NodeInside, { code }: QuorliteError): boolean {
   if (!BY_STATE.includes(code)) return false;
   const { raft, stateMachine } = replica;

@@ -1,4 +1,4 @@
-/** Outcomes of writes, step by step: what is definite, what is in doubt, and what is never sent (rule C2). */
+/** Tests the outcomes of writes: definite, in doubt, or never sent (rule C2). */
 import { describe, expect, test } from 'vitest';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { Clock } from '../../platform/contract.ts';
@@ -18,15 +18,15 @@ import { Stamper } from './stamps.ts';
 
 const LEADER = 7;
 
-/** Proposals in a node whose log and leader are played by the test. */
+/** `Proposals` with a fake log and leader. */
 class Stage {
   now = 0;
   leader = 0;
-  /** Why the core refuses, or '' when it takes entries. */
+  /** Why Raft rejects proposals, or ''. */
   refusal: '' | 'transferring' = '';
   /** Sequences of the commands of each proposed entry. */
   readonly proposed: number[][] = [];
-  /** Their texts, null for one that is left out. */
+  /** Their SQL; null if it was omitted as a repetition. */
   readonly texts: (string | null)[] = [];
   readonly frames: { id: number; command: Uint8Array }[][] = [];
   readonly outcomes = new Map<number, CommandOutcome>();
@@ -110,7 +110,7 @@ class Stage {
     this.proposals.forwardedOutcome(id, { ok: false, index: 0, error });
   }
 
-  /** Code and outcome of a write's answer, null while it has none. */
+  /** The code and outcome of a write's result; null while it is pending. */
   answer(sequence: number): [code: string, outcome: string] | null {
     const outcome = this.outcomes.get(sequence);
     if (!outcome) return null;
@@ -135,7 +135,7 @@ describe('deadlines', () => {
     expect(stage.proposed).toEqual([[2]]);
   });
 
-  test('a batch of which nobody waits for anything is not proposed at all', () => {
+  test('a batch whose writes have all timed out is not proposed', () => {
     const stage = new Stage();
     stage.lead();
     stage.refusal = 'transferring';
@@ -166,7 +166,7 @@ describe('deadlines', () => {
     expect(stage.frames).toEqual([]);
   });
 
-  test('writes that were given up while there is no leader are not kept', () => {
+  test('a write that is aborted while there is no leader is never sent', () => {
     const stage = new Stage();
     const write = stage.write();
     stage.flush();
@@ -178,7 +178,7 @@ describe('deadlines', () => {
 });
 
 describe('forwarding', () => {
-  test('a refusal is definite when nothing was tried before', () => {
+  test('a rejection of the first attempt is not-applied', () => {
     const stage = new Stage();
     stage.write();
     stage.follow(LEADER);
@@ -186,7 +186,7 @@ describe('forwarding', () => {
     expect(stage.answer(1)).toEqual(['OVERLOADED', 'not-applied']);
   });
 
-  test('a refusal says nothing about an earlier attempt', () => {
+  test('a rejection after an unanswered attempt has an unknown outcome', () => {
     const stage = new Stage();
     stage.write();
     stage.follow(LEADER);
@@ -195,7 +195,7 @@ describe('forwarding', () => {
     expect(stage.answer(1)).toEqual(['OVERLOADED', 'unknown']);
   });
 
-  test('an attempt that did not happen does not count', () => {
+  test('an attempt that was rejected as not-applied does not put the write in doubt', () => {
     const stage = new Stage();
     stage.write(5000);
     stage.follow(LEADER);
@@ -205,7 +205,7 @@ describe('forwarding', () => {
     expect(stage.answer(1)).toEqual(['NO_QUORUM', 'not-applied']);
   });
 
-  test('what is not answered for long is sent again, each time later', () => {
+  test('a write without a response is resent with exponential backoff', () => {
     const stage = new Stage();
     stage.write(100_000);
     stage.follow(LEADER);
@@ -221,7 +221,7 @@ describe('forwarding', () => {
     expect(stage.answer(1)).toEqual(['ok', 'applied']);
   });
 
-  test('the first answer counts, also when it was sent again meanwhile', () => {
+  test('a success of an earlier attempt completes a resent write', () => {
     const stage = new Stage();
     stage.follow(LEADER);
     stage.write();
@@ -232,7 +232,7 @@ describe('forwarding', () => {
     expect(again).toHaveLength(2);
     stage.proposals.forwardedOutcome(first![0]!, { ok: true, index: 5, result: { type: 'done' } });
     expect(stage.answer(1)).toEqual(['ok', 'applied']);
-    // A refusal is that of one attempt.
+    // A rejection applies to one attempt only.
     stage.refuse(first![1]!, 'OVERLOADED', 'not-applied');
     expect(stage.answer(2)).toBeNull();
     stage.refuse(again![0]!, 'OVERLOADED', 'unknown');
@@ -240,7 +240,7 @@ describe('forwarding', () => {
     expect(stage.answer(2)).toEqual(['OVERLOADED', 'not-applied']);
   });
 
-  test('what comes again while its entry is being applied is no second command, and has the only answer', () => {
+  test('a retry during the apply of its entry is not proposed again, and takes over the outcome', () => {
     const follower = new Stage();
     follower.write(100_000);
     follower.follow(LEADER);
@@ -250,20 +250,20 @@ describe('forwarding', () => {
     const answers: string[] = [];
     leader.proposals.submitForwarded(command, () => answers.push('first'));
     leader.flush();
-    // Applying it takes many turns.
+    // Applying the entry takes a long time.
     const [write] = leader.proposals.takeWaiters(1, 1)!;
     leader.proposals.submitForwarded(command, () => answers.push('second'));
     leader.flush();
     expect(leader.proposed).toEqual([[1]]);
     leader.proposals.answer(write!, { ok: true, index: 1, result: { type: 'done' } });
     expect(answers).toEqual(['second']);
-    // Afterwards it is a duplicate, which the state machine answers.
+    // Afterwards it is a duplicate, which the state machine handles.
     leader.proposals.submitForwarded(command, () => {});
     leader.flush();
     expect(leader.proposed).toEqual([[1], [1]]);
   });
 
-  test('writes with keys have no sequences, and are not taken for each other meanwhile', () => {
+  test('writes with different idempotency keys are not mistaken for retries during an apply', () => {
     const leader = new Stage();
     leader.lead();
     const answers: string[] = [];
@@ -291,7 +291,7 @@ describe('forwarding', () => {
 });
 
 describe('limits', () => {
-  test('bytes that wait are bounded, and free again when they are answered', () => {
+  test('pending bytes are bounded, and released when writes complete', () => {
     const stage = new Stage({ maxPendingBytes: 1000 });
     stage.write(100, 490);
     expect(() => stage.write(100, 990)).not.toThrow();
@@ -300,7 +300,7 @@ describe('limits', () => {
     expect(() => stage.write()).not.toThrow();
   });
 
-  test('entries of an earlier leadership do not take the room of the present one', () => {
+  test('entries of an earlier leadership do not count as in flight', () => {
     const stage = new Stage();
     stage.lead();
     for (let i = 0; i < 4; i++) {
@@ -315,7 +315,7 @@ describe('limits', () => {
   });
 });
 
-describe('a text that is left out counts, since its write may have to stand alone again', () => {
+describe('repeated SQL that a batch omits still counts', () => {
   test('towards the size of an entry', () => {
     const stage = new Stage({ maxBatchBytes: 100_000 });
     stage.lead();
@@ -324,7 +324,7 @@ describe('a text that is left out counts, since its write may have to stand alon
     expect(stage.proposed[0]).toEqual([2, 3, 4]);
   });
 
-  test('towards the bytes that may wait', () => {
+  test('towards maxPendingBytes', () => {
     const stage = new Stage({ maxPendingBytes: 100_000 });
     stage.lead();
     for (let i = 0; i < 4; i++) stage.write(10_000, 30_000);
@@ -332,7 +332,7 @@ describe('a text that is left out counts, since its write may have to stand alon
   });
 });
 
-test('forwarded writes leave out a repeated text, too', () => {
+test('the leader also omits repeated SQL of forwarded writes', () => {
   const [follower, leader] = [new Stage(), new Stage()];
   follower.leader = 2;
   for (const bytes of [3, 3, 4, 4, 3]) follower.write(10_000, bytes);
@@ -346,7 +346,7 @@ test('forwarded writes leave out a repeated text, too', () => {
   expect(leader.texts).toEqual(['xxx', null, null, 'xxxx', null, 'xxx', 'xxxx']);
 });
 
-test("a write that meets the end of the node's session waits for the next one, but not for ever", () => {
+test('a write whose node session expired waits for a new session until its timeout', () => {
   const stage = new Stage();
   const session = new NodeSession({
     now: () => stage.now,

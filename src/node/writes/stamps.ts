@@ -1,8 +1,10 @@
 /**
- * Which time SQL sees in a write, and by which time sessions and keys expire: the leader stamps both on each entry.
- * `wall` is what SQL sees: never before the previous entry's. `elapsed` counts replicated milliseconds by each leader's
- * own monotonic clock, so that a leader whose calendar is an hour ahead does not expire the world. The only voter
- * of a cluster also counts the time in which it did not run, by its calendar: objects and pages sleep for most of their lives.
+ * The two timestamps that a leader writes into each entry.
+ *
+ * `wall` is the time that SQL sees, and never decreases. `elapsed` is the replicated clock by which sessions and keys
+ * expire. It advances by each leader's monotonic clock, so a leader whose wall clock is an hour ahead expires nothing
+ * early. A sole voter also counts its downtime, by the wall clock, because Durable Objects and web pages are mostly
+ * not running.
  */
 import type { Clock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
@@ -11,7 +13,6 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 
-/** A pair of replicated times. */
 export interface Stamp {
   readonly wall: number;
   readonly elapsed: number;
@@ -23,15 +24,15 @@ export function stampOf(entry: Entry): Stamp {
   return { wall, elapsed };
 }
 
-/** Gives out stamps during one leadership. */
+/** Issues the timestamps of one leadership. */
 export class Stamper {
-  /** The `elapsed` at which this leader began, if that counts a time in which it did not run; else 0. */
+  /** This leader's first `elapsed` if it includes downtime, otherwise 0. */
   readonly wokeAt: number;
   readonly #clock: Clock;
   #last: Stamp;
   #monotonic: number;
 
-  /** `last`: the newest stamp in this leader's log, committed or not, else what the state machine has. */
+  /** `last` is the newest stamp in this leader's log, committed or not, or else the state machine's. */
   constructor(clock: Clock, last: Stamp, sleptMs: number = 0) {
     this.#clock = clock;
     this.#last = { wall: last.wall, elapsed: last.elapsed + sleptMs };
@@ -39,13 +40,13 @@ export class Stamper {
     this.#monotonic = clock.monotonicMs();
   }
 
-  /** What the next entry's `elapsed` would be. */
+  /** The `elapsed` that an entry would get now. */
   elapsed(): number {
     const passed = this.#clock.monotonicMs() - this.#monotonic;
     return this.#last.elapsed + Math.max(0, Math.floor(passed));
   }
 
-  /** The time for a statement that runs before its entry is made: no later stamp is before it. */
+  /** The time for a statement that runs before its entry exists. No later stamp is earlier. */
   wall(): number {
     const wall = Math.max(this.#last.wall, Math.floor(this.#clock.wallMs()));
     this.#last = { wall, elapsed: this.#last.elapsed };
@@ -55,7 +56,7 @@ export class Stamper {
   next(): Stamp {
     const now = this.#clock.monotonicMs();
     const passed = Math.max(0, Math.floor(now - this.#monotonic));
-    // Fractions of a millisecond stay on the clock for the next entry.
+    // Fractions of a millisecond carry over to the next entry.
     this.#monotonic += passed;
     this.#last = {
       wall: Math.max(this.#last.wall, Math.floor(this.#clock.wallMs())),
@@ -66,8 +67,8 @@ export class Stamper {
 }
 
 /**
- * Stamps of a new leader: they continue `idleMs` behind the newest entry of its log, applied or not. `isAlone`: it is the only
- * voter.
+ * Creates the stamper of a new leader. It continues `idleMs` after the newest entry in the log, applied or not.
+ * `isAlone` is true for a sole voter.
  */
 export function newStamper(
   clock: Clock,
@@ -82,7 +83,7 @@ export function newStamper(
     from > raft.lastIndex ? [] : raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
   const newest = entries.findLast(({ kind }) => kind === EntryKind.commands);
   const last = newest ? stampOf(newest) : { wall, elapsed };
-  // At feature level 1 sessions and keys outlive any pause.
+  // At feature level 1 downtime does not count towards expiry.
   const isRaised = level > 1 || entries.some(({ kind }) => kind === EntryKind.level);
   const sleptMs = isAlone && isRaised && last.wall > 0 ? Math.floor(clock.wallMs()) - last.wall : 0;
   if (sleptMs > 0) return new Stamper(clock, last, sleptMs);

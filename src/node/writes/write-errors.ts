@@ -1,13 +1,13 @@
-/** What a write that did not go through is told, and whether it may have been applied: never a guess (rule C2). */
+/** The errors of failed writes. Each states whether the write may have been applied, and never guesses (rule C2). */
 import { type ErrorCode, type Outcome, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
-/** An outcome that no entry gave. */
+/** A failure that did not come from a log entry. */
 export function notDone(code: ErrorCode, message: string, outcome: Outcome): CommandOutcome {
   return { ok: false, index: 0, error: new QuorliteError(code, message, { outcome }) };
 }
 
-/** The deadline passed. */
+/** The error of a write that timed out. */
 export function noAnswer(leaderKnown: boolean, outcome: Outcome): QuorliteError {
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the write timed out', { outcome })
@@ -16,7 +16,6 @@ export function noAnswer(leaderKnown: boolean, outcome: Outcome): QuorliteError 
       });
 }
 
-/** The operation does not fit. */
 export function tooLarge(bytes: number): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
@@ -25,13 +24,13 @@ export function tooLarge(bytes: number): QuorliteError {
   );
 }
 
-/** A leader refused a write that an earlier leader may have done: its refusal is about this attempt only. */
+/** A leader rejected this attempt, but an earlier attempt may have taken effect. */
 export function refusedInDoubt({ code, message, hint }: QuorliteError): CommandOutcome {
   const error = new QuorliteError(code, message, { outcome: 'unknown', hint });
   return { ok: false, index: 0, error };
 }
 
-/** Whether a refusal is about who leads: the next leader will do it. */
+/** Whether a rejected write should be resent to the next leader. */
 export function isPassing({ code }: QuorliteError): boolean {
   switch (code) {
     case 'NOT_LEADER':
