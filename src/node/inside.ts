@@ -11,8 +11,8 @@ import type { PartOptions } from './part-options.ts';
 import type { LagMeter } from './peers/lag.ts';
 import type { PeerDirectory } from './peers/peer-directory.ts';
 import type { PeerRequests } from './peers/requests.ts';
-import type { NodeMemory } from './recovery/node-memory.ts';
-import type { Arrival } from './replica/caught-up.ts';
+import type { NodeIdentity } from './recovery/node-memory.ts';
+import type { CatchUp } from './replica/caught-up.ts';
 import type { Replica } from './replica/replica.ts';
 import type { Timing } from './replica/timing.ts';
 import type { VolatilePart } from './volatile/contract.ts';
@@ -25,10 +25,10 @@ export interface NodeInside {
   readonly replica: Replica;
   readonly peers: PeerDirectory;
   readonly lag: LagMeter;
-  readonly arrival: Arrival;
+  readonly arrival: CatchUp;
   readonly invitations: Invitations;
   readonly requests: PeerRequests;
-  readonly memory: NodeMemory;
+  readonly memory: NodeIdentity;
   readonly identity: Identity;
   /** Null until volatile caches are first used. */
   volatile: VolatilePart | null;

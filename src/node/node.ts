@@ -17,7 +17,7 @@ import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
 import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
-import { Sleepers } from './members/sleepers.ts';
+import { HibernatingLearners } from './members/sleepers.ts';
 import type { NodeOptions } from './node-options.ts';
 import type { NodeParts } from './parts.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
@@ -26,9 +26,9 @@ import { PeerDirectory } from './peers/peer-directory.ts';
 import { PeerTraffic } from './peers/peer-traffic.ts';
 import { PeerRequests } from './peers/requests.ts';
 import { threadsOf } from './reads/threads-of.ts';
-import { NodeMemory } from './recovery/node-memory.ts';
-import { recover, removedBefore, wholeBoot } from './recovery/recover.ts';
-import { Arrival } from './replica/caught-up.ts';
+import { NodeIdentity } from './recovery/node-memory.ts';
+import { recover, removedBefore, intactBoot } from './recovery/recover.ts';
+import { CatchUp } from './replica/caught-up.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica, type ReplicaHooks } from './replica/replica.ts';
 import { Ticker } from './replica/ticker.ts';
@@ -36,7 +36,7 @@ import { type Timing, timing } from './replica/timing.ts';
 import { idText } from './reports/id-text.ts';
 import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
-import { waitsFor } from './reports/waits-for.ts';
+import { notReadyReason } from './reports/waits-for.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
 import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
@@ -61,7 +61,7 @@ export class Node implements NodeParts {
   readonly session: NodeSession = new NodeSession(this);
   readonly peers: PeerDirectory;
   readonly lag: LagMeter = new LagMeter();
-  readonly arrival: Arrival = new Arrival();
+  readonly arrival: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
   readonly admin: Admin = new Admin(this);
   readonly features: FeatureLevels = new FeatureLevels(this);
@@ -70,7 +70,7 @@ export class Node implements NodeParts {
   company: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
   volatile: VolatilePart | null = null;
   readonly backups: BackupPart | undefined;
-  readonly memory: NodeMemory;
+  readonly memory: NodeIdentity;
   readonly watchers: Watchers = new Watchers();
   /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
   readonly stopWatchers: Watchers = new Watchers();
@@ -90,7 +90,7 @@ export class Node implements NodeParts {
   #leader = 0;
   #stopError: QuorliteError | null = null;
   readonly invitations: Invitations;
-  readonly sleepers: Sleepers;
+  readonly sleepers: HibernatingLearners;
   readonly lostMajority: LostMajority;
 
   constructor(options: NodeOptions) {
@@ -115,14 +115,14 @@ export class Node implements NodeParts {
       threads: threadsOf(options),
       hooks: this.#hooks(),
     });
-    this.memory = new NodeMemory(identity, storage.identity, this.peers, this.replica);
+    this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica);
     const now = (): number => this.now();
     this.requests = new PeerRequests(
       (to, id, request) => this.company?.traffic.ask(to, id, request) === true,
       now,
     );
     this.invitations = new Invitations(now, () => this.#updatePeers());
-    this.sleepers = new Sleepers(this);
+    this.sleepers = new HibernatingLearners(this);
     this.lostMajority = new LostMajority(this);
     this.checkpointer = new Checkpointer(this);
     this.joining = new Joining(this);
@@ -213,7 +213,7 @@ export class Node implements NodeParts {
   }
 
   waiting(): string {
-    return waitsFor(this, this.#refusal);
+    return notReadyReason(this, this.#refusal);
   }
 
   #up(peer: Peer): void {
@@ -253,7 +253,7 @@ export class Node implements NodeParts {
     const { replica, node } = peer.hello;
     this.options.logger.info('peer disconnected', { peer: node, reason });
     // Record exactly what the peer acknowledged, which it must still have when it returns.
-    this.memory.noteProgress();
+    this.memory.recordProgress();
     this.requests.lost(replica);
     this.company?.sender.lost(replica);
     this.company?.traffic.lost(replica);
@@ -340,7 +340,7 @@ export class Node implements NodeParts {
   #applied(index: LogIndex): void {
     this.lag.applied(index);
     this.watchers.changed();
-    this.company?.traffic.flushAnswers();
+    this.company?.traffic.flushOutcomes();
   }
 
   #removed(index: LogIndex): void {
@@ -353,12 +353,12 @@ export class Node implements NodeParts {
 
   /** Gives up waiting for recovery if no quorum of intact replicas exists. */
   #recoverAlone(): void {
-    if (!this.lostMajority.inVain()) return;
+    if (!this.lostMajority.isLost()) return;
     this.options.logger.warn(
       'a majority of voters lost unsynced log entries: continuing with the remaining log',
       { index: this.replica.raft.lastIndex },
     );
-    const timeouts = this.lostMajority.patience();
+    const timeouts = this.lostMajority.headStart();
     this.recovered(timeouts * this.timing.electionTicks);
     this.#campaignAlone();
   }
@@ -367,7 +367,7 @@ export class Node implements NodeParts {
   recovered(delayTicks = 0): void {
     this.recovering = false;
     const { storage, platform } = this.options;
-    this.memory.save({ ...this.identity, ...wholeBoot(storage, platform) });
+    this.memory.save({ ...this.identity, ...intactBoot(storage, platform) });
     this.replica.withRaft((raft) => raft.recovered(delayTicks));
     this.options.transport.refreshHello();
   }
@@ -405,11 +405,11 @@ export class Node implements NodeParts {
   #maintain(): void {
     const { raft } = this.replica;
     this.joining.step();
-    if (this.sleepers.look()) this.#updatePeers();
+    if (this.sleepers.update()) this.#updatePeers();
     if (this.recovering) this.#recoverAlone();
     if (raft.role === 'leader') {
       this.#stepMembership();
-      this.memory.noteProgress();
+      this.memory.recordProgress();
       this.features.step();
       this.options.sendWebhooks?.(this);
     }

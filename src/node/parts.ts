@@ -7,7 +7,7 @@ import type { FeatureLevels } from './members/feature-levels.ts';
 import type { Joining } from './members/joining.ts';
 import type { LostMajority } from './members/lost-majority.ts';
 import type { MembershipManager } from './members/membership-manager.ts';
-import type { Sleepers } from './members/sleepers.ts';
+import type { HibernatingLearners } from './members/sleepers.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
 import type { VolatilePart } from './volatile/contract.ts';
@@ -16,7 +16,7 @@ import type { NodeSession } from './writes/node-session.ts';
 export interface NodeParts extends ConnectedNode {
   readonly session: NodeSession;
   readonly lostMajority: LostMajority;
-  readonly sleepers: Sleepers;
+  readonly sleepers: HibernatingLearners;
   readonly joining: Joining;
   readonly checkpointer: Checkpointer;
   readonly admin: Admin;

@@ -6,7 +6,7 @@
 
 import { bestSuccessor } from '../raft/successor.ts';
 import type { NodeParts } from './parts.ts';
-import { numberOf } from './reports/role-log.ts';
+import { nodeIdOf } from './reports/role-log.ts';
 
 /** Minimum time between giving up leadership and closing, so that the last responses are sent. */
 const LINGER_MS = 20;
@@ -46,7 +46,7 @@ export function handOver(node: NodeParts, next: () => void): void {
     const asked = to !== null && node.replica.withRaft((core) => core.transferLeadership(to));
     if (asked === null && !isLogged) {
       isLogged = true;
-      logger.info('transferring leadership', { peer: numberOf(node, to) });
+      logger.info('transferring leadership', { peer: nodeIdOf(node, to) });
     }
     platform.timers.after(POLL_MS, poll);
   };

@@ -5,8 +5,8 @@ import type { ReadGate } from '../reads/read-gate.ts';
 import type { Watchers } from '../watchers.ts';
 
 /** Supplied by a node or an observer. */
-export interface QueryHost {
-  readonly gate: Pick<ReadGate, 'whenFresh' | 'query' | 'lagNow' | 'host' | 'live'>;
+export interface QueryDeps {
+  readonly gate: Pick<ReadGate, 'whenFresh' | 'query' | 'lagNow' | 'deps' | 'live'>;
   /** Notified after each applied entry. */
   readonly watchers: Watchers;
   readonly platform: Platform;

@@ -15,8 +15,8 @@ export const IDLE_MS = 5000;
  * Notifying a subscriber costs one more listener slot for each `NOTIFY_ROWS` rows it holds and
  * `NOTIFY_BYTES` bytes it receives.
  */
-export const TOLD_ROWS = 200;
-export const TOLD_BYTES = 32_768;
+export const NOTIFY_ROWS = 200;
+export const NOTIFY_BYTES = 32_768;
 /** A query that ran longer than this pauses for as long as it ran. */
 export const QUICK_MS = 5;
 /** The longest such pause. */

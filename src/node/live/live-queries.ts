@@ -11,25 +11,25 @@ import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
 import { ListenerTurns } from '../reads/listener-turns.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
-import type { QueryHost } from './host.ts';
+import type { QueryDeps } from './host.ts';
 import {
   IDLE_MS,
   LIVE_BYTES,
   LIVE_ROWS,
   NODE_BYTES,
   NODE_QUERIES,
-  TOLD_BYTES,
-  TOLD_ROWS,
+  NOTIFY_BYTES,
+  NOTIFY_ROWS,
 } from './limits.ts';
-import { type Follower, type LiveHost, LiveQuery } from './live-query.ts';
+import { type Follower, type LiveRegistry, LiveQuery } from './live-query.ts';
 
 /** All live queries together are scheduled as one client. */
 const CLIENT: ReadClient = { bufferedBytes: 0 };
 
-export class LiveQueries implements LiveHost {
+export class LiveQueries implements LiveRegistry {
   readonly platform: Platform;
   readonly stateMachine: () => StateMachine;
-  readonly #deps: QueryHost;
+  readonly #deps: QueryDeps;
   readonly #sourcesOf: (query: Query) => Sources;
   readonly #runs: ListenerTurns;
   readonly #answers: ListenerTurns;
@@ -41,7 +41,7 @@ export class LiveQueries implements LiveHost {
   #unwatch: (() => void) | null = null;
   #sweeper: TimerHandle | null = null;
 
-  constructor(deps: QueryHost, sourcesOf: (query: Query) => Sources) {
+  constructor(deps: QueryDeps, sourcesOf: (query: Query) => Sources) {
     this.platform = deps.platform;
     this.stateMachine = deps.stateMachine;
     this.#deps = deps;
@@ -75,7 +75,7 @@ export class LiveQueries implements LiveHost {
     for (const live of this.#queries.values()) this.drop(live, error);
   }
 
-  inTurn(job: () => void): void {
+  schedule(job: () => void): void {
     this.#runs.take(job, Infinity);
   }
 
@@ -91,7 +91,7 @@ export class LiveQueries implements LiveHost {
 
   read(query: Query, done: Callback<QueryResult>): () => void {
     const { gate } = this.#deps;
-    const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.host.limits;
+    const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.deps.limits;
     const maxRows = Math.min(maxReadRows, LIVE_ROWS, query.maxRows ?? Infinity);
     const maxBytes = Math.min(maxReadBytes, LIVE_BYTES, query.maxBytes ?? Infinity);
     const limits = { maxRows, maxBytes, timeoutMs, client: CLIENT };
@@ -111,10 +111,10 @@ export class LiveQueries implements LiveHost {
     this.#evictUntilFits(0, 0, live);
   }
 
-  tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void {
+  notify(follower: Follower, answer: Table, index: LogIndex, rows: number): void {
     const answered = (): void =>
       follower.done(null, { ...answer, index, lagMs: this.#deps.gate.lagNow() });
-    this.#answers.take(answered, 1 + rows / TOLD_ROWS + memoryOf(answer.rows) / TOLD_BYTES);
+    this.#answers.take(answered, 1 + rows / NOTIFY_ROWS + memoryOf(answer.rows) / NOTIFY_BYTES);
   }
 
   drop(live: LiveQuery, error?: QuorliteError): void {

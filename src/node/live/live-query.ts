@@ -25,11 +25,11 @@ export interface Follower {
 }
 
 /** Implemented by `LiveQueries`. A separate interface avoids an import cycle. */
-export interface LiveHost {
+export interface LiveRegistry {
   readonly platform: Platform;
   stateMachine(): StateMachine;
   /** Runs one job per event-loop tick, so that writes can run in between. */
-  inTurn(job: () => void): void;
+  schedule(job: () => void): void;
   /** Finds the query's sources, and calls its `step` whenever one of them changes. */
   watch(live: LiveQuery): Sources;
   /** Runs the statement on the local state. Returns a cancel function. */
@@ -39,7 +39,7 @@ export interface LiveHost {
   /** Accounts for a change in the result's memory. Throws `OVERLOADED`. */
   resized(live: LiveQuery, by: number): void;
   /** Responds to a subscriber, whose complete result then has `rows` rows. */
-  tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void;
+  notify(follower: Follower, answer: Table, index: LogIndex, rows: number): void;
   /** Closes the query and unregisters it. */
   drop(live: LiveQuery, error: QuorliteError): void;
 }
@@ -51,7 +51,7 @@ export class LiveQuery {
   sources: Sources = { tables: [], isVolatile: false };
   /** A subscriber has polled since the last idle sweep. */
   wasAsked = true;
-  readonly #registry: LiveHost;
+  readonly #registry: LiveRegistry;
   readonly #followers = new Map<Follower, TimerHandle>();
   /** The state machine and index that the rows were read from. Null forces a rerun. */
   #machine: StateMachine | null = null;
@@ -61,7 +61,7 @@ export class LiveQuery {
   #pauseTimer: TimerHandle | null = null;
   #stop = (): void => {};
 
-  constructor(registry: LiveHost, key: string, query: Query) {
+  constructor(registry: LiveRegistry, key: string, query: Query) {
     this.#registry = registry;
     this.key = key;
     this.query = query;
@@ -78,7 +78,7 @@ export class LiveQuery {
     const timer = this.#registry.platform.timers.after(isKnown ? waitMs : timeoutMs, () => {
       this.remove(follower);
       if (isKnown)
-        this.#registry.tell(follower, withHead(JSON.stringify({ version })), this.#index, 0);
+        this.#registry.notify(follower, withHead(JSON.stringify({ version })), this.#index, 0);
       else
         follower.done(
           new QuorliteError('TIMEOUT', 'timed out waiting for the result of the live query'),
@@ -107,7 +107,7 @@ export class LiveQuery {
       this.sources.tables.some((table) => hasChanged(machine, table, this.#index));
     if (isOld) {
       this.#state = 'busy';
-      this.#registry.inTurn(() => this.#attempt(() => this.#run()));
+      this.#registry.schedule(() => this.#attempt(() => this.#run()));
     } else {
       this.#index = machine.applied.index;
       this.#answer(followers);
@@ -179,7 +179,7 @@ export class LiveQuery {
       if (follower.version === versions.newest) continue;
       this.remove(follower);
       const answer = versions.answerTo(follower.version);
-      this.#registry.tell(follower, answer, this.#index, versions.table.rows.length);
+      this.#registry.notify(follower, answer, this.#index, versions.table.rows.length);
     }
   }
 

@@ -10,18 +10,18 @@ import { valuesText } from '../../wire/same-rows.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { changedAt, Dependencies, type Query, type Sources } from './dependencies.ts';
-import type { QueryHost } from './host.ts';
+import type { QueryDeps } from './host.ts';
 import { LiveQueries } from './live-queries.ts';
 
 /** The first feature level at which all nodes support these reads. */
 const SINCE = 2;
 
 export class TrackedReads {
-  readonly #deps: QueryHost;
+  readonly #deps: QueryDeps;
   readonly #live: LiveQueries;
   #dependencies: Dependencies | null = null;
 
-  constructor(deps: QueryHost) {
+  constructor(deps: QueryDeps) {
     this.#deps = deps;
     this.#live = new LiveQueries(deps, (query) => this.#sourcesOf(query));
   }
@@ -87,7 +87,7 @@ export class TrackedReads {
     const last = Math.max(...tables.map((table) => changedAt(machine, table)));
     // The term is included because a cluster without fsync can lose its log tail and reuse those
     // indexes.
-    return isVolatile || last > index ? '' : `${this.#deps.gate.host.history()}.${term}.${last}`;
+    return isVolatile || last > index ? '' : `${this.#deps.gate.deps.history()}.${term}.${last}`;
   }
 
   #sourcesOf(query: Query): Sources {

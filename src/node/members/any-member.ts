@@ -3,12 +3,12 @@
  * only if it would otherwise bootstrap (see `bootstrap.ts`).
  */
 import type { Peer } from '../../transport/contract.ts';
-import { type ExpendableOptions, strangerHello } from './expendable.ts';
+import { type QuorumCheckOptions, anonymousHello } from './expendable.ts';
 
 /** Interval for reporting which nodes have not responded. */
 const NOTICE_MS = 5000;
 
-export interface AnyMemberOptions extends Omit<ExpendableOptions, 'identity' | 'electionMs'> {
+export interface FindClusterOptions extends Omit<QuorumCheckOptions, 'identity' | 'electionMs'> {
   /** Ids of the other nodes that must respond; at least one. */
   readonly partners: readonly number[];
   waiting(reason: string): void;
@@ -18,10 +18,10 @@ export interface AnyMemberOptions extends Omit<ExpendableOptions, 'identity' | '
  * Calls `done` with true as soon as a cluster member responds, or with false when all partners have
  * responded and are pristine.
  */
-export function askAnyMember(options: AnyMemberOptions, done: (isThere: boolean) => void): void {
+export function askAnyMember(options: FindClusterOptions, done: (isThere: boolean) => void): void {
   const { transport, nodes, platform } = options;
   const missing = new Set(options.partners);
-  const hello = strangerHello(options);
+  const hello = anonymousHello(options);
   let refusal = '';
   let isDone = false;
   let timer = platform.timers.after(NOTICE_MS, notice);

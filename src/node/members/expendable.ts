@@ -25,7 +25,7 @@ const TIMEOUT_ELECTIONS = 20;
 /** Status requests per election timeout. */
 const POLLS_PER_ELECTION = 4;
 
-export interface ExpendableOptions {
+export interface QuorumCheckOptions {
   readonly node: number;
   readonly url: string;
   /** URLs of the configured members, by node id. */
@@ -44,14 +44,14 @@ export interface ExpendableOptions {
  * reason.
  */
 export function askExpendable(
-  options: ExpendableOptions,
+  options: QuorumCheckOptions,
   done: (refusal: string | null) => void,
 ): void {
   new QuorumCheck(options, done).ask();
 }
 
 class QuorumCheck {
-  readonly #options: ExpendableOptions;
+  readonly #options: QuorumCheckOptions;
   readonly #done: (refusal: string | null) => void;
   readonly #requests: PeerRequests;
   readonly #peers = new Map<number, Peer>();
@@ -61,7 +61,7 @@ class QuorumCheck {
   #refusal = '';
   #isDone = false;
 
-  constructor(options: ExpendableOptions, done: (refusal: string | null) => void) {
+  constructor(options: QuorumCheckOptions, done: (refusal: string | null) => void) {
     const { platform, transport, electionMs } = options;
     this.#options = options;
     this.#done = done;
@@ -74,7 +74,7 @@ class QuorumCheck {
 
   ask(): void {
     const { transport, nodes } = this.#options;
-    const hello = strangerHello(this.#options);
+    const hello = anonymousHello(this.#options);
     transport.start({
       hello: () => hello,
       admit: () => null,
@@ -164,7 +164,9 @@ class QuorumCheck {
 }
 
 /** The hello of an unknown learner, so that no peer bootstraps a cluster with it. */
-export function strangerHello(options: Omit<ExpendableOptions, 'identity' | 'electionMs'>): Hello {
+export function anonymousHello(
+  options: Omit<QuorumCheckOptions, 'identity' | 'electionMs'>,
+): Hello {
   const { node, url, nodes, engine, platform } = options;
   return {
     cluster: 0,

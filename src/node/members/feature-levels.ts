@@ -15,7 +15,7 @@ import {
 } from '../../wire/feature-level.ts';
 import type { FeatureStatus } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
-import type { Sleepers } from './sleepers.ts';
+import type { HibernatingLearners } from './sleepers.ts';
 
 /**
  * The levels that this node advertises. The option `featureLevel` caps them, but not below the
@@ -49,12 +49,12 @@ export function commonLevel(ranges: readonly LevelRange[]): number {
 }
 
 export class FeatureLevels {
-  readonly #node: NodeInside & { readonly sleepers: Sleepers };
+  readonly #node: NodeInside & { readonly sleepers: HibernatingLearners };
   /** The upgrade that was proposed last. */
   #proposed: { readonly term: number; readonly index: LogIndex; readonly level: number } | null =
     null;
 
-  constructor(node: NodeInside & { readonly sleepers: Sleepers }) {
+  constructor(node: NodeInside & { readonly sleepers: HibernatingLearners }) {
     this.#node = node;
   }
 

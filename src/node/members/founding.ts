@@ -19,7 +19,7 @@ export interface Promised {
   readonly founder: ReplicaId;
 }
 
-export class Founding {
+export class Bootstrap {
   readonly #node: NodeInside;
   /** All configured node ids, ascending. */
   readonly #configured: readonly number[];

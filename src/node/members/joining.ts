@@ -15,7 +15,7 @@ import { idText } from '../reports/id-text.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { foundingSettings } from './engine-memory.ts';
 import { commonLevel, levelsOf, ownLevels } from './feature-levels.ts';
-import { Founding, type Promised } from './founding.ts';
+import { Bootstrap, type Promised } from './founding.ts';
 
 /**
  * Timeout of a join request, after which it is repeated. It doubles up to `ASK_MAX_MS`, because
@@ -26,7 +26,7 @@ const ASK_MAX_MS = 8000;
 
 export class Joining {
   readonly #node: ConnectedNode;
-  readonly #bootstrap: Founding;
+  readonly #bootstrap: Bootstrap;
   #asking = false;
   /** The reason why the cluster rejects this node, or ''. */
   #refusal = '';
@@ -39,7 +39,7 @@ export class Joining {
 
   constructor(node: ConnectedNode) {
     this.#node = node;
-    this.#bootstrap = new Founding(
+    this.#bootstrap = new Bootstrap(
       node,
       () => this.#askAnyone(),
       (cluster, members) => this.#writeFirstEntries(cluster, members),

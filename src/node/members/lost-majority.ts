@@ -55,7 +55,7 @@ export class LostMajority {
    * may hold the lost entries and should lead, but it cannot win until the others give up and vote.
    * So a connected intact voter gets a head start.
    */
-  patience(): number {
+  headStart(): number {
     const { replica, peers } = this.#node;
     const { voters } = replica.raft.membership;
     const survives = voters.some((id) => !this.#lost.has(id) && peers.connected(id) !== undefined);
@@ -63,7 +63,7 @@ export class LostMajority {
   }
 
   /** Whether no quorum of intact replicas can exist, so that this replica should stop waiting. */
-  inVain(): boolean {
+  isLost(): boolean {
     const { options, replica, timing } = this.#node;
     const { membership } = replica.raft;
     const { voters, outgoing } = membership;

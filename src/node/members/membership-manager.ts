@@ -42,7 +42,7 @@ interface Waiter {
 /** The pending change of one replica. It exists while a caller waits for it. */
 interface Task {
   readonly member: MemberInfo;
-  askers: Waiter[];
+  waiters: Waiter[];
   /** The newest change that was proposed for it. */
   proposed?: MemberChange['type'];
 }
@@ -295,8 +295,8 @@ export class MembershipManager {
     return replica === self ? options.url : (peers.connected(replica)?.peer.hello.url ?? '');
   }
 
-  #changesFor(raft: Raft, { member, askers }: Task): MemberChange[] | null {
-    const voter = askers.some((waiter) => waiter.voter);
+  #changesFor(raft: Raft, { member, waiters }: Task): MemberChange[] | null {
+    const voter = waiters.some((waiter) => waiter.voter);
     const lost = this.#holders(member.node).filter((one) => one.replica !== member.replica);
     const removals = lost.map(({ replica }) => ({ type: 'remove', replica }) as const);
     const { voters } = raft.membership;
@@ -321,8 +321,8 @@ export class MembershipManager {
 }
 
 function addWaiter(tasks: Map<ReplicaId, Task>, member: MemberInfo, waiter: Waiter): void {
-  const task = tasks.get(member.replica) ?? { member, askers: [] };
-  task.askers.push(waiter);
+  const task = tasks.get(member.replica) ?? { member, waiters: [] };
+  task.waiters.push(waiter);
   tasks.set(member.replica, task);
 }
 
@@ -332,9 +332,9 @@ function answer(
   task: Task,
   verdict: (waiter: Waiter) => QuorliteError | null | undefined,
 ): void {
-  const judged = task.askers.map((waiter) => [waiter, verdict(waiter)] as const);
-  task.askers = judged.filter(([, error]) => error === undefined).map(([waiter]) => waiter);
-  if (task.askers.length === 0) tasks.delete(task.member.replica);
+  const judged = task.waiters.map((waiter) => [waiter, verdict(waiter)] as const);
+  task.waiters = judged.filter(([, error]) => error === undefined).map(([waiter]) => waiter);
+  if (task.waiters.length === 0) tasks.delete(task.member.replica);
   for (const [{ done }, error] of judged) if (error !== undefined) done(error);
 }
 

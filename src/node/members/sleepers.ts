@@ -17,7 +17,7 @@ interface Sleeper {
   waking: boolean;
 }
 
-export class Sleepers {
+export class HibernatingLearners {
   readonly #node: SleepersNode;
   readonly #asleep = new Map<ReplicaId, Sleeper>();
 
@@ -39,7 +39,7 @@ export class Sleepers {
   }
 
   /** Decides which learners to wake. Returns true if that set changed. */
-  look(): boolean {
+  update(): boolean {
     let changed = false;
     for (const [replica, sleeper] of this.#asleep) {
       const wakes = this.#node.now() >= sleeper.wakeAt && this.#isLagging(replica);

@@ -10,13 +10,13 @@ import type { Watchers } from '../watchers.ts';
 
 const GATHER_MS = 10;
 
-export interface AppliedHost {
+export interface AppliedListenersOptions {
   readonly platform: { readonly timers: Timers };
   readonly logger: Logger;
 }
 
 export class AppliedListeners {
-  readonly #options: AppliedHost;
+  readonly #options: AppliedListenersOptions;
   readonly #watchers: Watchers;
   readonly #machine: () => StateMachine;
   /** One function per listener, which reports the changes since its last call. */
@@ -26,7 +26,7 @@ export class AppliedListeners {
   #unwatch = (): void => {};
 
   /** `machine` returns the current state machine, which a snapshot replaces. */
-  constructor(options: AppliedHost, watchers: Watchers, machine: () => StateMachine) {
+  constructor(options: AppliedListenersOptions, watchers: Watchers, machine: () => StateMachine) {
     this.#options = options;
     this.#watchers = watchers;
     this.#machine = machine;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { Answers } from './answers.ts';
+import { OutcomeChannel } from './answers.ts';
 import { isLongOutcomes, readFrame } from './frames.ts';
 
 const rows = Array.from({ length: 5000 }, (_, i) => [`row number ${i}`]);
@@ -29,12 +29,15 @@ function looped() {
   const link = { open: true, room: true };
   const heard: [number, CommandOutcome][] = [];
   const failures: unknown[] = [];
-  const answers: Answers = new Answers({ clock: { monotonicMs: () => now++ }, timers } as never, {
-    isOpen: () => link.open,
-    send: (frame) => link.room && due.push(() => arrive(frame)) > 0,
-    heard: (id, outcome) => heard.push([id, outcome]),
-    failed: (error) => failures.push(error),
-  });
+  const answers: OutcomeChannel = new OutcomeChannel(
+    { clock: { monotonicMs: () => now++ }, timers } as never,
+    {
+      isOpen: () => link.open,
+      send: (frame) => link.room && due.push(() => arrive(frame)) > 0,
+      heard: (id, outcome) => heard.push([id, outcome]),
+      failed: (error) => failures.push(error),
+    },
+  );
   function arrive(bytes: Uint8Array): void {
     const frame = isLongOutcomes(bytes) ? null : readFrame(bytes);
     if (frame?.kind !== 'outcomes') answers.takeLong(bytes);

@@ -9,7 +9,7 @@ import { isLongOutcome, type Steps } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { inTurns } from '../in-turns.ts';
 import { longOutcomeFrame, outcomesFrames, readOutcomes } from './frames.ts';
-import { TakenFrames } from './taken-frames.ts';
+import { FrameDeduplicator } from './taken-frames.ts';
 
 /** Retry interval while the connection is full. */
 const RETRY_MS = 10;
@@ -50,7 +50,7 @@ class JobQueue {
   }
 }
 
-export interface AnswerLink {
+export interface OutcomeLink {
   isOpen(): boolean;
   /** Returns false if the connection is full. */
   send(frame: Uint8Array): boolean;
@@ -60,11 +60,11 @@ export interface AnswerLink {
   failed(error: unknown): void;
 }
 
-export class Answers {
+export class OutcomeChannel {
   /** Deduplicates the incoming frames of writes. */
-  readonly taken: TakenFrames = new TakenFrames();
+  readonly taken: FrameDeduplicator = new FrameDeduplicator();
   readonly #loop: Loop;
-  readonly #link: AnswerLink;
+  readonly #link: OutcomeLink;
   readonly #writing: JobQueue;
   readonly #reading: JobQueue;
   /** Small outcomes of the current event-loop tick. */
@@ -73,7 +73,7 @@ export class Answers {
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
-  constructor(loop: Loop, link: AnswerLink) {
+  constructor(loop: Loop, link: OutcomeLink) {
     this.#loop = loop;
     this.#link = link;
     this.#writing = new JobQueue(loop, link.failed);

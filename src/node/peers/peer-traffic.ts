@@ -16,8 +16,8 @@ import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { isPremature } from '../writes/premature.ts';
-import { notDone } from '../writes/write-errors.ts';
-import { Answers } from './answers.ts';
+import { failedOutcome } from '../writes/write-errors.ts';
+import { OutcomeChannel } from './answers.ts';
 import {
   isLongOutcomes,
   type NodeFrame,
@@ -36,7 +36,7 @@ export class PeerTraffic {
   readonly #node: NodeParts;
   readonly #snapshots: SnapshotExchange;
   /** The outcome channel of each peer's current connection. */
-  readonly #answers = new Map<ReplicaId, Answers>();
+  readonly #answers = new Map<ReplicaId, OutcomeChannel>();
 
   constructor(node: NodeParts, snapshots: SnapshotExchange) {
     this.#node = node;
@@ -188,18 +188,18 @@ export class PeerTraffic {
       const isEarly = !outcome.ok && outcome.index === 0 && isPremature(this.#node, outcome.error);
       // `NOT_LEADER` makes the follower resend the write.
       const answer = isEarly
-        ? notDone('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
+        ? failedOutcome('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
         : outcome;
       this.#answersOf(peer).give(id, answer);
     });
   }
 
-  #answersOf(peer: Peer): Answers {
+  #answersOf(peer: Peer): OutcomeChannel {
     const node = this.#node;
     const { replica } = peer.hello;
     let answers = this.#answers.get(replica);
     if (answers === undefined) {
-      answers = new Answers(node.options.platform, {
+      answers = new OutcomeChannel(node.options.platform, {
         isOpen: () => this.#isSameConnection(peer),
         // A stopped node does not retry.
         send: (frame) =>
@@ -212,7 +212,7 @@ export class PeerTraffic {
     return answers;
   }
 
-  flushAnswers(): void {
+  flushOutcomes(): void {
     for (const answers of this.#answers.values()) answers.flush();
   }
 

@@ -7,7 +7,7 @@
 const WINDOW = 256;
 
 /** One per connection, on which write ids only increase. */
-export class TakenFrames {
+export class FrameDeduplicator {
   readonly #ids = new Set<number>();
   #forgotten = 0;
 

@@ -7,14 +7,14 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { ReadClient } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { ClientQueues } from './client-queues.ts';
-import type { ReadsHost } from './reads-host.ts';
+import type { ReadDeps } from './reads-host.ts';
 
 /** A read that is queued for its inline attempt. */
-export interface Look {
+export interface QueuedRead {
   readonly client: ReadClient | undefined;
   readonly deadline: number;
   /** Runs the attempt. Returns false if it used a whole slice. */
-  look(): boolean;
+  attempt(): boolean;
   refuse(error: QuorliteError): void;
 }
 
@@ -29,9 +29,9 @@ const COSTLY_MS = 1;
 /** Reads without a known client share a queue under this key. */
 const UNKNOWN_CLIENT: object = {};
 
-export class FirstLooks {
-  readonly #deps: ReadsHost;
-  readonly #queues = new ClientQueues<object, Look>();
+export class InlineReads {
+  readonly #deps: ReadDeps;
+  readonly #queues = new ClientQueues<object, QueuedRead>();
   /** False if `#queues` is known to be empty. */
   #hasQueued = false;
   #spent = false;
@@ -40,7 +40,7 @@ export class FirstLooks {
   #attempts = 0;
   #since = 0;
 
-  constructor(deps: ReadsHost) {
+  constructor(deps: ReadDeps) {
     this.#deps = deps;
   }
 
@@ -81,7 +81,7 @@ export class FirstLooks {
   }
 
   /** Queues an attempt for a later tick. Returns a cancel function. */
-  wait(read: Look): () => void {
+  wait(read: QueuedRead): () => void {
     if (this.#queues.length >= this.#deps.limits.maxPendingReads) {
       read.refuse(overloaded('too many reads are waiting', 'maxPendingReads'));
       return () => {};
@@ -112,8 +112,8 @@ export class FirstLooks {
     if (this.#hasQueued) this.#schedule();
   };
 
-  #run(read: Look): boolean {
-    if (read.deadline > this.#deps.now()) return read.look();
+  #run(read: QueuedRead): boolean {
+    if (read.deadline > this.#deps.now()) return read.attempt();
     read.refuse(new QuorliteError('TIMEOUT', 'the read timed out'));
     return true;
   }

@@ -8,9 +8,9 @@ import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { overdue } from './pooled-read.ts';
-import { type Place, ReadPlaces } from './read-places.ts';
+import { type Slot, ReadSlots } from './read-places.ts';
 import type { Hold, ReadStreams } from './read-streams.ts';
-import type { LongReadsHost } from './reads-host.ts';
+import type { LongReadDeps } from './reads-host.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 function nothing(): void {}
@@ -20,29 +20,29 @@ function noLag(): null {
 }
 
 export class LongReads {
-  readonly places: ReadPlaces;
-  readonly #deps: LongReadsHost;
+  readonly slots: ReadSlots;
+  readonly #deps: LongReadDeps;
   readonly #streams: ReadStreams;
   /** The abort function of each running read. */
   readonly #running = new Set<(error: QuorliteError) => void>();
   #closed: QuorliteError | null = null;
 
-  constructor(deps: LongReadsHost, streams: ReadStreams) {
+  constructor(deps: LongReadDeps, streams: ReadStreams) {
     this.#deps = deps;
     this.#streams = streams;
-    this.places = new ReadPlaces(deps);
+    this.slots = new ReadSlots(deps);
   }
 
   /** Runs a read when it gets a slot. Returns a cancel function. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = nothing;
     const until = this.#deps.now() + request.timeoutMs;
-    const slot: Place = this.places.ask(
+    const slot: Slot = this.slots.ask(
       request.client,
       until,
       () => {
         // Deferred, because the slot may be granted while another read is still finishing.
-        this.#deps.turns.after(() => {
+        this.#deps.scheduler.after(() => {
           if (left) return;
           stop = this.#start(request, until, (error, result) => {
             leave();
@@ -166,7 +166,7 @@ export class LongReads {
       try {
         if (this.#next(cursor, rows, instead !== null, until)) finish(null);
         else if (this.#deps.now() >= until) finish(overdue());
-        else this.#deps.turns.after(slice);
+        else this.#deps.scheduler.after(slice);
       } catch (error) {
         if (cursor.outOfStep && this.#deps.now() >= until) finish(overdue());
         else if (instead !== null && cursor.outOfStep && this.#running.delete(finish)) {
@@ -176,7 +176,7 @@ export class LongReads {
       }
     };
     this.#running.add(finish);
-    this.#deps.turns.after(slice);
+    this.#deps.scheduler.after(slice);
     return () => {
       if (this.#running.delete(finish)) cursor.close();
     };
@@ -205,7 +205,7 @@ export class LongReads {
   }
 
   expire(): void {
-    this.places.expire();
+    this.slots.expire();
     this.#deps.threads?.expire();
   }
 
@@ -216,7 +216,7 @@ export class LongReads {
   /** Fails all queued, running and future reads. */
   close(error: QuorliteError): void {
     this.#closed = error;
-    this.places.refuseAll(error);
+    this.slots.refuseAll(error);
     this.endRunning(error);
   }
 }

@@ -9,12 +9,12 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
-import type { QueryHost } from '../live/host.ts';
+import type { QueryDeps } from '../live/host.ts';
 import { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
 import { Scans } from './scans.ts';
 
-export interface ModuleReadHost extends QueryHost {
+export interface ModuleReadDeps extends QueryDeps {
   /**
    * Calls `run` once the records that expired while the node was down are gone. Absent on
    * observers.
@@ -52,7 +52,7 @@ interface Group {
 
 export class ModuleReads {
   readonly #scans: Scans;
-  readonly #deps: ModuleReadHost;
+  readonly #deps: ModuleReadDeps;
   readonly #throttle: ListenerTurns;
   /** By subject. */
   readonly #groups = new Map<string, Group>();
@@ -63,7 +63,7 @@ export class ModuleReads {
   #tracked: TrackedReads | null = null;
   #closed: QuorliteError | null = null;
 
-  constructor(deps: ModuleReadHost) {
+  constructor(deps: ModuleReadDeps) {
     this.#deps = deps;
     this.#scans = new Scans(deps.platform);
     this.#throttle = new ListenerTurns(deps.platform.timers);

@@ -17,7 +17,7 @@ export interface DueRead {
   readonly request: QueryRequest;
   readonly done: Callback<QueryResult>;
   /** Returns false if it exceeded its slice and continues as a long read. */
-  here(done: Callback<QueryResult>): boolean;
+  inline(done: Callback<QueryResult>): boolean;
   /** Returns a cancel function. */
   inThread(done: Callback<QueryResult>, otherwise: () => void): () => void;
   /** Cancels the read. */
@@ -46,7 +46,7 @@ export class Overflow {
       return true;
     }
     const from = this.#deps.now();
-    const fits = read.here((error, result) => {
+    const fits = read.inline((error, result) => {
       const ms = this.#deps.now() - from;
       const isCostly = result !== null && ms > HAND_OVER_MS + ROW_MS * result.rows.length;
       this.#note(sql, isCostly && ms < this.#deps.limits.readSliceMs);
@@ -81,7 +81,7 @@ export class Overflow {
 
   #takeBack(read: DueRead): void {
     read.stop();
-    read.here(read.done);
+    read.inline(read.done);
   }
 
   #note(sql: string, isCostly: boolean): void {

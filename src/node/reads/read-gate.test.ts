@@ -89,7 +89,7 @@ test('cancelling stops a read between two slices, without a callback', () => {
   giveUp();
   while (turns.length > 0) turns.shift()!();
   expect([slices, closed, ends]).toEqual([3, 1, 0]);
-  expect([gate.places.running, gate.places.waiting]).toEqual([0, 0]);
+  expect([gate.slots.running, gate.slots.waiting]).toEqual([0, 0]);
 });
 
 /** A gate whose reads take `slices` of 20 ms each, plus the inline attempt. */
@@ -169,7 +169,7 @@ test('many long reads of one client take slots one by one and do not delay other
   expect(engine.mostOpen).toBeLessThanOrEqual(DEFAULT_LIMITS.maxClientReads + 1);
   // One inline attempt and one slice per tick.
   expect(engine.longestTurn).toBeLessThanOrEqual(40);
-  expect([engine.open, engine.gate.places.running, engine.gate.pending]).toEqual([0, 0, 0]);
+  expect([engine.open, engine.gate.slots.running, engine.gate.pending]).toEqual([0, 0, 0]);
 });
 
 test('a client that does not consume its responses gets no further slot until it does', () => {
@@ -212,5 +212,5 @@ test('running and queued reads are bounded across clients, and fail at shutdown'
   engine.gate.close(new QuorliteError('SHUTTING_DOWN', 'the node stops'));
   engine.runAll();
   expect(codes.slice(refused)).toEqual(Array(6).fill('SHUTTING_DOWN'));
-  expect([engine.open, engine.gate.places.running, engine.gate.places.waiting]).toEqual([0, 0, 0]);
+  expect([engine.open, engine.gate.slots.running, engine.gate.slots.waiting]).toEqual([0, 0, 0]);
 });

@@ -20,13 +20,13 @@ import type {
   QueryStream,
 } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
-import { FirstLooks } from './first-looks.ts';
+import { InlineReads } from './first-looks.ts';
 import { LongReads } from './long-reads.ts';
 import type { DueRead } from './overflow.ts';
-import type { ReadPlaces } from './read-places.ts';
+import type { ReadSlots } from './read-places.ts';
 import { ReadStreams } from './read-streams.ts';
-import { Turns } from './read-turns.ts';
-import type { LongReadsHost, ReadsHost } from './reads-host.ts';
+import { SliceScheduler } from './read-turns.ts';
+import type { LongReadDeps, ReadDeps } from './reads-host.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 /** An inline engine call may take at most the election timeout divided by this. */
@@ -46,7 +46,7 @@ interface Waiting {
 function nothing(): void {}
 
 /** The error of a read that timed out. */
-export function lateRead(leaderKnown: boolean): QuorliteError {
+export function readTimeout(leaderKnown: boolean): QuorliteError {
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the read timed out')
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable');
@@ -55,41 +55,41 @@ export function lateRead(leaderKnown: boolean): QuorliteError {
 export class ReadGate {
   /** Reads that wait for the next quorum round. */
   nextRound: Waiting[] = [];
-  readonly #deps: ReadsHost;
+  readonly #deps: ReadDeps;
   readonly #rounds = new Map<number, Waiting[]>();
   /** All reads that are not yet admitted. */
   readonly #waiting = new Set<Waiting>();
   #nextRoundId = 1;
   #closed: QuorliteError | null = null;
-  readonly #inline: FirstLooks;
+  readonly #inline: InlineReads;
   readonly #long: LongReads;
   readonly streams: ReadStreams;
   /** Counters of live queries. */
   readonly live = { queries: 0, bytes: 0, runs: 0 };
 
-  constructor(deps: ReadsHost) {
+  constructor(deps: ReadDeps) {
     this.#deps = deps;
     const stepMs = deps.electionMs / STEP_DIVISOR;
     const sliceMs = (): number => Math.min(deps.limits.readSliceMs, stepMs);
-    const long: LongReadsHost = {
+    const long: LongReadDeps = {
       ...deps,
-      turns: new Turns({ ...deps, sliceMs }),
+      scheduler: new SliceScheduler({ ...deps, sliceMs }),
       sliceMs,
       stepMs,
       lagNow: () => this.lagNow(),
       readOf: (request) => this.#request(request, deps.limits.readDeadlineMs),
     };
-    this.#inline = new FirstLooks(deps);
+    this.#inline = new InlineReads(deps);
     this.streams = new ReadStreams(long);
     this.#long = new LongReads(long, this.streams);
   }
 
-  get host(): ReadsHost {
+  get deps(): ReadDeps {
     return this.#deps;
   }
 
-  get places(): ReadPlaces {
-    return this.#long.places;
+  get slots(): ReadSlots {
+    return this.#long.slots;
   }
 
   get threads(): ThreadPool | undefined {
@@ -257,7 +257,7 @@ export class ReadGate {
     const read: DueRead = {
       request,
       done,
-      here: (answer) => {
+      inline: (answer) => {
         if (this.#tryInline(request, answer)) return true;
         read.stop = this.#long.run(request, answer);
         return false;
@@ -266,8 +266,8 @@ export class ReadGate {
       stop: this.#inline.wait({
         client: request.client,
         deadline,
-        look: () => {
-          if (!threads?.isUsable || this.#inline.waiting === 0) return read.here(done);
+        attempt: () => {
+          if (!threads?.isUsable || this.#inline.waiting === 0) return read.inline(done);
           if (threads.overflow.run(read, threads)) return true;
           // Reads that arrive in the meantime must queue too.
           this.#inline.spent();
@@ -337,7 +337,7 @@ export class ReadGate {
     const now = this.#deps.now();
     for (const waiting of this.#waiting) {
       if (waiting.deadline > now) continue;
-      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? lateRead(leaderKnown));
+      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown));
     }
     this.nextRound = this.nextRound.filter((waiting) => waiting.pass !== null);
   }

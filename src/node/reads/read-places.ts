@@ -7,7 +7,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { ReadClient } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { ClientQueues } from './client-queues.ts';
-import type { ReadsHost } from './reads-host.ts';
+import type { ReadDeps } from './reads-host.ts';
 
 /** A read without a known client counts as its own client. */
 type Client = Partial<ReadClient>;
@@ -20,20 +20,20 @@ interface Waiting {
 }
 
 /** A requested or granted slot. */
-export interface Place {
+export interface Slot {
   /** Releases the slot or cancels the request. Idempotent. */
   leave(): void;
 }
 
-export class ReadPlaces {
-  readonly #deps: ReadsHost;
+export class ReadSlots {
+  readonly #deps: ReadDeps;
   readonly #queues = new ClientQueues<Client, Waiting>();
   /** Number of slots per client. */
   readonly #slots = new Map<Client, number>();
   #running = 0;
   #filling = false;
 
-  constructor(deps: ReadsHost) {
+  constructor(deps: ReadDeps) {
     this.#deps = deps;
   }
 
@@ -54,7 +54,7 @@ export class ReadPlaces {
     deadline: number,
     start: () => void,
     refuse: (error: QuorliteError) => void,
-  ): Place {
+  ): Slot {
     if (this.#queues.length >= this.#deps.limits.maxPendingReads) {
       refuse(overloaded('too many long-running reads are waiting', 'maxPendingReads'));
       return { leave() {} };

@@ -12,7 +12,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { QueryStream } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
-import type { LongReadsHost } from './reads-host.ts';
+import type { LongReadDeps } from './reads-host.ts';
 import type { ThreadRows } from './thread-rows.ts';
 
 /** A registered snapshot pin. */
@@ -33,12 +33,12 @@ interface Held {
 type PortionCallback = Parameters<QueryStream['next']>[1];
 
 export class ReadStreams {
-  readonly #deps: LongReadsHost;
+  readonly #deps: LongReadDeps;
   /** Oldest first. */
   readonly #held = new Set<Held>();
   #open = 0;
 
-  constructor(deps: LongReadsHost) {
+  constructor(deps: LongReadDeps) {
     this.#deps = deps;
   }
 
@@ -123,7 +123,7 @@ class RowStream implements QueryStream, Held {
   usedAt: number;
   waiting = false;
   silent = true;
-  readonly #deps: LongReadsHost;
+  readonly #deps: LongReadDeps;
   readonly #cursor: ReadCursor;
   readonly #request: ReadRequest;
   readonly #closed: () => void;
@@ -136,7 +136,7 @@ class RowStream implements QueryStream, Held {
   #ended: QuorliteError | null = null;
 
   constructor(
-    deps: LongReadsHost,
+    deps: LongReadDeps,
     cursor: ReadCursor,
     request: ReadRequest,
     detached: DetachedRead | null,
@@ -182,11 +182,11 @@ class RowStream implements QueryStream, Held {
       this.#fromThread(this.#thread, maxRows, callback);
       return;
     }
-    const { turns } = this.#deps;
+    const { scheduler } = this.#deps;
     const slice = (): void => this.#slice(maxRows, rows, callback, slice);
     // Run synchronously if nothing is queued: most batches take far less than a slice.
-    if (turns.idle) slice();
-    else turns.after(slice);
+    if (scheduler.idle) slice();
+    else scheduler.after(slice);
   }
 
   #slice(maxRows: number, rows: SqlValue[][], callback: PortionCallback, again: () => void): void {
@@ -212,7 +212,7 @@ class RowStream implements QueryStream, Held {
       callback(null, rows, done);
     } else if (this.#canMove && this.#deps.threads?.isFree === true) {
       this.#move(maxRows, rows, callback, null);
-    } else this.#deps.turns.after(again);
+    } else this.#deps.scheduler.after(again);
   }
 
   get #canMove(): boolean {

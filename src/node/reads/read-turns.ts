@@ -2,11 +2,11 @@
  * Schedules the slices of long reads and streams in FIFO order. It yields to the event loop after
  * each time slice, however many reads there are.
  */
-import type { LongReadsHost } from './reads-host.ts';
+import type { LongReadDeps } from './reads-host.ts';
 
-type SchedulerDeps = Pick<LongReadsHost, 'now' | 'soon' | 'sliceMs'>;
+type SchedulerDeps = Pick<LongReadDeps, 'now' | 'soon' | 'sliceMs'>;
 
-export class Turns {
+export class SliceScheduler {
   readonly #deps: SchedulerDeps;
   #jobs: (() => void)[] = [];
   #scheduled = false;

@@ -43,7 +43,7 @@ export interface ThreadReadEvents {
 }
 
 /** Callbacks to the pool that owns the thread. */
-export interface ReaderThreadHost {
+export interface ReaderThreadEvents {
   now(): number;
   /** The thread can take its first read. */
   ready(): void;
@@ -68,7 +68,7 @@ interface Running {
 }
 
 export class ReaderThread {
-  readonly #pool: ReaderThreadHost;
+  readonly #pool: ReaderThreadEvents;
   readonly #thread: PlatformThread;
   readonly #slot: PageSlot;
   #running: Running | null = null;
@@ -78,7 +78,7 @@ export class ReaderThread {
   #ended = false;
   isReady = false;
 
-  constructor(threads: ReaderThreads, engine: EngineParts, pool: ReaderThreadHost) {
+  constructor(threads: ReaderThreads, engine: EngineParts, pool: ReaderThreadEvents) {
     this.#pool = pool;
     this.#slot = new PageSlot(pool.now);
     const { control, slot } = this.#slot;

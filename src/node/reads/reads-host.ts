@@ -6,7 +6,7 @@ import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 /** Supplied by a node or an observer. */
-export interface ReadsHost {
+export interface ReadDeps {
   readonly limits: NodeLimits;
   readonly electionMs: number;
   readonly applyWaiters: ApplyWaiters;
@@ -26,9 +26,9 @@ export interface ReadsHost {
 }
 
 /** Additional dependencies of long reads and streams. */
-export interface LongReadsHost extends ReadsHost {
+export interface LongReadDeps extends ReadDeps {
   /** The shared scheduler of slices. */
-  readonly turns: { readonly idle: boolean; after(job: () => void): void };
+  readonly scheduler: { readonly idle: boolean; after(job: () => void): void };
   /** Engine time of one slice. */
   sliceMs(): number;
   /** Longest single step on the main thread. */

@@ -21,7 +21,7 @@ const START_MS = 30_000;
 /** An idle thread exits after this long. */
 const IDLE_MS = 10_000;
 
-export interface ThreadPoolHost {
+export interface ThreadPoolOptions {
   readonly limits: NodeLimits;
   readonly engine: EngineParts;
   readonly logger: Logger;
@@ -40,10 +40,13 @@ interface Member {
   idleSince: number;
 }
 
-export type OpenThreads = (options: ThreadPoolHost) => ThreadPool;
+export type OpenThreads = (options: ThreadPoolOptions) => ThreadPool;
 
-/** Returns a pool factory for a runtime's threads. Runtimes without threads do not import this
- * module.
+/**
+ * Returns a pool factory for a runtime's threads. Runtimes without threads do not import this module.
+ *
+ * @example
+ * const service = openNode({ ...options, openThreads: threadPoolOver(await openNodeThreads()) });
  */
 export function threadPoolOver(threads: ReaderThreads | undefined): OpenThreads | undefined {
   return threads && ((options) => new ThreadPool(threads, options));
@@ -54,7 +57,7 @@ export class ThreadPool {
   crashes = 0;
   readonly overflow: Overflow;
   readonly #threads: ReaderThreads;
-  readonly #options: ThreadPoolHost;
+  readonly #options: ThreadPoolOptions;
   readonly #concurrency: number;
   #members: Member[] = [];
   readonly #waiting = new Fifo<Job>();
@@ -63,7 +66,7 @@ export class ThreadPool {
   #problem: Error | null = null;
   #everReady = false;
 
-  constructor(threads: ReaderThreads, options: ThreadPoolHost) {
+  constructor(threads: ReaderThreads, options: ThreadPoolOptions) {
     this.#threads = threads;
     this.#options = options;
     this.overflow = new Overflow(options);

@@ -13,7 +13,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
 /** A log and a checkpoint that are consistent with each other. */
-export interface AgreedStorage {
+export interface ReconciledStorage {
   readonly log: RecoveredLog;
   /** The caller must close it. Null means the empty database. */
   readonly checkpoint: CheckpointContent | null;
@@ -23,12 +23,12 @@ export interface AgreedStorage {
  * Opens the newest valid checkpoint and reconciles the open log with it. Throws `CORRUPT` if they
  * do not connect.
  */
-export function agreeingStorage(
+export function reconcileStorage(
   identity: Identity,
   found: RecoveredLog,
   storage: { readonly log: LogStore; readonly snapshots: SnapshotStore },
   logger: Logger,
-): AgreedStorage {
+): ReconciledStorage {
   const { content: checkpoint, damage } = openCheckpoint(storage.snapshots, found, logger);
   try {
     checkIdentity(identity, found, checkpoint);

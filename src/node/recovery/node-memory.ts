@@ -3,7 +3,7 @@ import type { Identity, IdentityStore } from '../../storage/contract.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';
 
-export class NodeMemory {
+export class NodeIdentity {
   #identity: Identity;
   readonly #store: IdentityStore;
   readonly #peers: PeerDirectory;
@@ -33,7 +33,7 @@ export class NodeMemory {
   }
 
   /** Records the log progress of each replica, which only the leader knows. */
-  noteProgress(): void {
+  recordProgress(): void {
     const { raft } = this.#replica;
     if (raft.role !== 'leader') return;
     for (const { replica, match } of raft.progress()) {

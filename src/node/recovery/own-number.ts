@@ -8,7 +8,7 @@ import type { MemberInfo, Membership } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-bytes.ts';
 
 /** Throws `CONFIG_INVALID` if the storage belongs to another id than `node`. */
-export function checkOwnNumber(
+export function checkNodeId(
   node: number,
   replica: ReplicaId,
   membership: Membership,

@@ -34,8 +34,8 @@ import { engineOf } from '../members/engine-name.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import type { Timing } from '../replica/timing.ts';
-import { type AgreedStorage, agreeingStorage } from './agree.ts';
-import { checkOwnNumber } from './own-number.ts';
+import { type ReconciledStorage, reconcileStorage } from './agree.ts';
+import { checkNodeId } from './own-number.ts';
 import { asDamage } from './remedy.ts';
 
 export interface NodeStorage {
@@ -132,7 +132,7 @@ function lostBoot({ relaxed, cluster, osBootId }: Identity, platform: Platform):
  * The boot fields of the identity for a replica that has lost nothing and whose log is opened, and
  * therefore synced.
  */
-export function wholeBoot(
+export function intactBoot(
   { sync }: NodeStorage,
   { osBootId }: Platform,
 ): Pick<Identity, 'osBootId' | 'relaxed'> {
@@ -167,7 +167,7 @@ export function recover(options: RecoverOptions): Recovered {
   }
 }
 
-interface ReadStorage extends AgreedStorage {
+interface ReadStorage extends ReconciledStorage {
   readonly opened: OpenedIdentity;
 }
 
@@ -181,7 +181,7 @@ function readStorage(options: RecoverOptions): ReadStorage {
     const found = storage.log.open(opened.identity.cluster !== 0);
     try {
       checkEngine(opened.identity, engine, found);
-      return { opened, ...agreeingStorage(opened.identity, found, storage, logger) };
+      return { opened, ...reconcileStorage(opened.identity, found, storage, logger) };
     } catch (error) {
       storage.log.close(() => {});
       throw error;
@@ -196,7 +196,7 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
   const meta = checkpoint?.meta ?? null;
   const identity = settleIdentity(opened, options);
   const membership = meta?.membership ?? EMPTY_MEMBERSHIP;
-  checkOwnNumber(options.node, identity.replica, membership, log.entries);
+  checkNodeId(options.node, identity.replica, membership, log.entries);
   if (log.torn) logger.warn('discarded an incomplete write at the end of the log');
   const stateMachine = openMachine(options, checkpoint, true);
   checkpoint?.close();
@@ -249,7 +249,7 @@ function settleIdentity(
   { identity, recovering }: OpenedIdentity,
   { storage, platform, engine }: RecoverOptions,
 ): Identity {
-  const whole = wholeBoot(storage, platform);
+  const whole = intactBoot(storage, platform);
   const noted = engineOf(engine);
   const settles = !recovering && whole.relaxed !== identity.relaxed;
   if (!settles && identity.engine === noted) return identity;

@@ -2,7 +2,7 @@
 import type { Identity } from '../../storage/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-export interface DamagedPlace {
+export interface DamageContext {
   /** Every configured member, the damaged one included. */
   readonly nodes?: ReadonlyMap<number, string> | undefined;
   readonly storage: { readonly dataDir?: string | undefined };
@@ -15,7 +15,7 @@ export class DamagedStorage extends QuorliteError {
   /** Whether other nodes had the same data. */
   readonly shared: boolean;
 
-  constructor({ message, hint }: QuorliteError, identity: Identity | null, place: DamagedPlace) {
+  constructor({ message, hint }: QuorliteError, identity: Identity | null, place: DamageContext) {
     const shared = (identity?.peers.length ?? 0) > 0 || (place.nodes?.size ?? 0) > 1;
     super('CORRUPT', message, {
       outcome: 'unknown',
@@ -27,7 +27,7 @@ export class DamagedStorage extends QuorliteError {
 }
 
 /** Converts a `CORRUPT` error to `DamagedStorage`, and returns other errors unchanged. */
-export function asDamage(error: unknown, identity: Identity | null, place: DamagedPlace): unknown {
+export function asDamage(error: unknown, identity: Identity | null, place: DamageContext): unknown {
   if (!(error instanceof QuorliteError) || error.code !== 'CORRUPT') return error;
   return error instanceof DamagedStorage ? error : new DamagedStorage(error, identity, place);
 }

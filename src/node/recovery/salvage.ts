@@ -8,7 +8,7 @@ import type { CheckpointContent, Identity, SalvagedLog } from '../../storage/con
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openMachine } from '../replica/open-machine.ts';
-import { checkOwnNumber } from './own-number.ts';
+import { checkNodeId } from './own-number.ts';
 import type { RecoverOptions } from './recover.ts';
 import type { DamagedStorage } from './remedy.ts';
 
@@ -43,7 +43,7 @@ export function salvage(
     const { identity } = damage;
     if (index === 0 && entries.length === 0) throw nothingLeft(log, damage);
     if (identity !== null && content !== null) {
-      checkOwnNumber(options.node, identity.replica, content.meta.membership, entries);
+      checkNodeId(options.node, identity.replica, content.meta.membership, entries);
     }
     const end = index + entries.length;
     const { hardState, lastIndex } = log;

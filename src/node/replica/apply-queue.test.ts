@@ -121,14 +121,14 @@ test('S11: applying pauses during a snapshot install, and resumes after the snap
 test('ending the throttle cancels its timer, which could keep the process alive for minutes', () => {
   isAwaited = true;
   costMs = 1000;
-  queue.rest(60);
+  queue.throttle(60);
   commit();
   queue.run();
   commit();
   queue.run();
   expect(applied).toEqual([1, 2]);
   expect(due.map(({ at }) => at - now)).toEqual([60_000]);
-  queue.rest(0);
+  queue.throttle(0);
   expect(applied).toEqual([1, 2, 3]);
   expect(due).toEqual([]);
 });

@@ -71,7 +71,7 @@ export class ApplyQueue {
   }
 
   /** Sets the throttle factor. 0 also ends the current pause. */
-  rest(factor: number): void {
+  throttle(factor: number): void {
     const ended = factor === 0 && this.#throttle > 0;
     this.#throttle = factor;
     if (!ended) return;

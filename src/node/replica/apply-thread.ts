@@ -24,14 +24,14 @@ const START_MS = 10_000;
 /** An idle thread exits after this long. */
 const IDLE_MS = 10_000;
 
-export interface ApplyThreadHost {
+export interface ApplyThreadOptions {
   readonly engine: EngineParts;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
-export type OpenApplyThread = (options: ApplyThreadHost) => EntryThread;
+export type OpenApplyThread = (options: ApplyThreadOptions) => EntryThread;
 
 /** Returns a factory of apply threads for a runtime's threads. */
 export function applyThreadOver(threads: ReaderThreads | undefined): OpenApplyThread | undefined {
@@ -61,14 +61,14 @@ interface Running {
 class ApplyThread implements EntryThread {
   isUsable = true;
   readonly #threads: ReaderThreads;
-  readonly #options: ApplyThreadHost;
+  readonly #options: ApplyThreadOptions;
   #running: Running | null = null;
   #task: Task | null = null;
   #tasks = 0;
   /** The start timeout or the idle timeout. */
   #timer: TimerHandle | null = null;
 
-  constructor(threads: ReaderThreads, options: ApplyThreadHost) {
+  constructor(threads: ReaderThreads, options: ApplyThreadOptions) {
     this.#threads = threads;
     this.#options = options;
   }

@@ -6,7 +6,7 @@
 import type { Raft } from '../../raft/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 
-export class Arrival {
+export class CatchUp {
   /** The index to reach; null until a leader is heard. */
   #target: LogIndex | null = null;
 

@@ -24,7 +24,7 @@ const STEADY_APPENDS = 16;
 /** A merged append of this size is sent without further delay. */
 const GATHERED_BYTES = 64 * 1024;
 
-export interface PacerHost {
+export interface PacerOptions {
   readonly limits: Pick<NodeLimits, 'sendGatherMs' | 'maxAppendBytes'>;
   readonly timers: Timers;
   now(): number;
@@ -48,13 +48,13 @@ class Follower {
 }
 
 export class Pacer {
-  readonly #options: PacerHost;
+  readonly #options: PacerOptions;
   readonly #followers = new Map<ReplicaId, Follower>();
   #iteration = 0;
   #answers = 0;
   #timer: TimerHandle | null = null;
 
-  constructor(options: PacerHost) {
+  constructor(options: PacerOptions) {
     this.#options = options;
   }
 
@@ -89,7 +89,7 @@ export class Pacer {
    * Sends the notices of the previous iteration. Returns true if this iteration's notices need
    * another one.
    */
-  endTurn(): boolean {
+  endIteration(): boolean {
     let isLeft = false;
     for (const follower of this.#followers.values()) {
       if (follower.noticedIn < this.#iteration) this.#notify(follower);

@@ -40,9 +40,9 @@ import { IdleTime, newStamper } from '../writes/stamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { Pacer } from './pacer.ts';
-import { SlowHold } from './slow-hold.ts';
+import { ElectionHold } from './slow-hold.ts';
 import type { Timing } from './timing.ts';
-import { TurnClock } from './turn-clock.ts';
+import { CachedClock } from './turn-clock.ts';
 
 export interface ReplicaOptions {
   readonly platform: Platform;
@@ -81,7 +81,7 @@ export class Replica {
   readonly proposals: Proposals;
   readonly reads: ReadGate;
   readonly applyWaiters: ApplyWaiters;
-  readonly clock: TurnClock;
+  readonly clock: CachedClock;
   /** Number of incoming messages that were dropped because of `maxInboxBytes`. */
   droppedMessages = 0;
   readonly #options: ReplicaOptions;
@@ -97,7 +97,7 @@ export class Replica {
   /** Tokens of log writes that are durable but not yet reported to Raft, in order. */
   #durable: number[] = [];
   readonly #applyQueue: ApplyQueue;
-  readonly #slow: SlowHold;
+  readonly #slow: ElectionHold;
   readonly #idle: IdleTime;
   #leader: ReplicaId = 0;
   #term = 0;
@@ -109,8 +109,8 @@ export class Replica {
     this.#trace = options.monitor?.tracing?.mark;
     const { platform, limits, timing, hooks } = options;
     const wake = this.wake.bind(this);
-    this.clock = new TurnClock(platform.clock);
-    this.#slow = new SlowHold(platform.clock, timing);
+    this.clock = new CachedClock(platform.clock);
+    this.#slow = new ElectionHold(platform.clock, timing);
     this.#idle = new IdleTime(timing.electionMs);
     this.stateMachine = options.stateMachine;
     this.raft = createRaft(options.start);
@@ -264,7 +264,7 @@ export class Replica {
       if (!proposals.isIdle) proposals.flush(this.raft);
       if (reads.nextRound.length > 0) reads.flush(this.raft);
       this.#drain();
-      if (this.#pacer?.endTurn()) this.wake();
+      if (this.#pacer?.endIteration()) this.wake();
     } catch (error) {
       this.fail(error as Error);
     } finally {
@@ -279,7 +279,7 @@ export class Replica {
   #deliverMessages(): void {
     for (const message of this.#inbox) {
       const isFromLeader = message.from === this.raft.leader;
-      if (isFromLeader) this.#slow.leaderSpoke();
+      if (isFromLeader) this.#slow.heardLeader();
       if (isFromLeader || this.raft.role === 'leader') this.#idle.heard(this.clock.now());
       for (const { kind } of message.entries) if (kind === EntryKind.commands) this.#idle.reset();
       (this.#pacer ??= this.#newPacer()).heard(message);
@@ -442,8 +442,8 @@ export class Replica {
   // Checkpoints and snapshots.
 
   /** Pauses applying after each slice for `factor` times its duration, so that an overdue checkpoint can finish. */
-  restApplying(factor: number): void {
-    this.#applyQueue.rest(factor);
+  throttleApplying(factor: number): void {
+    this.#applyQueue.throttle(factor);
   }
 
   /**

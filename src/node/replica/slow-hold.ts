@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/contract.ts';
 import type { Timing } from './timing.ts';
 
 /** The suspension starts at the command's commit and lasts at most `slowMaxMs`. */
-export class SlowHold {
+export class ElectionHold {
   readonly #clock: Clock;
   readonly #timing: Timing;
   /** Monotonic time of the newest slow command's commit. */
@@ -34,7 +34,7 @@ export class SlowHold {
    * A message shows that the leader has finished, unless it arrives so soon that it may have been
    * sent earlier.
    */
-  leaderSpoke(): void {
+  heardLeader(): void {
     if (this.#until === 0) return;
     const { heartbeatTicks, tickMs } = this.#timing;
     if (this.#clock.monotonicMs() - this.#since > heartbeatTicks * tickMs) this.#until = 0;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../platform/contract.ts';
 
-export class TurnClock {
+export class CachedClock {
   readonly #clock: Clock;
   /** An iteration is running or scheduled, so readings may be cached. */
   #isCaching = false;

@@ -1,4 +1,4 @@
-/** Collects a node's metrics. Their help texts are in `metric-texts.ts`. */
+/** Collects a node's metrics. Their help texts are in `metric-help.ts`. */
 import type { Metric } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
@@ -42,7 +42,7 @@ function raftNumbers(node: NodeInside): Numbers {
 
 function queueNumbers(node: NodeInside): Numbers {
   const { proposals, reads, droppedMessages } = node.replica;
-  const { places, threads, streams } = reads;
+  const { slots, threads, streams } = reads;
   return {
     writes_pending: proposals.pending,
     reads_pending: reads.pending,
@@ -50,8 +50,8 @@ function queueNumbers(node: NodeInside): Numbers {
     live_query_bytes: reads.live.bytes,
     live_query_runs_total: reads.live.runs,
     inbox_dropped_total: droppedMessages,
-    reads_running: places.running,
-    reads_queued: places.waiting,
+    reads_running: slots.running,
+    reads_queued: slots.waiting,
     reads_in_threads: threads?.running ?? 0,
     reader_threads: threads?.size ?? 0,
     reader_thread_crashes_total: threads?.crashes ?? 0,

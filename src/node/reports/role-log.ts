@@ -4,7 +4,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 
 /** The node id of a replica, or 0 if it is unknown. */
-export function numberOf({ peers, replica }: NodeInside, id: ReplicaId | null): number {
+export function nodeIdOf({ peers, replica }: NodeInside, id: ReplicaId | null): number {
   const member = replica.raft.membership.members.find((one) => one.replica === id);
   return (member ?? peers.connected(id ?? 0)?.peer.hello)?.node ?? 0;
 }
@@ -16,7 +16,7 @@ export function logRole(
   before: number,
 ): number {
   const { logger } = node.options;
-  const leader = numberOf(node, id);
+  const leader = nodeIdOf(node, id);
   if (before > 0 && leader !== before) logger.warn('leader lost', { leader: before, term });
   logger.info('role', { role, term, leader });
   return leader;

@@ -2,7 +2,7 @@
 import type { NodeParts } from '../parts.ts';
 
 /** Returns '' if the node is ready. `refusal` is the reason why a connection was refused, or ''. */
-export function waitsFor(node: NodeParts, refusal: string): string {
+export function notReadyReason(node: NodeParts, refusal: string): string {
   if (node.failure) return `stopped: ${node.failure.message}`;
   if (node.removedAt !== null) return 'this node was removed from the cluster';
   const { replay, stateMachine, raft } = node.replica;

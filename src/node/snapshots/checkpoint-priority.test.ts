@@ -11,7 +11,7 @@ function paceOf(indexes: readonly number[], state: Partial<Replica> = {}): strin
     stateMachine: { applied },
     appliedMs: 0,
     replay: null,
-    restApplying() {},
+    throttleApplying() {},
     ...state,
   };
   const priority = new CheckpointPriority(timers, () => replica as Replica);

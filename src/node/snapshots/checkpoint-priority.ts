@@ -89,7 +89,7 @@ export class CheckpointPriority {
   #throttleApplying(): void {
     const replica = this.#replica();
     if (this.isOverdue && replica.replay === null) {
-      replica.restApplying((this.replayMs / OVERDUE_MS) ** 3);
+      replica.throttleApplying((this.replayMs / OVERDUE_MS) ** 3);
     }
   }
 }

@@ -176,7 +176,7 @@ export class Checkpointer {
     for (const answer of [...this.#requests]) answer(error, null);
     this.#stopWriting(error);
     this.#upkeep.stop(error);
-    this.#node.replica.restApplying(0);
+    this.#node.replica.throttleApplying(0);
   }
 
   #take(done: CheckpointCallback): void {
@@ -233,7 +233,7 @@ export class Checkpointer {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
     this.#running = false;
-    this.#node.replica.restApplying(0);
+    this.#node.replica.throttleApplying(0);
     const { stopped } = this.#node.replica;
     if (stopped) error ??= new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
     this.#lastAt = this.#node.now();

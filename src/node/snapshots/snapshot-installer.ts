@@ -10,7 +10,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';
 import { openMachine } from '../replica/open-machine.ts';
-import { numberOf } from '../reports/role-log.ts';
+import { nodeIdOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** Retry interval while the replica is applying an entry or writing a checkpoint. */
@@ -60,7 +60,7 @@ export class SnapshotInstaller {
       this.#note('');
       this.#node.options.logger.info('receiving snapshot', {
         index: receiver.meta.index,
-        peer: numberOf(this.#node, from),
+        peer: nodeIdOf(this.#node, from),
       });
       this.#advance(this.#receiving);
     } catch (error) {

@@ -10,7 +10,7 @@ import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
-import { numberOf } from '../reports/role-log.ts';
+import { nodeIdOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** Maximum chunks in flight to one follower. */
@@ -137,7 +137,7 @@ export class SnapshotSender {
     const jittered = ms * (0.75 + randomId(platform.entropy) / 2 ** 54);
     const until = this.#node.now() + jittered;
     this.#pauses.set(to, { reason, ownFaults, ms, until, wanted: false });
-    const peer = numberOf(this.#node, to);
+    const peer = nodeIdOf(this.#node, to);
     const pauseMs = Math.round(jittered);
     logger.warn(event, { peer, reason, pauseMs });
     this.#end(transfer, false);
@@ -165,7 +165,7 @@ export class SnapshotSender {
     const successor = candidates[randomId(options.platform.entropy) % candidates.length]!.replica;
     if (replica.withRaft((core) => core.transferLeadership(successor)) !== null) return;
     this.#handedOverAt = now;
-    options.logger.info('transferring leadership', { peer: numberOf(this.#node, successor) });
+    options.logger.info('transferring leadership', { peer: nodeIdOf(this.#node, successor) });
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {

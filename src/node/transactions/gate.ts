@@ -258,7 +258,7 @@ export class TransactionGate implements WriteGate {
       if (why === null) continue;
       if (transaction.holdsLock) {
         options.logger.warn('write lock revoked', { reason: why.message });
-        this.#open.callTheRoll();
+        this.#open.recallWaiters();
       }
       this.#open.end(transaction, why);
     }

@@ -16,7 +16,7 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import { State, stepOutcome, transactionEnded } from '../../wire/transaction-steps.ts';
 import type { NodeInside } from '../inside.ts';
 import { overloaded } from '../overloaded.ts';
-import { notDone } from '../writes/write-errors.ts';
+import { failedOutcome } from '../writes/write-errors.ts';
 import { type Transaction, takeSnapshot } from './transaction.ts';
 import { Views } from './views.ts';
 import { WriteLock } from './write-lock.ts';
@@ -117,7 +117,7 @@ export class OpenTransactions {
    * released.
    */
   commit(transaction: Transaction, propose: (operation: Uint8Array) => void): void {
-    const { isKept, isSlow } = must(this.#writing.leave(transaction, this.lock.hasHeir));
+    const { isKept, isSlow } = must(this.#writing.leave(transaction, this.lock.hasSuccessor));
     must(transaction.snapshot).ahead++;
     propose(encodeTranscript(transaction.seed, transaction.transcript, isSlow));
     this.end(transaction, null, isKept);
@@ -156,8 +156,8 @@ export class OpenTransactions {
    * transactions would hold the lock until it times out. This returns all forwarded steps that
    * wait. Those with a live client are resent, and keep their place in the queue.
    */
-  callTheRoll(): void {
-    const again = notDone(
+  recallWaiters(): void {
+    const again = failedOutcome(
       'LEADER_CHANGED',
       'the leader returned this waiting request: send it again',
       'not-applied',
@@ -245,7 +245,7 @@ function bytesOf(answer: Answer): number {
 }
 
 function notKept(): CommandOutcome {
-  return notDone(
+  return failedOutcome(
     'RESULT_NOT_KEPT',
     'the response was lost, and the result was too large to keep for a retry',
     'not-applied',

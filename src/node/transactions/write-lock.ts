@@ -33,7 +33,7 @@ export class WriteLock {
   }
 
   /** Whether the next waiter can inherit the holder's snapshot. */
-  get hasHeir(): boolean {
+  get hasSuccessor(): boolean {
     const [next] = this.#queue.values();
     const bytes = this.#holder?.snapshot?.pages.bytesHeld ?? Infinity;
     return Boolean(next) && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
@@ -61,7 +61,7 @@ export class WriteLock {
   release(transaction: Transaction, isCurrent: boolean): void {
     const { snapshot } = transaction;
     const isHolder = transaction === this.#holder;
-    const inherited = isHolder && isCurrent && this.hasHeir ? snapshot : null;
+    const inherited = isHolder && isCurrent && this.hasSuccessor ? snapshot : null;
     if (inherited === null) snapshot?.pages.close();
     transaction.snapshot = null;
     this.#queue.delete(transaction);
@@ -105,7 +105,7 @@ export class WriteLock {
   #whenDrained(run: () => void): void {
     const { proposals, applyWaiters, raft } = this.#replica;
     const later = (): void => this.#soon(run);
-    if (proposals.isGathering) proposals.tick(later);
+    if (proposals.hasQueuedWrites) proposals.tick(later);
     else if (applyWaiters.applied < raft.lastIndex) applyWaiters.wait(raft.lastIndex, later);
     else run();
   }

@@ -1,23 +1,23 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { type Answer, KeptAnswers } from './answers.ts';
+import { type Answer, RetainedOutcomes } from './answers.ts';
 
 const step = fc.tuple(fc.constantFrom('add', 'add', 'acknowledge', 'copy', 'send'), fc.nat(5));
 
-function sent(answers: KeptAnswers): KeptAnswers {
+function sent(answers: RetainedOutcomes): RetainedOutcomes {
   const out = new ByteWriter(64);
   answers.write(out);
-  return KeptAnswers.read(new ByteReader(out.bytes, 0, out.length));
+  return RetainedOutcomes.read(new ByteReader(out.bytes, 0, out.length));
 }
 
 test('retained outcomes behave like a map, in any order of arrival', () => {
   const property = fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
-    let answers = new KeptAnswers();
+    let answers = new RetainedOutcomes();
     const model = new Map<number, Answer>();
     for (const [what, ahead] of steps) {
       const sequence = answers.base + ahead;
-      if (what === 'copy') answers = new KeptAnswers(answers);
+      if (what === 'copy') answers = new RetainedOutcomes(answers);
       else if (what === 'send') answers = sent(answers);
       else if (what === 'acknowledge')
         answers.acknowledge(sequence, {

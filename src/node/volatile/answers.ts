@@ -22,7 +22,7 @@ export interface Dropping {
   drop(answer: Answer): void;
 }
 
-export class KeptAnswers {
+export class RetainedOutcomes {
   /** The first sequence that is not acknowledged. */
   base: number;
   /**
@@ -34,7 +34,7 @@ export class KeptAnswers {
   readonly #others: Map<number, Answer>;
 
   /** Copies `original` if it is given. */
-  constructor(original?: KeptAnswers) {
+  constructor(original?: RetainedOutcomes) {
     this.base = original?.base ?? 1;
     this.#run = original ? [...original.#run] : [];
     this.#first = original ? original.#first : 1;
@@ -91,8 +91,8 @@ export class KeptAnswers {
     }
   }
 
-  static read(input: ByteReader): KeptAnswers {
-    const answers = new KeptAnswers();
+  static read(input: ByteReader): RetainedOutcomes {
+    const answers = new RetainedOutcomes();
     answers.base = input.uint();
     for (let left = input.uint(); left > 0; left--)
       answers.add(input.uint(), input.uint() || readOutcome(input));

@@ -18,13 +18,13 @@ import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { CacheTouches } from '../reads/cache-touches.ts';
-import { lateRead } from '../reads/read-gate.ts';
+import { readTimeout } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
 import { NO_SESSION } from '../writes/encode-command.ts';
-import { OwnSession } from '../writes/node-session.ts';
+import { SessionSequence } from '../writes/node-session.ts';
 import { codeOf } from '../writes/proposals.ts';
 import type { VolatilePart } from './contract.ts';
-import { VolatileGroup, type VolatileHost } from './group.ts';
+import { VolatileGroup, type VolatileNode } from './group.ts';
 
 /** Maximum sequence range of the node's own pending writes, unless `sessionWindow` is larger. */
 const WINDOW = 65_536;
@@ -38,20 +38,20 @@ const GET_NAME = ofKind(GET, true).name;
 const KEYS_NAME = ofKind(KEYS, true).name;
 
 export class VolatileCaches implements VolatilePart {
-  readonly #node: VolatileHost;
+  readonly #node: VolatileNode;
   readonly group: VolatileGroup;
   readonly #scans: Scans;
   /** The session for writes without their own. */
-  readonly #session: OwnSession;
+  readonly #session: SessionSequence;
   /** Deadline of the readiness delay; 0 once it is over. */
   #arrivesBy: number;
   readonly #lookups = new Lookups();
   readonly #touches: CacheTouches;
 
-  constructor(node: VolatileHost) {
+  constructor(node: VolatileNode) {
     this.#node = node;
     this.group = new VolatileGroup(node);
-    this.#session = new OwnSession(this.group.links.self);
+    this.#session = new SessionSequence(this.group.links.self);
     this.#scans = new Scans(node.options.platform);
     this.#touches = new CacheTouches(node, {
       operation: ofKind(TOUCH, true),
@@ -174,7 +174,7 @@ export class VolatileCaches implements VolatilePart {
     const leaderKnown = replica.raft.leader !== 0;
     this.group.tick(count);
     replica.proposals.expire(leaderKnown);
-    replica.reads.refuse(now, () => lateRead(leaderKnown));
+    replica.reads.refuse(now, () => readTimeout(leaderKnown));
     if (this.#arrivesBy > 0 && (now > this.#arrivesBy || this.group.hasArrived)) {
       this.#arrivesBy = 0;
       this.#node.watchers.changed();

@@ -8,7 +8,7 @@ import { isVoter, voteResult } from '../../raft/quorum.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
-import { type Links, Says } from './links.ts';
+import { type Links, FrameKind } from './links.ts';
 import { FOUNDING } from './replica.ts';
 
 /** The status of a replica, from worst to best. */
@@ -30,7 +30,7 @@ export class EpochWatch {
   readonly #links: Links;
   readonly #own: { readonly raft: Raft };
   /** Statuses reported within the last election timeout. */
-  readonly #reports = new Map<ReplicaId, { readonly standing: number; readonly at: number }>();
+  readonly #reports = new Map<ReplicaId, { readonly status: number; readonly at: number }>();
   #ticks = 0;
   /** The tick since which this node has led the main group without knowing a volatile leader. */
   #since = 0;
@@ -70,17 +70,17 @@ export class EpochWatch {
   seekLeader(): void {
     if (this.#status === Status.led) return;
     for (const voter of this.#node.replica.raft.membership.voters)
-      this.tell(this.#links.beside(voter));
+      this.reportTo(this.#links.volatileIdOf(voter));
   }
 
-  tell(to: ReplicaId): void {
-    this.#links.begin(Says.standing).u8(this.#status);
+  reportTo(to: ReplicaId): void {
+    this.#links.begin(FrameKind.status).u8(this.#status);
     this.#links.send(to, Lane.control);
   }
 
-  heard(from: ReplicaId, standing: number): void {
-    this.#reports.set(from, { standing, at: this.#ticks });
-    if (standing !== Status.led && this.#status === Status.led) this.tell(from);
+  heard(from: ReplicaId, status: number): void {
+    this.#reports.set(from, { status, at: this.#ticks });
+    if (status !== Status.led && this.#status === Status.led) this.reportTo(from);
   }
 
   /** Whether a replica has recently reported its status, as it does while it has no leader. */
@@ -96,8 +96,9 @@ export class EpochWatch {
     const { ready, membership } = this.#node.replica.raft;
     const { voters, outgoing, members } = membership;
     const links = this.#links;
-    const hasMajority = voteResult(membership, (voter) => links.beside(voter) !== 0) === 'won';
-    const best = Math.max(...voters.map((voter) => this.#statusOf(links.beside(voter))));
+    const hasMajority =
+      voteResult(membership, (voter) => links.volatileIdOf(voter) !== 0) === 'won';
+    const best = Math.max(...voters.map((voter) => this.#statusOf(links.volatileIdOf(voter))));
     if (!ready || !hasMajority || outgoing.length > 0 || best === Status.led) {
       this.#since = this.#ticks;
       return null;
@@ -109,12 +110,12 @@ export class EpochWatch {
     // has.
     return members
       .filter(({ replica }) => voters.includes(replica))
-      .flatMap(({ node, replica }) => [node, links.beside(replica) || replica]);
+      .flatMap(({ node, replica }) => [node, links.volatileIdOf(replica) || replica]);
   }
 
   #statusOf(replica: ReplicaId): number {
     if (replica === 0) return Status.empty;
     if (replica === this.#links.self) return this.#status;
-    return this.#reports.get(replica)?.standing ?? Status.electing;
+    return this.#reports.get(replica)?.status ?? Status.electing;
   }
 }

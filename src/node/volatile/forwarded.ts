@@ -2,12 +2,12 @@
 import type { Platform } from '../../platform/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { Answers } from '../peers/answers.ts';
+import { OutcomeChannel } from '../peers/answers.ts';
 import { isLongOutcomes, readFrame } from '../peers/frames.ts';
 import type { Proposals } from '../writes/proposals.ts';
-import { type Links, Says } from './links.ts';
+import { type Links, FrameKind } from './links.ts';
 
-export interface ForwardedHost {
+export interface ForwardedOptions {
   readonly platform: Platform;
   readonly links: Links;
   readonly proposals: Proposals;
@@ -15,10 +15,10 @@ export interface ForwardedHost {
 }
 
 export class Forwarded {
-  readonly #options: ForwardedHost;
-  readonly #answers = new Map<ReplicaId, Answers>();
+  readonly #options: ForwardedOptions;
+  readonly #answers = new Map<ReplicaId, OutcomeChannel>();
 
-  constructor(options: ForwardedHost) {
+  constructor(options: ForwardedOptions) {
     this.#options = options;
   }
 
@@ -36,12 +36,12 @@ export class Forwarded {
     }
   }
 
-  #open(peer: ReplicaId): Answers {
+  #open(peer: ReplicaId): OutcomeChannel {
     const { platform, links, proposals, refused } = this.#options;
-    const answers: Answers = new Answers(platform, {
+    const answers: OutcomeChannel = new OutcomeChannel(platform, {
       isOpen: () => this.#answers.get(peer) === answers,
       send(frame) {
-        links.begin(Says.calls);
+        links.begin(FrameKind.calls);
         return links.send(peer, Lane.bulk, [frame]);
       },
       heard: (id, outcome) => proposals.forwardedOutcome(id, outcome),

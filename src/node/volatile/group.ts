@@ -19,12 +19,12 @@ import type { NodeSession } from '../writes/node-session.ts';
 import { EpochWatch } from './epochs.ts';
 import { Fence } from './fence.ts';
 import { Forwarded } from './forwarded.ts';
-import { Links, replicaOf, Says } from './links.ts';
+import { Links, replicaOf, FrameKind } from './links.ts';
 import type { Bounds } from './machine.ts';
 import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';
 
-export interface VolatileHost extends NodeInside {
+export interface VolatileNode extends NodeInside {
   readonly session: NodeSession;
   readonly features: FeatureLevels;
 }
@@ -34,7 +34,7 @@ export class VolatileGroup {
   readonly replica: VolatileReplica;
   /** This replica has applied the entry that added it. */
   isMember = false;
-  readonly #node: VolatileHost;
+  readonly #node: VolatileNode;
   readonly #watch: EpochWatch;
   readonly #fence: Fence;
   readonly #forwarded: Forwarded;
@@ -53,7 +53,7 @@ export class VolatileGroup {
   #committed = 0;
   #ticks = 0;
 
-  constructor(node: VolatileHost) {
+  constructor(node: VolatileNode) {
     this.#node = node;
     this.links = new Links(node);
     this.#fence = new Fence(node);
@@ -181,11 +181,11 @@ export class VolatileGroup {
     const isCaughtUp = (id: ReplicaId): boolean =>
       raft.progress().some(({ replica, match }) => replica === id && match >= this.#committed);
     const changes = nextChange(raft.membership, main.membership, {
-      beside: (replica) => links.beside(replica),
+      volatileIdOf: (replica) => links.volatileIdOf(replica),
       asks: (replica) => this.#watch.asks(replica),
       isCaughtUp,
     });
-    const successor = links.beside(main.leader);
+    const successor = links.volatileIdOf(main.leader);
     if (changes.length > 0) raft.proposeMembership({ type: 'change', changes });
     else if (isCaughtUp(successor)) raft.transferLeadership(successor);
   }
@@ -244,20 +244,20 @@ export class VolatileGroup {
   #dispatch(from: ReplicaId, input: ByteReader): void {
     const { transfers } = this.replica;
     switch (input.u8()) {
-      case Says.raft:
+      case FrameKind.raft:
         this.replica.step(readMessage(input));
         return;
-      case Says.calls:
+      case FrameKind.calls:
         this.#forwarded.take(from, input.raw(input.remaining));
         return;
-      case Says.standing:
+      case FrameKind.status:
         this.#watch.heard(from, input.u8());
         this.#maintain();
         return;
-      case Says.chunk:
+      case FrameKind.chunk:
         transfers.take(from, input);
         return;
-      case Says.chunkTaken:
+      case FrameKind.chunkTaken:
         transfers.taken(from, input);
     }
   }
@@ -267,7 +267,7 @@ export class VolatileGroup {
    */
   met({ hello }: Peer): void {
     const votes = this.#node.replica.raft.membership.voters.includes(hello.replica);
-    if (votes && this.isMember) this.#watch.tell(replicaOf(hello));
+    if (votes && this.isMember) this.#watch.reportTo(replicaOf(hello));
   }
 
   stop(error: QuorliteError): void {

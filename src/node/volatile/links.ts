@@ -13,7 +13,7 @@ import { VOLATILE_FRAME } from '../peers/frames.ts';
  * The frame kind, which follows the epoch. `calls` are forwarded writes or their outcomes, as in
  * the main group.
  */
-export const Says = { raft: 1, calls: 2, standing: 3, chunk: 4, chunkTaken: 5 } as const;
+export const FrameKind = { raft: 1, calls: 2, status: 3, chunk: 4, chunkTaken: 5 } as const;
 
 /** The volatile replica id for a node's current boot; 0 if it reports none. */
 export function replicaOf({
@@ -39,7 +39,7 @@ export class Links {
   }
 
   /** The volatile replica on the same node as a main replica; 0 if that node is not connected. */
-  beside(main: ReplicaId): ReplicaId {
+  volatileIdOf(main: ReplicaId): ReplicaId {
     const { self, peers } = this.#node;
     if (main === self) return this.self;
     const connected = peers.connected(main);
@@ -54,7 +54,7 @@ export class Links {
   /** The inverse of `volatileIdOf`, for peers. */
   #mainOf(replica: ReplicaId): ReplicaId {
     const known = this.#mains.get(replica);
-    if (known !== undefined && this.beside(known) === replica) return known;
+    if (known !== undefined && this.volatileIdOf(known) === replica) return known;
     this.#mains = new Map(
       this.#node.peers.all().map(({ hello }) => [replicaOf(hello), hello.replica]),
     );

@@ -9,7 +9,7 @@ import type { MemberChange, Membership } from '../../wire/membership.ts';
 /** The leader's view of the nodes. */
 export interface Presence {
   /** The volatile replica on the same node as a main replica; 0 if that node is not connected. */
-  beside(main: ReplicaId): ReplicaId;
+  volatileIdOf(main: ReplicaId): ReplicaId;
   /** Whether a replica is looking for a leader. */
   asks(replica: ReplicaId): boolean;
   isCaughtUp(replica: ReplicaId): boolean;
@@ -18,7 +18,7 @@ export interface Presence {
 /** The next change that brings `own` closer to `main`; empty if none is needed or possible yet. */
 export function nextChange(own: Membership, main: Membership, presence: Presence): MemberChange[] {
   for (const { node, replica: inMain } of main.members) {
-    const replica = presence.beside(inMain);
+    const replica = presence.volatileIdOf(inMain);
     if (replica === 0 || own.voters.includes(replica)) continue;
     const member = { node, replica, url: '' };
     const votes = main.voters.includes(inMain);

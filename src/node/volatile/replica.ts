@@ -19,14 +19,14 @@ import type { NodeInside } from '../inside.ts';
 import { writesFrame } from '../peers/frames.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { Pacer } from '../replica/pacer.ts';
-import { TurnClock } from '../replica/turn-clock.ts';
+import { CachedClock } from '../replica/turn-clock.ts';
 import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/stamps.ts';
-import { type Links, Says } from './links.ts';
+import { type Links, FrameKind } from './links.ts';
 import { type Bounds, VolatileMachine, writeBounds } from './machine.ts';
 import { VolatileReads } from './reads.ts';
 import { Retention } from './retention.ts';
-import { type TransferHost, Transfers } from './transfers.ts';
+import { type TransferReplica, Transfers } from './transfers.ts';
 
 /** Maximum bytes of entries applied per iteration. */
 const MAX_APPLY_BYTES = 128 * 1024;
@@ -46,14 +46,14 @@ export interface VolatileHooks {
   changed(): void;
 }
 
-export class VolatileReplica implements TransferHost {
+export class VolatileReplica implements TransferReplica {
   raft: Raft;
   machine: VolatileMachine;
   retention: Retention = new Retention();
   readonly proposals: Proposals;
   readonly reads: VolatileReads = new VolatileReads();
   readonly transfers: Transfers;
-  readonly clock: TurnClock;
+  readonly clock: CachedClock;
   evictions = 0;
   snapshots = 0;
   readonly #node: NodeInside;
@@ -72,7 +72,7 @@ export class VolatileReplica implements TransferHost {
     this.#node = node;
     this.#links = links;
     this.#hooks = hooks;
-    this.clock = new TurnClock(platform.clock);
+    this.clock = new CachedClock(platform.clock);
     this.machine = new VolatileMachine(links.self);
     this.raft = this.#coreOf(NO_EPOCH);
     this.transfers = new Transfers(this, links, limits.snapshotChunkBytes);
@@ -89,7 +89,7 @@ export class VolatileReplica implements TransferHost {
       electionMs: node.timing.electionMs,
       clock: this.clock,
       forward(leader, writes) {
-        links.begin(Says.calls);
+        links.begin(FrameKind.calls);
         return links.send(leader, Lane.bulk, writesFrame(writes));
       },
       seed() {
@@ -188,7 +188,7 @@ export class VolatileReplica implements TransferHost {
         this.reads.flush(raft);
         this.#drain();
       }
-      if (this.#pacer.endTurn()) this.wake();
+      if (this.#pacer.endIteration()) this.wake();
     } catch (error) {
       this.#node.replica.fail(error as Error);
     }
@@ -241,7 +241,7 @@ export class VolatileReplica implements TransferHost {
   readonly #send = (message: Message): void => {
     const { to, entries } = message;
     const lane = entries.length > 0 ? Lane.bulk : Lane.control;
-    writeMessage(this.#links.begin(Says.raft), message, { withEntries: false });
+    writeMessage(this.#links.begin(FrameKind.raft), message, { withEntries: false });
     const records = entries.map(({ bytes }) => bytes);
     if (!this.#links.send(to, lane, records, true) && lane === Lane.bulk) this.raft.unreachable(to);
   };

@@ -8,7 +8,7 @@ import type { CommandHeader } from '../../wire/command.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
-import { type Answer, KeptAnswers } from './answers.ts';
+import { type Answer, RetainedOutcomes } from './answers.ts';
 
 /** An inactive sender expires after this many replicated milliseconds. */
 const SENDER_MS = 600_000;
@@ -26,7 +26,7 @@ export interface Sender {
   readonly name: number | string;
   /** The request hash of an idempotency key; '' for a session. */
   readonly hash: string;
-  readonly answers: KeptAnswers;
+  readonly answers: RetainedOutcomes;
   /**
    * A sender of an earlier generation may be part of a snapshot, and is copied before it is
    * changed.
@@ -90,12 +90,12 @@ export class Senders {
     let sender = this.#all.get(name) ?? {
       name,
       hash,
-      answers: new KeptAnswers(),
+      answers: new RetainedOutcomes(),
       generation,
       used,
     };
     if (sender.generation !== generation) {
-      sender = { ...sender, answers: new KeptAnswers(sender.answers), generation };
+      sender = { ...sender, answers: new RetainedOutcomes(sender.answers), generation };
     }
     if (sender.used !== used) this.#all.delete(name);
     sender.used = used;
@@ -126,7 +126,7 @@ export class Senders {
     const name = readValue(input) as number | string;
     const hash = input.text();
     const used = input.uint();
-    const answers = KeptAnswers.read(input);
+    const answers = RetainedOutcomes.read(input);
     for (const [, outcome] of answers.entries()) this.#keep(outcome);
     this.#all.set(name, { name, hash, answers, generation: this.#generation, used });
   }

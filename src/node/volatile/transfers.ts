@@ -9,11 +9,11 @@ import { Lane } from '../../transport/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import { decodeMembership, encodeMembership } from '../../wire/membership-bytes.ts';
-import { type Links, Says } from './links.ts';
+import { type Links, FrameKind } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
 
 /** Implemented by `VolatileReplica`. A separate interface avoids an import cycle. */
-export interface TransferHost {
+export interface TransferReplica {
   readonly raft: Raft;
   readonly machine: VolatileMachine;
   readonly applied: LogIndex;
@@ -42,14 +42,14 @@ interface Incoming {
 }
 
 export class Transfers {
-  readonly #replica: TransferHost;
+  readonly #replica: TransferReplica;
   readonly #links: Links;
   readonly #chunkBytes: number;
   readonly #outgoing = new Map<ReplicaId, Outgoing>();
   #incoming: Incoming | null = null;
   #begun = 0;
 
-  constructor(replica: TransferHost, links: Links, chunkBytes: number) {
+  constructor(replica: TransferReplica, links: Links, chunkBytes: number) {
     this.#replica = replica;
     this.#links = links;
     this.#chunkBytes = chunkBytes;
@@ -80,7 +80,7 @@ export class Transfers {
   }
 
   #send(to: ReplicaId, transfer: Outgoing): void {
-    const out = this.#links.begin(Says.chunk);
+    const out = this.#links.begin(FrameKind.chunk);
     out.uint(transfer.id);
     out.uint(transfer.ordinal);
     transfer.silentTicks = 0;
@@ -101,7 +101,7 @@ export class Transfers {
     const [id, ordinal] = [input.uint(), input.uint()];
     const taken =
       from === this.#replica.raft.leader ? this.#restore(id, ordinal, input) : Taken.refused;
-    const out = this.#links.begin(Says.chunkTaken);
+    const out = this.#links.begin(FrameKind.chunkTaken);
     for (const number of [id, ordinal, taken]) out.uint(number);
     this.#links.send(from, Lane.control);
   }

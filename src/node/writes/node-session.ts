@@ -10,7 +10,7 @@ import type { WriteRequest } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import { NO_SESSION } from './encode-command.ts';
 import type { PendingWrite, SessionCursor } from './pending-write.ts';
-import { noAnswer } from './write-errors.ts';
+import { writeTimeout } from './write-errors.ts';
 
 /** Maximum writes that wait for the session to open. */
 const MAX_WAITING = 10_000;
@@ -31,7 +31,7 @@ export interface WriteHandle {
 }
 
 /** Assigns the sequence numbers of a session, and tracks which of them are acknowledged (rule C1). */
-export class OwnSession implements SessionCursor {
+export class SessionSequence implements SessionCursor {
   readonly session: number;
   sequence = 1;
   acknowledged = 1;
@@ -51,7 +51,7 @@ export class OwnSession implements SessionCursor {
 
 export class NodeSession {
   readonly #node: NodeInside;
-  #session: OwnSession | null = null;
+  #session: SessionSequence | null = null;
   /** The session id being opened, which retries reuse; otherwise 0. */
   #wanted = 0;
   #opening = false;
@@ -92,7 +92,7 @@ export class NodeSession {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#wanted = 0;
-    if (outcome.ok) this.#session = new OwnSession(session);
+    if (outcome.ok) this.#session = new SessionSequence(session);
     for (const { request, deadline, done, handle } of waiting) {
       const left = { ...request, timeoutMs: deadline - this.#node.now() };
       if (!outcome.ok) done(refused(outcome.error));
@@ -130,7 +130,7 @@ export class NodeSession {
     const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
     if (expired.length === 0) return;
     this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
-    for (const { done } of expired) done(refused(noAnswer(leaderKnown, 'not-applied')));
+    for (const { done } of expired) done(refused(writeTimeout(leaderKnown, 'not-applied')));
   }
 
   /** Aborts a write. The outcome passed to `error` says whether it may still take effect. */

@@ -29,7 +29,13 @@ import {
   type WriteGate,
 } from './pending-write.ts';
 import type { Stamper } from './stamps.ts';
-import { isPassing, noAnswer, notDone, refusedInDoubt, tooLarge } from './write-errors.ts';
+import {
+  isLeaderChange,
+  writeTimeout,
+  failedOutcome,
+  rejectedInDoubt,
+  tooLarge,
+} from './write-errors.ts';
 
 /** With this many entries in flight, new writes accumulate in the next batch (group commit). */
 const MAX_BATCHES_IN_FLIGHT = 4;
@@ -108,7 +114,7 @@ export class Proposals {
   }
 
   /** Whether writes are queued for the next entry. */
-  get isGathering(): boolean {
+  get hasQueuedWrites(): boolean {
     return this.#batches.queue.length > 0;
   }
 
@@ -235,7 +241,7 @@ export class Proposals {
   /** Accepts a command that a follower forwarded. The follower enforces its deadline. */
   submitForwarded(command: Uint8Array, done: Done): void {
     if (!this.#isLeader) {
-      done(notDone('NOT_LEADER', 'this node is not the leader', 'not-applied'));
+      done(failedOutcome('NOT_LEADER', 'this node is not the leader', 'not-applied'));
       return;
     }
     try {
@@ -391,8 +397,8 @@ export class Proposals {
     const { error } = outcome;
     if (error.outcome === 'not-applied') write.attempts--;
     if (latest === undefined) return;
-    if (isPassing(error)) this.#unsent.push(write);
-    else this.answer(write, write.attempts > 0 ? refusedInDoubt(error) : outcome);
+    if (isLeaderChange(error)) this.#unsent.push(write);
+    else this.answer(write, write.attempts > 0 ? rejectedInDoubt(error) : outcome);
   }
 
   // Leader changes and snapshots.
@@ -431,7 +437,7 @@ export class Proposals {
     if (write.deadline !== Number.POSITIVE_INFINITY) this.#unsent.push(write);
     else {
       const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
-      this.answer(write, notDone('LEADER_CHANGED', 'the leader changed', outcome));
+      this.answer(write, failedOutcome('LEADER_CHANGED', 'the leader changed', outcome));
     }
   }
 
@@ -496,7 +502,8 @@ export class Proposals {
     const now = this.#options.clock.now();
     for (let write = this.#head; write; ) {
       const { next } = write;
-      if (write.deadline <= now) this.abandon(write, (outcome) => noAnswer(leaderKnown, outcome));
+      if (write.deadline <= now)
+        this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome));
       write = next;
     }
     if (this.#hasAbandoned) this.#unsent = this.#takeUnsent();
@@ -517,7 +524,7 @@ export class Proposals {
     this.#hasAbandoned = true;
     for (let write = this.#head; write; write = this.#head) {
       const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
-      this.answer(write, notDone(error.code, error.message, outcome));
+      this.answer(write, failedOutcome(error.code, error.message, outcome));
     }
   }
 }

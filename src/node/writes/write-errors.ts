@@ -3,12 +3,12 @@ import { type ErrorCode, type Outcome, QuorliteError } from '../../wire/error.ts
 import type { CommandOutcome } from '../../wire/result.ts';
 
 /** A failure that did not come from a log entry. */
-export function notDone(code: ErrorCode, message: string, outcome: Outcome): CommandOutcome {
+export function failedOutcome(code: ErrorCode, message: string, outcome: Outcome): CommandOutcome {
   return { ok: false, index: 0, error: new QuorliteError(code, message, { outcome }) };
 }
 
 /** The error of a write that timed out. */
-export function noAnswer(leaderKnown: boolean, outcome: Outcome): QuorliteError {
+export function writeTimeout(leaderKnown: boolean, outcome: Outcome): QuorliteError {
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the write timed out', { outcome })
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable', {
@@ -25,13 +25,13 @@ export function tooLarge(bytes: number): QuorliteError {
 }
 
 /** A leader rejected this attempt, but an earlier attempt may have taken effect. */
-export function refusedInDoubt({ code, message, hint }: QuorliteError): CommandOutcome {
+export function rejectedInDoubt({ code, message, hint }: QuorliteError): CommandOutcome {
   const error = new QuorliteError(code, message, { outcome: 'unknown', hint });
   return { ok: false, index: 0, error };
 }
 
 /** Whether a rejected write should be resent to the next leader. */
-export function isPassing({ code }: QuorliteError): boolean {
+export function isLeaderChange({ code }: QuorliteError): boolean {
   switch (code) {
     case 'NOT_LEADER':
     case 'LEADER_CHANGED':
