@@ -13,8 +13,8 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { startNode } from '../dist/node/index.js';
-import { MEASURED, WARM_UP } from './loads.mjs';
-import { startNodes } from './three-nodes.mjs';
+import { MEASURED, WARM_UP } from './call-counts.mjs';
+import { startNodes } from './cluster.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
 /** The baseline command for each kind of cache. */

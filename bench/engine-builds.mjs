@@ -19,7 +19,7 @@ import {
 import { createMemoryPageStore } from '../dist/wasm/page-store/memory.js';
 import { createSqliteEngine } from '../dist/wasm/sqlite/engine.js';
 import { withProbed } from '../dist/wasm/sqlite/known.js';
-import { inTurns, SCANS, tablesOf } from './read-queries.mjs';
+import { alternate, SCANS, tablesOf } from './read-queries.mjs';
 
 const HOST = { wallMs: () => 0, random() {}, monotonicMs: () => performance.now() };
 const INSERTED = 25_000;
@@ -44,7 +44,7 @@ const table = {
 };
 for (const [, run] of loads) builds.forEach(run);
 for (const [name, run] of loads)
-  table[name] = byBuild(await inTurns(builds, Number(flags.rounds), run));
+  table[name] = byBuild(await alternate(builds, Number(flags.rounds), run));
 console.table(table);
 
 function byBuild(numbers) {

@@ -6,7 +6,7 @@
  */
 import { Agent, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startThree } from './three-nodes.mjs';
+import { startThree } from './cluster.mjs';
 
 const rounds = Number(argument('--rounds') ?? 5);
 const only = argument('--only') ?? '';
@@ -59,8 +59,8 @@ const LOADS = {
   ],
   '14 MB of parameter lists': ['txn', { ...lists((i) => [`${i} ${'x'.repeat(130)}`]), slow: true }],
   'integers beyond 2^53': ['txn', { ...lists((i) => [`#${9e15 + i}000#`]), slow: true }],
-  'a text of 15 MB, refused': ['execute', { sql: `SELECT '${'x'.repeat(15e6)}'` }],
-  'the same in a batch, each on its own': [
+  'a string of 15 MB, refused': ['execute', { sql: `SELECT '${'x'.repeat(15e6)}'` }],
+  'the same in a batch, non-atomic': [
     'batch',
     { sql: `SELECT '${'x'.repeat(15e6)}'`, atomic: false },
   ],
@@ -69,7 +69,7 @@ const LOADS = {
     { sql: `SELECT '${'Grüße aus Köln '.repeat(8e5)}'`, atomic: false },
   ],
   '7 million quotes': ['batch', { sql: `SELECT ${"''".repeat(7e6)}'`, atomic: false }],
-  'texts of 2 MB': [
+  'strings of 2 MB': [
     'execute',
     { sql: 'SELECT ?,?,?,?,?,?,?', params: list(7, () => 'ü'.repeat(1e6)) },
   ],

@@ -33,12 +33,12 @@ async function nanoseconds(db, load) {
 const { rounds } = parseArgs({ options: { rounds: { type: 'string', default: '100' } } }).values;
 const node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'error' });
 const platform = createNodePlatform();
-const door = new Monitor(platform.clock.monotonicMs).door('stream');
+const endpoint = new Monitor(platform.clock.monotonicMs).endpoint('stream');
 const clients = {
   uncounted: createEmbeddedClient(node.service, { platform }),
   again: createEmbeddedClient(node.service, { platform }),
   embedded: node.client,
-  door: createEmbeddedClient(door.enter(node.service, null), { platform }),
+  endpoint: createEmbeddedClient(endpoint.enter(node.service, null), { platform }),
   webSocket: connect(node.url),
 };
 await node.client.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0)');
@@ -59,7 +59,7 @@ for (const [name, load] of Object.entries(LOADS)) {
     return `${more.toFixed(0)} of ${of.toFixed(0)} ns (${((100 * more) / of).toFixed(1)} %)`;
   }
   process.stdout.write(
-    `${name}: embedded ${cost('embedded', 'uncounted')}, WebSocket ${cost('door', 'webSocket')}, noise ${cost('again', 'uncounted')}\n`,
+    `${name}: embedded ${cost('embedded', 'uncounted')}, WebSocket ${cost('endpoint', 'webSocket')}, noise ${cost('again', 'uncounted')}\n`,
   );
 }
 await clients.webSocket.close();

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/index.js';
 import { closedLoop, median } from './closed-loop.mjs';
-import { startThree } from './three-nodes.mjs';
+import { startThree } from './cluster.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 const GOAL_US = 150;

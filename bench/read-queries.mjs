@@ -56,7 +56,7 @@ export const SCANS = [
 /**
  * Returns the median duration of `run` per side, in ms. Sides alternate, after one warm-up round.
  */
-export async function inTurns(sides, rounds, run) {
+export async function alternate(sides, rounds, run) {
   const times = sides.map(() => []);
   for (let round = -1; round < rounds; round++) {
     for (const [i, side] of sides.entries()) {

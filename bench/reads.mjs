@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { inTurns, LOOKUPS, SCANS, tablesOf } from './read-queries.mjs';
+import { alternate, LOOKUPS, SCANS, tablesOf } from './read-queries.mjs';
 
 const GOAL = 0.6;
 const STALE = { consistency: 'stale' };
@@ -53,7 +53,7 @@ async function compareRows(query) {
 }
 
 async function measure(query) {
-  const [native, ours, other] = await inTurns(sides, Number(flags.rounds), (side) =>
+  const [native, ours, other] = await alternate(sides, Number(flags.rounds), (side) =>
     side.ask(query),
   );
   const micros = (ms) => Number(((1000 * ms) / query.count).toFixed(1));

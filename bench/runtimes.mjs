@@ -6,7 +6,7 @@
  *     npm run build && npm ci --prefix test/runtimes
  *     node bench/runtimes.mjs [--smoke] [--json] [--only Deno]
  */
-import { measureObjects } from './runtimes/objects.mjs';
+import { measureObjects } from './runtimes/durable-objects.mjs';
 import { measurePages } from './runtimes/pages.mjs';
 import { servers } from './runtimes/servers.mjs';
 

@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/index.js';
 import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './three-nodes.mjs';
+import { startNodes } from './cluster.mjs';
 
 const { values } = parseArgs({
   options: {

@@ -17,7 +17,7 @@ import { DEFAULT_LIMITS } from '../dist/src/config/limits.js';
 import { startNode } from '../dist/src/exports/index.js';
 import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
 import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './three-nodes.mjs';
+import { startNodes } from './cluster.mjs';
 
 const { values } = parseArgs({
   options: { seconds: { type: 'string', default: '3' }, only: { type: 'string' } },

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect, startNode } from '../dist/node/index.js';
 import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './three-nodes.mjs';
+import { startNodes } from './cluster.mjs';
 
 const { values } = parseArgs({
   options: {

@@ -14,7 +14,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { DEFAULT_ENGINE_LIMITS } from '../../dist/wasm/limits.js';
 import { loadSqliteEngine } from '../../dist/wasm/load/node.js';
 import { createMemoryPageStore } from '../../dist/wasm/page-store/memory.js';
-import { MEASURED, WARM_UP } from '../loads.mjs';
+import { MEASURED, WARM_UP } from '../call-counts.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
 const SYNCS = !process.argv.includes('--no-sync');

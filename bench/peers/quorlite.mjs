@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { connect } from '../../dist/node/client.js';
-import { giveOrders } from './orders.mjs';
-import { rqliteRequests } from './peers.mjs';
+import { startClient } from './client-protocol.mjs';
+import { rqliteRequests } from './competitors.mjs';
 import { freePorts, launch, newFolder, untilOk } from './processes.mjs';
 import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
 import { post, requireWrk, wrk } from './wrk.mjs';
@@ -108,5 +108,5 @@ async function letFirstLead(nodes) {
 
 function client(options) {
   const program = join(import.meta.dirname, 'quorlite-client.mjs');
-  return giveOrders(process.execPath, [program, JSON.stringify(options)]);
+  return startClient(process.execPath, [program, JSON.stringify(options)]);
 }

@@ -79,7 +79,7 @@ async function compare(name, { ours, others, lines }) {
   for (const { measure } of sides) await warmUp(lines, measure);
   for (const line of lines) {
     if (flags.profile) await printProfiles(line, sides);
-    else printLine(line, await measureInTurns(line, sides));
+    else printLine(line, await measureAlternating(line, sides));
   }
 }
 
@@ -102,7 +102,7 @@ async function warmUp(lines, measure) {
 }
 
 /** Rotates the side that starts each round. */
-async function measureInTurns({ load, concurrency, ms = Number(flags.ms) }, sides) {
+async function measureAlternating({ load, concurrency, ms = Number(flags.ms) }, sides) {
   const measured = sides.map((side) => ({ ...side, rounds: [] }));
   for (let round = 0; round < Number(flags.rounds); round++) {
     for (let turn = 0; turn < sides.length; turn++) {

@@ -1,5 +1,5 @@
 /** The comparisons. Writes are synced on a majority of three nodes unless labelled otherwise. */
-import { bareServer, hiqlite, prototype, rqlite } from './peers.mjs';
+import { bareServer, hiqlite, prototype, rqlite } from './competitors.mjs';
 import { alone, embedded, overHttp, overRqliteApi, overWebSocket } from './quorlite.mjs';
 import { TRANSACTION_ROWS } from './workload.mjs';
 

@@ -106,7 +106,7 @@ export function SqlPanel(): JSX.Element {
 }
 
 function run(): void {
-  sqlEditor.current?.closeOffers();
+  sqlEditor.current?.closeCompletions();
   runSql();
 }
 

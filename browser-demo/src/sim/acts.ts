@@ -31,7 +31,7 @@ export interface Stage {
   die(member: Member, how: () => void): void;
   answered(answer: AnswerView): void;
   billed(view: BillingView): void;
-  tell(node: number, kind: EventKind, text: string): void;
+  report(node: number, kind: EventKind, text: string): void;
 }
 
 export class Acts {
@@ -55,7 +55,7 @@ export class Acts {
       checker,
       members: () => members,
       act: (input) => context.act(input),
-      told: (text) => context.tell(0, 'check', text),
+      told: (text) => context.report(0, 'check', text),
     });
   }
 
@@ -65,7 +65,7 @@ export class Acts {
     const took = Math.round(answer.answered - answer.asked);
     const how = answer.error === '' ? `ok at index ${answer.index}` : answer.error;
     const text = `n${answer.node}: ${short(answer.sql)} — ${how}, ${took} ms`;
-    this.#context.tell(answer.node, 'sql', text);
+    this.#context.report(answer.node, 'sql', text);
   }
 
   /** Ignores an input that is not applicable in the current state. */
@@ -85,7 +85,7 @@ export class Acts {
         break;
       case 'chaos':
         this.workload.setChaos(input.on);
-        this.#context.tell(
+        this.#context.report(
           0,
           'fault',
           input.on ? 'chaos started' : 'chaos stopped; the network heals and all nodes run',
@@ -99,7 +99,7 @@ export class Acts {
         this.#cut(input.type, input.from, input.to);
         break;
       case 'healAll':
-        if (this.#context.cuts.size > 0) this.#context.tell(0, 'fault', 'the network is healed');
+        if (this.#context.cuts.size > 0) this.#context.report(0, 'fault', 'the network is healed');
         this.#context.cuts.clear();
         this.#context.world.network.healAll();
         break;
@@ -126,7 +126,7 @@ export class Acts {
     const { alive, paused } = process;
     const disk = process.disk.folder('data') as DiskFolder;
     const did = (kind: EventKind, text: string): void =>
-      this.#context.tell(id, kind, `n${id} ${text}`);
+      this.#context.report(id, kind, `n${id} ${text}`);
     if (input.type === 'kill' && alive) {
       this.#context.die(member, () => process.kill());
       did('fault', 'was killed; its disk is intact');
@@ -196,7 +196,7 @@ export class Acts {
       }
     }
     const sides = groups.map((group) => group.map((id) => `n${id}`).join(' '));
-    this.#context.tell(0, 'fault', `network partition: ${sides.join(' | ')}`);
+    this.#context.report(0, 'fault', `network partition: ${sides.join(' | ')}`);
   }
 
   #cut(type: 'cut' | 'heal', from: number, to: number): void {
@@ -205,7 +205,7 @@ export class Acts {
     if (type === 'cut') this.#context.cuts.add(from * 16 + to);
     else this.#context.cuts.delete(from * 16 + to);
     const what = type === 'cut' ? 'link blocked' : 'link restored';
-    this.#context.tell(0, 'fault', `n${from} to n${to}: ${what}`);
+    this.#context.report(0, 'fault', `n${from} to n${to}: ${what}`);
   }
 
   #mark(id: number, act: 'drop' | 'duplicate' | 'delay'): void {
@@ -213,7 +213,7 @@ export class Acts {
     if (message === null) return;
     const done = { drop: 'dropped', duplicate: 'duplicated', delay: 'delayed by 1.5 s' }[act];
     const { from, to, text } = message;
-    this.#context.tell(
+    this.#context.report(
       from,
       'fault',
       `a message from n${from} to n${to} is ${done}: “${short(text)}”`,
@@ -226,7 +226,7 @@ export class Acts {
       this.#admin('add', id);
       return;
     }
-    this.#context.tell(id, 'member', `n${id} starts and asks to join as a learner`);
+    this.#context.report(id, 'member', `n${id} starts and asks to join as a learner`);
     this.#context.join(id);
   }
 
@@ -243,10 +243,10 @@ export class Acts {
       remove: `remove n${id} from the cluster`,
       transfer: `transfer leadership to n${id}`,
     }[op];
-    this.#context.tell(id, 'member', what);
+    this.#context.report(id, 'member', what);
     member.service!.admin(request, ADMIN_MS, (error) => {
-      if (error) this.#context.tell(id, 'member', `${what}: ${error.code}: ${error.message}`);
-      else this.#context.tell(id, 'member', `${what}: done`);
+      if (error) this.#context.report(id, 'member', `${what}: ${error.code}: ${error.message}`);
+      else this.#context.report(id, 'member', `${what}: done`);
     });
   }
 

@@ -16,7 +16,7 @@ export interface BillingStage {
   readonly members: readonly Member[];
   readonly checker: Checker;
   billed(view: BillingView): void;
-  tell(node: number, kind: EventKind, text: string): void;
+  report(node: number, kind: EventKind, text: string): void;
 }
 
 /** Starts on construction. */
@@ -40,7 +40,7 @@ export class Billing {
       now: () => world.nowMs,
       acknowledged: (index) => checker.acknowledged(index),
       refused: ({ node, token }) =>
-        context.tell(
+        context.report(
           node,
           'fault',
           `n${node} writes with the stale fencing token ${token} and is rejected: LOCK_LOST`,
@@ -68,7 +68,7 @@ export class Billing {
   }
 
   #readLock(): void {
-    const { members, tell } = this.#context;
+    const { members, report } = this.#context;
     for (const { live, inside } of members) {
       const machine = inside?.replica.stateMachine;
       const before = this.#lock;
@@ -78,8 +78,8 @@ export class Billing {
       const [, token = 0, owner = ''] = (rows[0] ?? []) as [string?, number?, string?];
       this.#lock = { index, token, owner };
       if (token === before.token) continue;
-      if (before.token > 0) tell(0, 'sql', `the lease of ${before.owner} has expired`);
-      if (token > 0) tell(0, 'sql', `${owner} acquires the lock with fencing token ${token}`);
+      if (before.token > 0) report(0, 'sql', `the lease of ${before.owner} has expired`);
+      if (token > 0) report(0, 'sql', `${owner} acquires the lock with fencing token ${token}`);
     }
   }
 }

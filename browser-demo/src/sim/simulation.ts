@@ -166,7 +166,7 @@ export class Simulation {
       die: (member, how) => this.#die(member, how),
       billed: (view) => (this.#recorder.billing = view),
       answered: (answer) => this.#recorder.answer(answer),
-      tell: (node, kind, text) => this.#report(node, kind, text),
+      report: (node, kind, text) => this.#report(node, kind, text),
     });
   }
 

@@ -105,7 +105,7 @@ export function mountEditor(options: MountOptions): MountedEditor {
   });
   return {
     focus: () => view.focus(),
-    closeOffers: () => void closeCompletion(view),
+    closeCompletions: () => void closeCompletion(view),
     setText(next) {
       const { doc } = view.state;
       if (doc.toString() === next) return;

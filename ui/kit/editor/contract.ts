@@ -6,7 +6,7 @@ export type Schema = Record<string, string[]>;
 
 export interface EditorControl {
   focus(): void;
-  closeOffers(): void;
+  closeCompletions(): void;
 }
 
 export interface SqlEditorProps {

@@ -35,7 +35,7 @@ export function SqlEditor(props: SqlEditorProps): JSX.Element {
     if (control !== undefined) {
       control.current = {
         focus: () => (mounted.current ?? area.current)?.focus(),
-        closeOffers: () => mounted.current?.closeOffers(),
+        closeCompletions: () => mounted.current?.closeCompletions(),
       };
     }
     const following = [

@@ -1,4 +1,4 @@
-//! One hiqlite node of three on loopback. Node 1 measures closed loops through its embedded client, as `../orders.mjs` describes.
+//! One hiqlite node of three on loopback. Node 1 measures closed loops through its embedded client, as `../client-protocol.mjs` describes.
 //!
 //!     hiqlite-node ID FOLDER synced|unsynced RAFT_PORT API_PORT RAFT_PORT API_PORT RAFT_PORT API_PORT
 
@@ -63,7 +63,7 @@ fn config(args: &[String]) -> NodeConfig {
             "synced" => LogSync::Immediate,
             _ => LogSync::IntervalMillis(200),
         },
-        // A transaction is one entry, which has to fit into one file.
+        // A transaction is one entry, which must fit into one WAL file.
         wal_size: 8 * 1024 * 1024,
         cache_storage_disk: false,
         secret_raft: "only for this benchmark".into(),

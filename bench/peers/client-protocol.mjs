@@ -10,7 +10,7 @@ import { launch } from './processes.mjs';
 const SILENCE_MS = 120_000;
 
 /** Runs the requested `loads` until stdin closes. */
-export async function takeOrders(loads) {
+export async function serveLoads(loads) {
   process.stdout.write('{}\n');
   for await (const line of createInterface(process.stdin)) {
     const [load, concurrency, ms] = line.split(' ');
@@ -21,7 +21,7 @@ export async function takeOrders(loads) {
 }
 
 /** Starts a client process. Returns `measure(load, concurrency, ms)`. */
-export async function giveOrders(program, args) {
+export async function startClient(program, args) {
   const child = launch(program, args);
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   async function next() {

@@ -22,7 +22,7 @@ let migration = 1;
 /** Ways to send `count` statements or rows. */
 const LOADS = {
   'batch, atomic': (db, count) => db.batch(script(count), { ...SLOW }),
-  'batch, each on its own': (db, count) => db.batch(script(count), { ...SLOW, atomic: false }),
+  'batch, non-atomic': (db, count) => db.batch(script(count), { ...SLOW, atomic: false }),
   'one statement': (db, count) =>
     db.execute(
       `INSERT INTO t (name) VALUES ${Array.from({ length: count }, (_, i) => `('name ${i}')`)}`,

@@ -4,7 +4,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { giveOrders } from './orders.mjs';
+import { startClient } from './client-protocol.mjs';
 import { freePorts, launch, newFolder, requireProgram, untilOk } from './processes.mjs';
 import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
 import { post, requireWrk, wrk } from './wrk.mjs';
@@ -12,7 +12,7 @@ import { post, requireWrk, wrk } from './wrk.mjs';
 const HERE = import.meta.dirname;
 
 export function prototype() {
-  return giveOrders(process.execPath, [join(HERE, 'prototype-client.mjs'), newFolder()]);
+  return startClient(process.execPath, [join(HERE, 'prototype-client.mjs'), newFolder()]);
 }
 
 /** `sync` is 'synced' (before each response) or 'unsynced' (synced every 200 ms). */
@@ -21,7 +21,7 @@ export async function hiqlite(sync) {
   const ports = await freePorts(6);
   const argsOf = (id) => [id, newFolder(), sync, ...ports];
   for (const id of [2, 3]) launch(program, argsOf(id));
-  return giveOrders(program, argsOf(1));
+  return startClient(program, argsOf(1));
 }
 
 function buildHiqlite() {

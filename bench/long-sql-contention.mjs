@@ -8,7 +8,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
-import { startThree } from './three-nodes.mjs';
+import { startThree } from './cluster.mjs';
 
 const at = process.argv.indexOf('--statements');
 const count = at < 0 ? 3000 : Number(process.argv[at + 1]);
@@ -26,8 +26,7 @@ const list = (make) => Array.from({ length: count }, (_, i) => make(i));
 
 const LOADS = {
   'batch, atomic': (db) => db.batch(list(insert).join(';\n'), { slow: true }),
-  'batch, each on its own': (db) =>
-    db.batch(list(insert).join(';\n'), { slow: true, atomic: false }),
+  'batch, non-atomic': (db) => db.batch(list(insert).join(';\n'), { slow: true, atomic: false }),
   'one statement': (db) => db.execute(`INSERT INTO t (name) VALUES ${list(names).join()}`),
 };
 
@@ -63,15 +62,15 @@ async function measure(cluster, db, name, send) {
   const reconnections = dialled - dialledBefore;
   isOver = true;
   await Promise.all(writers);
-  const beside = summary(waits);
+  const during = summary(waits);
   return {
     name,
-    'text, ms': ms,
+    'script, ms': ms,
     'writes before, median': quiet.median,
     'before, longest': quiet.longest,
-    'beside it, median': beside.median,
-    'beside it, longest': beside.longest,
-    'connections anew': reconnections,
+    'during, median': during.median,
+    'during, longest': during.longest,
+    reconnections,
     'leader changed': (await db.cluster.status()).term !== term,
   };
 }

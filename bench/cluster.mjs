@@ -33,7 +33,7 @@ export async function startNodes(
     const args = [MAIN, 'serve', ...flags.map(String), '--log', 'warn', ...more];
     const stdio = ['ignore', 'ignore', 'inherit'];
     if (watched) {
-      args.unshift('--import', new URL('watch-loop.mjs', import.meta.url).href);
+      args.unshift('--import', new URL('event-loop-monitor.mjs', import.meta.url).href);
       stdio.push('ipc');
     }
     processes.set(id, spawn(process.execPath, args, { stdio }));

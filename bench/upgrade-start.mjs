@@ -9,7 +9,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startNodes } from './three-nodes.mjs';
+import { startNodes } from './cluster.mjs';
 
 const rounds = Number(process.argv[2] ?? 5);
 const ARCHIVE = join(import.meta.dirname, '..', 'test', 'upgrade', 'stored', '2b30a75.tar.gz');
