@@ -14,9 +14,9 @@ import {
   Op,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
+import type { OutcomeListener } from './contract.ts';
 import type { KeyRecord, Keys } from './keys.ts';
-import type { Session } from './sessions/session.ts';
-import type { Sessions } from './sessions/sessions.ts';
+import type { Session, Sessions } from './sessions/sessions.ts';
 import type { Settings } from './settings-module.ts';
 
 /** Fewest bytes of a command: three varints, flags, length. */
@@ -64,7 +64,7 @@ export interface AdmittedEntry {
 }
 
 /** Who is asked about a command. */
-interface Judges {
+interface AdmissionDeps {
   readonly sessions: Sessions;
   readonly keys: Keys;
   readonly settings: Settings;
@@ -93,14 +93,12 @@ export class Admission implements AdmittedEntry {
   readonly #sessions: (Session | null)[] = [];
   readonly #sequences: number[] = [];
   readonly #keys: (KeyRecord | null)[] = [];
-  readonly #modules: Judges;
+  readonly #modules: AdmissionDeps;
   readonly #command = new CommandReader();
   #elapsed = 0;
   #index: LogIndex = 0;
-  /** The newest text of an `execute`, 0 before the first one. */
-  #textAt = 0;
 
-  constructor(modules: Judges) {
+  constructor(modules: AdmissionDeps) {
     this.#modules = modules;
   }
 
@@ -112,7 +110,6 @@ export class Admission implements AdmittedEntry {
     this.runs = 0;
     this.calls = 0;
     this.skips = 0;
-    this.#textAt = 0;
     try {
       this.header = readBatchHeader(this.input);
     } catch {
@@ -125,42 +122,34 @@ export class Admission implements AdmittedEntry {
   admitAll(elapsed: number): void {
     this.#elapsed = elapsed;
     const { count } = this.header;
+    const { input } = this;
+    const command = this.#command;
+    // Offset of the latest SQL string. Later commands may refer to it even if its own command does not run.
+    let textAt = 0;
     for (let ordinal = 0; ordinal < count; ordinal++) {
-      if (this.#admit(ordinal)) continue;
-      // The framing is broken: what stands behind cannot be told apart. No client can bring that about.
-      for (; ordinal < count; ordinal++)
-        this.#refuse(ordinal, malformed('a command of this entry is cut off'));
+      this.#sessions[ordinal] = null;
+      this.#keys[ordinal] = null;
+      try {
+        command.next(input);
+      } catch (error) {
+        if (!(error instanceof QuorliteError)) throw error;
+        // The framing is broken, so the remaining commands cannot be delimited. No client can cause this.
+        for (; ordinal < count; ordinal++)
+          this.#refuse(ordinal, malformed('a command of this entry is cut off'));
+        break;
+      }
+      const { start } = command;
+      const isExecute = input.bytes[start] === Op.execute;
+      if (isExecute && (input.bytes[start + 1]! & FLAG_TEXT_ABOVE) === 0) textAt = start + 2;
+      this.starts[ordinal] = start;
+      this.texts[ordinal] = isExecute ? textAt : 0;
+      this.ends[ordinal] = input.at;
+      this.#admit(ordinal, command);
     }
     this.count = count;
   }
 
-  /** Reads and judges one command; false when its framing is broken. */
-  #admit(ordinal: number): boolean {
-    const { input } = this;
-    this.#sessions[ordinal] = null;
-    this.#keys[ordinal] = null;
-    const command = this.#command;
-    try {
-      command.next(input);
-    } catch (error) {
-      if (!(error instanceof QuorliteError)) throw error;
-      return false;
-    }
-    this.starts[ordinal] = command.start;
-    this.texts[ordinal] = this.#textOf(input.bytes, command.start);
-    this.ends[ordinal] = input.at;
-    this.#judge(ordinal, command);
-    return true;
-  }
-
-  /** Commands that are not run have texts, too, which others may refer to. */
-  #textOf(bytes: Uint8Array, start: number): number {
-    if (bytes[start] !== Op.execute) return 0;
-    if ((bytes[start + 1]! & FLAG_TEXT_ABOVE) === 0) this.#textAt = start + 2;
-    return this.#textAt;
-  }
-
-  #judge(
+  #admit(
     ordinal: number,
     { session: id, sequence, acknowledged, key, scope }: Readonly<CommandReader>,
   ): void {
@@ -170,7 +159,7 @@ export class Admission implements AdmittedEntry {
         const session = this.#modules.sessions.admit(id, sequence, acknowledged, this.#elapsed);
         const slot = session.at(sequence);
         if (slot !== undefined) {
-          this.#known(ordinal, slot);
+          this.#markRetry(ordinal, slot);
           return;
         }
         this.#sessions[ordinal] = session;
@@ -178,25 +167,25 @@ export class Admission implements AdmittedEntry {
       }
       const record = key && this.#modules.keys.find(key);
       if (record !== undefined) {
-        this.#known(ordinal, record.outcome);
+        this.#markRetry(ordinal, record.outcome);
         return;
       }
       this.scopes[ordinal] = scope && this.#modules.acting!().admitScope(scope, this.#elapsed);
       // Its key stays free for another try. Its session keeps the refusal: a copy may still be on its way.
       if (key && !paused) this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
     } catch (error) {
-      this.#refuse(ordinal, operating(error));
+      this.#refuse(ordinal, asOutcomeError(error));
       return;
     }
     this.#sessions[ordinal]?.set(sequence, ordinal);
     if (paused) {
       this.verdicts[ordinal] = Verdict.answered;
       this.outcomes[ordinal] = { ok: false, index: this.#index, error: paused };
-    } else this.#start(ordinal);
+    } else this.#route(ordinal);
   }
 
   /** A retry: by its session in an earlier entry or in this one, or by its key. */
-  #known(ordinal: number, known: CommandOutcome | number): void {
+  #markRetry(ordinal: number, known: CommandOutcome | number): void {
     this.skips++;
     if (typeof known === 'number') {
       this.verdicts[ordinal] = Verdict.repeated;
@@ -217,7 +206,7 @@ export class Admission implements AdmittedEntry {
   }
 
   /** A new command: the database's turn, or done here. */
-  #start(ordinal: number): void {
+  #route(ordinal: number): void {
     const { bytes } = this.input;
     const start = this.starts[ordinal]!;
     const op = bytes[start]!;
@@ -238,7 +227,7 @@ export class Admission implements AdmittedEntry {
       const result = this.#perform(bytes.subarray(start, this.ends[ordinal]));
       this.outcomes[ordinal] = { ok: true, index, result };
     } catch (error) {
-      this.outcomes[ordinal] = { ok: false, index, error: operating(error) };
+      this.outcomes[ordinal] = { ok: false, index, error: asOutcomeError(error) };
     }
   }
 
@@ -289,9 +278,10 @@ export class Admission implements AdmittedEntry {
     }
   }
 
-  /** Lets go of what the entry left in the columns. */
-  clear(): void {
+  /** Reports each outcome to `listener`, and releases the entry. */
+  deliver(listener: OutcomeListener | null): void {
     for (let ordinal = 0; ordinal < this.count; ordinal++) {
+      listener?.(ordinal, this.outcomes[ordinal]!, this.verdicts[ordinal]! >= Verdict.duplicate);
       this.outcomes[ordinal] = NO_OUTCOME;
       this.#sessions[ordinal] = null;
       this.#keys[ordinal] = null;
@@ -302,7 +292,7 @@ export class Admission implements AdmittedEntry {
 }
 
 /** An error that is a result; any other is a mistake of ours and is thrown on. */
-function operating(error: unknown): QuorliteError {
+function asOutcomeError(error: unknown): QuorliteError {
   if (error instanceof QuorliteError) return error;
   throw error;
 }

@@ -31,13 +31,13 @@ export class Keys implements StateModule {
   readonly section = 'keys';
   readonly #map = new VersionedMap<string, KeyRecord>();
   readonly #kept: KeptBytes;
-  readonly #settings: () => ClusterSettings;
+  readonly #settings: { readonly current: ClusterSettings };
   readonly #perScope = new Map<string, number>();
   /** Records in the order of their time; `#first` is the oldest that is left. */
   #order: KeyRecord[] = [];
   #first = 0;
 
-  constructor(kept: KeptBytes, settings: () => ClusterSettings) {
+  constructor(kept: KeptBytes, settings: { readonly current: ClusterSettings }) {
     this.#kept = kept;
     this.#settings = settings;
   }
@@ -59,7 +59,7 @@ export class Keys implements StateModule {
         'this Idempotency-Key was used for another request before',
       );
     }
-    const { keys, keysPerToken } = this.#settings();
+    const { keys, keysPerToken } = this.#settings.current;
     if (this.#map.size >= keys) {
       throw new QuorliteError('OVERLOADED', `all ${keys} idempotency keys are in use`);
     }
@@ -87,12 +87,12 @@ export class Keys implements StateModule {
 
   /** Keeps what became of the command. */
   settle(record: KeyRecord, outcome: CommandOutcome): void {
-    record.outcome = this.#kept.keep(outcome, this.#settings());
+    record.outcome = this.#kept.keep(outcome, this.#settings.current);
   }
 
   /** Forgets every key older than `keyMs`. */
   expire(now: number): void {
-    const limit = now - this.#settings().keyMs;
+    const limit = now - this.#settings.current.keyMs;
     for (;;) {
       const record = this.#order[this.#first];
       if (record === undefined || record.at > limit) break;
@@ -117,7 +117,7 @@ export class Keys implements StateModule {
   /** When the next key expires. */
   nextExpiry(): number {
     const oldest = this.#order[this.#first];
-    return oldest === undefined ? Infinity : oldest.at + this.#settings().keyMs;
+    return oldest === undefined ? Infinity : oldest.at + this.#settings.current.keyMs;
   }
 
   restore(pairs: Iterable<SectionPair>): void {

@@ -22,11 +22,8 @@ export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): bo
   if (operationIsSlow(bytes, start)) return true;
   // A text that joined a batch once may do so again.
   if (op !== Op.execute || (bytes[start + 1]! & FLAG_TEXT_ABOVE) !== 0) return false;
-  return isTextAlone(bytes, start + 2, end);
-}
-
-/** Judges the text whose length stands at `at`, as a varint: this is asked of every write. */
-function isTextAlone(bytes: Uint8Array, at: number, end: number): boolean {
+  // The SQL follows its length, a varint.
+  let at = start + 2;
   let length = 0;
   let byte = 128;
   for (let scale = 1; byte > 127 && at < end; scale *= 128) {
@@ -45,7 +42,10 @@ function isSuspicious(bytes: Uint8Array, at: number, end: number): boolean {
   switch (first) {
     case LETTERS.I:
     case LETTERS.U:
-      return (bytes[wordBehind(bytes, at, end)]! & UPPER) === 0x4f; // O
+      // INSERT or UPDATE: check whether the second word begins with O.
+      while (at < end && bytes[at]! > 0x20) at++;
+      while (at < end && bytes[at]! <= 0x20) at++;
+      return (bytes[Math.min(at, end - 1)]! & UPPER) === 0x4f;
     case LETTERS.A:
     case LETTERS.P:
     case LETTERS.R:
@@ -54,10 +54,4 @@ function isSuspicious(bytes: Uint8Array, at: number, end: number): boolean {
     default:
       return first < LETTERS.A || first > 0x5a;
   }
-}
-
-function wordBehind(bytes: Uint8Array, at: number, end: number): number {
-  while (at < end && bytes[at]! > 0x20) at++;
-  while (at < end && bytes[at]! <= 0x20) at++;
-  return Math.min(at, end - 1);
 }

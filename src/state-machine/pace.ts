@@ -74,19 +74,15 @@ export class Pace implements StatementWatch {
 
   /** Does `work` in as many slices as it takes, the first one now. `done` hears what it threw. */
   run(work: Sliced<void>, done: (error: unknown) => void): void {
-    this.#busy = true;
-    this.#slice(work, done);
-  }
-
-  #slice(work: Sliced<void>, done: (error: unknown) => void): void {
     if (this.#stopped) return;
+    this.#busy = true;
     const turns = this.#turns;
     this.#waits = false;
     if (turns !== null) this.#until = turns.now() + SLICE_MS;
     let error: unknown = null;
     try {
       if (!work.next().done) {
-        this.#resume = () => this.#slice(work, done);
+        this.#resume = () => this.run(work, done);
         if (!this.#waits) turns!.soon(this.#resume);
         return;
       }

@@ -27,7 +27,8 @@ export class Settings implements StateModule {
   current: ClusterSettings = DEFAULT_SETTINGS;
   /** The feature level in force. */
   level: number = FIRST_LEVELS[1];
-  #next: ClusterSettings = DEFAULT_SETTINGS;
+  /** The settings for the next entry; the same object as `current` unless a change is pending. */
+  next: ClusterSettings = DEFAULT_SETTINGS;
   /** Counts changes: the mark of a cut. */
   #version = 0;
   /** Continuous backups ask for it behind every entry. */
@@ -35,14 +36,14 @@ export class Settings implements StateModule {
 
   /** Checks and records a change, and returns the settings of this level. Throws `BAD_REQUEST`, naming the setting and its range. */
   patch(patch: { readonly [name: string]: number }): { readonly [name: string]: number } {
-    const changed: { [name: string]: number } = { ...this.#next };
+    const changed: { [name: string]: number } = { ...this.next };
     for (const [name, value] of Object.entries(patch)) {
       checkSetting(name, value, this.level);
       changed[name] = value;
     }
     const next = changed as ClusterSettings;
     checkTogether(next);
-    this.#next = next;
+    this.next = next;
     return settingsAtLevel(next, this.level);
   }
 
@@ -53,13 +54,13 @@ export class Settings implements StateModule {
     this.level = level;
     this.#version++;
     this.#digest = '';
-    if (founding) this.#next = { ...this.#next, ...foundingSettings(level) };
+    if (founding) this.next = { ...this.next, ...foundingSettings(level) };
   }
 
   /** Puts what the applied entry changed in force; true when something did. */
   commit(): boolean {
-    if (this.current === this.#next) return false;
-    this.current = this.#next;
+    if (this.current === this.next) return false;
+    this.current = this.next;
     this.#version++;
     this.#digest = '';
     return true;
@@ -91,7 +92,7 @@ export class Settings implements StateModule {
       restored[name] = input.f64();
     }
     this.current = restored as ClusterSettings;
-    this.#next = this.current;
+    this.next = this.current;
   }
 
   freeze(): FrozenModule {

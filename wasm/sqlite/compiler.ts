@@ -15,7 +15,7 @@ import type { Instance } from './instance.ts';
 import type { Authorized } from './linked.ts';
 import { Script } from './script.ts';
 import { definesColumns, headOf } from './sql-text.ts';
-import { CompiledStatement } from './statement.ts';
+import { CompiledStatement, type StatementOwner } from './statement.ts';
 import { type StatementTables, TableCollector } from './tables.ts';
 
 const PREPARE_PERSISTENT = 1;
@@ -27,7 +27,7 @@ export interface Compiled {
 }
 
 /** See the file's comment. */
-export abstract class Compiler implements Authorized {
+export abstract class Compiler implements Authorized, StatementOwner {
   readonly instance: Instance;
   readonly db: Pointer;
   rights: StatementRights = trustedRights('', 0);
@@ -61,15 +61,6 @@ export abstract class Compiler implements Authorized {
   protected get hearsTables(): boolean {
     return false;
   }
-
-  /** Called before the first step of a run. */
-  beforeRun(statement: CompiledStatement): void {
-    this.rights = statement.rights;
-    this.refusal = null;
-  }
-
-  /** Called after a statement failed and was reset. */
-  afterError(): void {}
 
   /** `sqlite3_step` under this connection's limits. */
   abstract step(statement: Pointer, first: boolean): number;

@@ -1,4 +1,6 @@
 /** What a writer and a reader connection share: opening, compiling, our own SQL. */
+
+import { assert } from '../../src/wire/assert.ts';
 import {
   type Connection as Contract,
   type EngineLimits,
@@ -11,19 +13,22 @@ import {
   STATEMENT_CACHE,
   STEP_UNIT,
 } from '../limits.ts';
+import { AUTHORIZER_MASK } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { applyLimits } from './compile-limits.ts';
 import { type Compiled, Compiler } from './compiler.ts';
+import { openDatabase } from './connection.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import { plainError } from './errors.ts';
+import type { Pointer } from './exports.ts';
 import { createFunctions, registerFunctions } from './functions.ts';
+import type { Instance } from './instance.ts';
 import type { LinkedInstance } from './linked.ts';
 import { numberNames } from './numbered.ts';
-import { openDatabase } from './open-database.ts';
 import { Script } from './script.ts';
 import { isBlank } from './sql-text.ts';
 import type { CompiledStatement } from './statement.ts';
-import { StatementCache } from './statement-cache.ts';
+import { DATABASE_NAME } from './vfs.ts';
 
 /** From so many named parameters on they are compiled as numbers. */
 const NUMBERED_LEAST = 500;
@@ -212,4 +217,122 @@ export abstract class Connection extends Compiler implements Contract {
 
 function isSeen(text: string): boolean {
   return text.includes('?');
+}
+
+/** Bounds of a cache. */
+interface CacheBounds {
+  readonly statements: number;
+  /** Bytes of heap that compiling them took, together. */
+  readonly bytes: number;
+}
+
+/**
+ * An LRU over a Map's insertion order, bounded by number and by the memory that compiling took. What leaves it is
+ * finalized, at once or when its run has ended.
+ */
+class StatementCache {
+  readonly #bounds: CacheBounds;
+  readonly #statements = new Map<string, CompiledStatement>();
+  #newest: CompiledStatement | null = null;
+  #bytes = 0;
+
+  constructor(bounds: CacheBounds) {
+    this.#bounds = bounds;
+  }
+
+  /** The statement for `sql` unless it is running; it becomes the most recently used. */
+  take(sql: string): CompiledStatement | undefined {
+    const newest = this.#newest;
+    if (newest !== null && newest.sql === sql) return newest.running ? undefined : newest;
+    const statement = this.#statements.get(sql);
+    if (statement === undefined || statement.running) return undefined;
+    this.#statements.delete(sql);
+    this.#statements.set(sql, statement);
+    this.#newest = statement;
+    return statement;
+  }
+
+  /** Keeps `statement`; the one that had its text leaves, and the oldest beyond the bounds. */
+  put(statement: CompiledStatement): void {
+    const before = this.#statements.get(statement.sql);
+    if (before === statement) return;
+    if (before !== undefined) this.#drop(before);
+    this.#statements.set(statement.sql, statement);
+    this.#bytes += statement.compileBytes;
+    this.#newest = statement;
+    for (const oldest of this.#statements.values()) {
+      if (this.#isWithinBounds() || oldest === statement) return;
+      this.#drop(oldest);
+    }
+  }
+
+  /** Lets go of statements that took more than `bytes` to compile. */
+  dropLarge(bytes: number): void {
+    if (this.#bytes <= bytes) return;
+    for (const statement of this.#statements.values()) {
+      if (statement.compileBytes > bytes) this.#drop(statement);
+    }
+  }
+
+  /** Empties the cache. */
+  clear(): void {
+    if (this.#statements.size === 0) return;
+    for (const statement of this.#statements.values()) statement.retire();
+    this.#statements.clear();
+    this.#newest = null;
+    this.#bytes = 0;
+  }
+
+  #isWithinBounds(): boolean {
+    return this.#statements.size <= this.#bounds.statements && this.#bytes <= this.#bounds.bytes;
+  }
+
+  #drop(statement: CompiledStatement): void {
+    this.#statements.delete(statement.sql);
+    this.#bytes -= statement.compileBytes;
+    if (this.#newest === statement) this.#newest = null;
+    statement.retire();
+  }
+}
+
+/** `sqlite3_db_config` switches with the value they get. */
+const SWITCHES: readonly (readonly [option: number, value: number])[] = [
+  [1002, 1], // ENABLE_FKEY
+  [1007, 1], // ENABLE_QPSG: plans do not depend on bound values
+  [1010, 1], // DEFENSIVE
+  [1013, 0], // DQS_DML
+  [1014, 0], // DQS_DDL
+  [1017, 0], // TRUSTED_SCHEMA
+];
+/** Modules that stay; all others (dbstat, sqlite_dbpage …) show pages or the process. */
+const MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree', 'json_each', 'json_tree'];
+/** `SQLITE_OPEN_READONLY`; `SQLITE_OPEN_READWRITE` with `SQLITE_OPEN_CREATE`. */
+const FLAGS = { reader: 1, writer: 6 } as const;
+
+/** The handle. Callbacks are the connection's to register. */
+function openDatabase(instance: Instance, role: keyof typeof FLAGS): Pointer {
+  const { x } = instance;
+  const name = instance.allocateText(DATABASE_NAME).pointer;
+  const open = (): number => x.sqlite3_open_v2(name, instance.scratch, FLAGS[role], 0);
+  // FTS5 draws the bytes that every value of `fts5_locale()` begins with, and a write may store one.
+  const rc = role === 'writer' ? instance.withFixedSeed(open) : open();
+  x.free(name);
+  const db = instance.i32[instance.scratch >> 2]!;
+  assert(rc === SQLITE.OK, () => `opening the database gave ${rc}`);
+  x.sqlite3_extended_result_codes(db, 1);
+  for (const [option, value] of SWITCHES) x.sqlite3__wasm_db_config_ip(db, option, value, 0);
+  keepModules(instance, db);
+  instance.setWord(WORD.authMask, AUTHORIZER_MASK[0]);
+  instance.setWord(WORD.authMask + 1, AUTHORIZER_MASK[1]);
+  return db;
+}
+
+function keepModules(instance: Instance, db: Pointer): void {
+  const names = MODULES.map((name) => instance.allocateText(name).pointer);
+  const list = instance.allocate(4 * (names.length + 1));
+  [...names, 0].forEach((pointer, i) => {
+    instance.i32[(list >> 2) + i] = pointer;
+  });
+  instance.x.sqlite3_drop_modules(db, list);
+  for (const pointer of [...names, list]) instance.x.free(pointer);
 }

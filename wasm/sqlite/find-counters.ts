@@ -1,8 +1,18 @@
 /** Where SQLite's counters stand in its connection object: found by watching them move. */
 import { assert } from '../../src/wire/assert.ts';
-import type { CounterOffsets } from './counters.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
+
+/** Byte offsets in the connection object; each is a 64-bit integer. */
+export interface CounterOffsets {
+  readonly lastInsertRowid: number;
+  readonly changes: number;
+  readonly totalChanges: number;
+  /** Broken deferred foreign keys. */
+  readonly deferred: number;
+  /** Broken immediate ones that `PRAGMA defer_foreign_keys` defers. */
+  readonly deferredImmediate: number;
+}
 
 const OPEN_MEMORY = 6 | 0x80;
 const SEARCHED_BYTES = 1024;

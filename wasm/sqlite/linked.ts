@@ -45,7 +45,7 @@ export class LinkedInstance {
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
   /** Bytes charged by functions that do not make a whole step yet. */
-  #chargedBytes = 0;
+  chargedBytes = 0;
 
   /** `used` is the memory of an instance that has ended. */
   constructor(
@@ -56,9 +56,8 @@ export class LinkedInstance {
     used?: WebAssembly.Memory,
   ) {
     this.host = host;
-    let files: PageFiles | null = null;
     const callbacks: Callbacks = {
-      ...PageFiles.callbacks(() => must(files)),
+      ...PageFiles.callbacks(this),
       expired: (ahead) => (this.timer?.isOver(ahead) ? 1 : 0),
       authorize: (id, action, first, second, database, trigger) =>
         this.#authorize(id, action, first, second, database, trigger),
@@ -66,7 +65,6 @@ export class LinkedInstance {
     };
     this.instance = new Instance(modules, host, callbacks, used);
     this.files = new PageFiles(this.instance, store, writable);
-    files = this.files;
     this.instance.onDeath = () => this.files.detach();
   }
 
@@ -111,11 +109,6 @@ export class LinkedInstance {
     return 1; // SQLITE_DENY
   }
 
-  /** Forgets what was charged, at the start of a command. */
-  resetCharge(): void {
-    this.#chargedBytes = 0;
-  }
-
   /**
    * Charges `bytes` that a function of ours looks at to the running statement. False when its budget or its deadline
    * is used up: the function must then give up.
@@ -123,10 +116,10 @@ export class LinkedInstance {
   charge(bytes: number): boolean {
     const { instance } = this;
     if (instance.word(WORD.armed) === 0) return true;
-    this.#chargedBytes += bytes;
-    const steps = Math.floor(this.#chargedBytes / CHARGE_BYTES);
+    this.chargedBytes += bytes;
+    const steps = Math.floor(this.chargedBytes / CHARGE_BYTES);
     if (steps === 0) return true;
-    this.#chargedBytes -= steps * CHARGE_BYTES;
+    this.chargedBytes -= steps * CHARGE_BYTES;
     const ask = instance.word(WORD.ask);
     if (ask !== ASK.time) instance.setWord(WORD.remaining, instance.word(WORD.remaining) - steps);
     const hasSteps = ask === ASK.time || instance.word(WORD.remaining) >= 0;

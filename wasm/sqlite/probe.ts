@@ -3,8 +3,7 @@
  * processor time, more than a whole start otherwise needs, and depends on the file alone: for this release's it is known.
  */
 import type { WrappedFunction } from './charged.ts';
-import type { CounterOffsets } from './counters.ts';
-import { findCounters } from './find-counters.ts';
+import { type CounterOffsets, findCounters } from './find-counters.ts';
 import { findRowidFunction, findWrapped } from './find-definitions.ts';
 import type { Instance } from './instance.ts';
 import type { RowidFunction } from './rowid.ts';

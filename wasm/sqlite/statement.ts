@@ -3,7 +3,6 @@ import { assert } from '../../src/wire/assert.ts';
 import type { Real, SqlValue, Statement } from '../engine.ts';
 import type { StatementRights } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
-import type { Compiler } from './compiler.ts';
 import { plainError, readError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
@@ -35,7 +34,22 @@ export interface StatementText {
   readonly numbered: NumberedText | null;
 }
 
-/** See `Statement`. Made by a compiler, which is the connection. */
+/** The connection, as its statements use it. */
+export interface StatementOwner {
+  readonly instance: Instance;
+  readonly db: Pointer;
+  readonly schemaGeneration: number;
+  readonly interruptKind: 'steps' | 'timeout';
+  rights: StatementRights;
+  refusal: string | null;
+  /** Called before the first step of a statement that may change the schema. */
+  beforeSchemaChange?(rights: StatementRights): void;
+  /** Called after a statement failed and was reset. */
+  afterError?(): void;
+  step(statement: Pointer, first: boolean): number;
+  collectTables(sql: string, rights: StatementRights): StatementTables;
+}
+
 export class CompiledStatement implements Statement {
   readonly sql: string;
   readonly from: number;
@@ -51,7 +65,7 @@ export class CompiledStatement implements Statement {
   /** Between its first step and reset. */
   running = false;
   wholeReals: number[] | undefined;
-  readonly #connection: Compiler;
+  readonly #connection: StatementOwner;
   readonly #instance: Instance;
   readonly text: StatementText;
   #pointer: Pointer;
@@ -59,7 +73,7 @@ export class CompiledStatement implements Statement {
   #tables: StatementTables | null = null;
 
   constructor(
-    connection: Compiler,
+    connection: StatementOwner,
     pointer: Pointer,
     text: StatementText,
     rights: StatementRights,
@@ -216,7 +230,10 @@ export class CompiledStatement implements Statement {
     const first = !this.running;
     if (first) {
       assert(this.#pointer !== 0, 'a finalized statement was used');
-      this.#connection.beforeRun(this);
+      const connection = this.#connection;
+      connection.rights = this.rights;
+      connection.refusal = null;
+      if (this.rights.schema) connection.beforeSchemaChange?.(this.rights);
       this.running = true;
     }
     const rc = this.#connection.step(this.#pointer, first);
@@ -240,7 +257,7 @@ export class CompiledStatement implements Statement {
       from: this.from,
     });
     if (error.kind !== 'crash') this.reset();
-    connection.afterError();
+    connection.afterError?.();
     return error;
   }
 
@@ -293,7 +310,8 @@ export class CompiledStatement implements Statement {
         return value;
       }
       case TYPE_TEXT:
-        return this.#textAt(words[at + 2]!, words[at + 1]!);
+        if (words[at + 2] === 0) throw this.#failed(SQLITE.NOMEM);
+        return decodeText(instance.u8, words[at + 2]!, words[at + 1]!);
       case TYPE_BLOB: {
         const start = words[at + 2]!;
         return instance.u8.slice(start, start + words[at + 1]!);
@@ -303,11 +321,6 @@ export class CompiledStatement implements Statement {
       default:
         return null;
     }
-  }
-
-  #textAt(pointer: Pointer, bytes: number): string {
-    if (pointer === 0) throw this.#failed(SQLITE.NOMEM);
-    return decodeText(this.#instance.u8, pointer, bytes);
   }
 
   rowBytes(): number {

@@ -48,18 +48,29 @@ export class PageFiles {
     this.#unsubscribe.push(store.onCommit(() => this.#publish()));
   }
 
-  /** The trampolines' imports that concern files. `files` is asked late, since the instance is made first. */
-  static callbacks(
-    files: () => PageFiles,
-  ): Pick<Callbacks, 'read' | 'write' | 'truncate' | 'size' | 'commit' | 'open' | 'close'> {
+  /** The trampolines' imports that concern files. `owner.files` is read on each call, since the instance is made first. */
+  static callbacks(owner: {
+    readonly files: PageFiles;
+  }): Pick<Callbacks, 'read' | 'write' | 'truncate' | 'size' | 'commit' | 'open' | 'close'> {
     return {
-      read: (to, bytes, offset, epoch) => files().#read(to, bytes, offset, epoch),
-      write: (from, bytes, offset, lo, hi) => files().#write(from, bytes, offset, lo, hi),
-      truncate: (bytes) => files().#truncate(bytes),
-      size: () => files().#store.pendingPageCount * PAGE_SIZE,
-      commit: () => files().#commit(),
-      open: (name, file, flags, out) => files().#open(name, file, flags, out),
-      close: (id) => files().#close(id),
+      read: (to, bytes, offset, epoch) => owner.files.#read(to, bytes, offset, epoch),
+      write: (from, bytes, offset, lo, hi) => {
+        const { files } = owner;
+        const page = offset / PAGE_SIZE + 1;
+        files.#store.write(page, files.#instance.u8.subarray(from, from + bytes), lo, hi);
+        return SQLITE.OK;
+      },
+      truncate: (bytes) => {
+        owner.files.#store.truncate(Math.ceil(bytes / PAGE_SIZE));
+        return SQLITE.OK;
+      },
+      size: () => owner.files.#store.pendingPageCount * PAGE_SIZE,
+      commit: () => {
+        owner.files.#store.commit();
+        return SQLITE.OK;
+      },
+      open: (name, file, flags, out) => owner.files.#open(name, file, flags, out),
+      close: (id) => owner.files.#close(id),
     };
   }
 
@@ -111,22 +122,6 @@ export class PageFiles {
     const out = this.#instance.u8.subarray(to, to + bytes);
     // Never a short read: a page of zeros need not be stored, and SQLite fails at one when it reads an overflow page past its cache.
     this.#store.read(epoch, offset, out);
-    return SQLITE.OK;
-  }
-
-  #write(from: Pointer, bytes: number, offset: number, lo: number, hi: number): number {
-    const page = offset / PAGE_SIZE + 1;
-    this.#store.write(page, this.#instance.u8.subarray(from, from + bytes), lo, hi);
-    return SQLITE.OK;
-  }
-
-  #truncate(bytes: number): number {
-    this.#store.truncate(Math.ceil(bytes / PAGE_SIZE));
-    return SQLITE.OK;
-  }
-
-  #commit(): number {
-    this.#store.commit();
     return SQLITE.OK;
   }
 

@@ -5,18 +5,21 @@
 import type { Budget, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
+import type { StatementRights } from './authorizer.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
-import { type CounterOffsets, Counters } from './counters.ts';
 import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
+import type { CounterOffsets } from './find-counters.ts';
 import type { LinkedInstance } from './linked.ts';
-import type { CompiledStatement } from './statement.ts';
 
 const DBCONFIG_ENABLE_FKEY = 1002;
 const STMTSTATUS_VM_STEP = 4;
 const STEPS_MAX = 0x7fffffff;
 const HEAP_MAX = 0xffffffff;
+const TWO_32 = 4294967296;
+/** Stands for "nothing inserted by this statement": a rowid that nobody has, as its two halves. */
+const NONE = { low: 0x2f6c91a3, high: -0x4b1d5e72 } as const;
 
 /**
  * As measured: see the decision record on the page store. The header of a new database is written with these. What SQLite
@@ -32,7 +35,14 @@ const SETTINGS = `
 export class WriterConnection extends Connection implements Writer {
   readonly interruptKind = 'steps' as const;
   readonly #store: PageStore;
-  readonly #counters: Counters;
+  /**
+   * Indexes in `instance.i32` of SQLite's 64-bit counters, which are read and reset in place. Two have no reset call,
+   * and a stale value would make a command depend on the connection's history (C6). The calls for the others would cost
+   * more than inserting a row.
+   */
+  readonly #counters: CounterOffsets;
+  /** The last rowid of earlier statements, while `NONE` replaces it. Two halves avoid a bigint per row. */
+  readonly #inserted = { low: 0, high: 0 };
   readonly #onClose: (memory: WebAssembly.Memory | null) => void;
   #cursorCounter: number | undefined;
   #privileged = false;
@@ -57,7 +67,14 @@ export class WriterConnection extends Connection implements Writer {
   ) {
     super(linked, 'writer');
     this.#store = store;
-    this.#counters = new Counters(this.instance, this.db, counters);
+    const word = (offset: number): number => (this.db + offset) >> 2;
+    this.#counters = {
+      lastInsertRowid: word(counters.lastInsertRowid),
+      changes: word(counters.changes),
+      totalChanges: word(counters.totalChanges),
+      deferred: word(counters.deferred),
+      deferredImmediate: word(counters.deferredImmediate),
+    };
     this.#onClose = onClose;
     this.exec(SETTINGS);
     this.setLimits(limits);
@@ -99,21 +116,18 @@ export class WriterConnection extends Connection implements Writer {
     this.#watch?.begin();
   }
 
-  override beforeRun(statement: CompiledStatement): void {
-    this.rights = statement.rights;
-    this.refusal = null;
-    if (!statement.rights.schema) return;
+  beforeSchemaChange(rights: StatementRights): void {
     this.schemaGeneration++;
     if (this.#cookieBefore === null) {
       this.#cookieBefore = 0;
       this.#cookieBefore = this.schemaVersion();
-      this.rights = statement.rights;
+      this.rights = rights;
     }
-    if (statement.rights.statistics) this.#statisticsWritten = true;
+    if (rights.statistics) this.#statisticsWritten = true;
   }
 
   /** An error may have ended the transaction: what it had written to the store goes too. */
-  override afterError(): void {
+  afterError(): void {
     if (!this.instance.dead && this.autocommit()) this.#store.abort();
   }
 
@@ -122,11 +136,11 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   changes(): number {
-    return this.#counters.changes;
+    return this.instance.i32[this.#counters.changes]! >>> 0;
   }
 
   totalChanges(): number {
-    return this.#counters.totalChanges;
+    return this.instance.i32[this.#counters.totalChanges]! >>> 0;
   }
 
   protected override get hearsTables(): boolean {
@@ -134,27 +148,51 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   protected override changedInCommand(): number {
-    return (this.#counters.totalChanges - this.#totalAtBegin) | 0;
+    return (this.totalChanges() - this.#totalAtBegin) | 0;
   }
 
   protected override insertedInCommand(): bigint {
-    return this.#counters.insertedInCommand;
+    if (!this.#insertedNothing) return this.instance.int64(this.#counters.lastInsertRowid << 2);
+    return (BigInt(this.#inserted.high) << 32n) + BigInt(this.#inserted.low >>> 0);
+  }
+
+  get #insertedNothing(): boolean {
+    const words = this.instance.i32;
+    const at = this.#counters.lastInsertRowid;
+    return words[at] === NONE.low && words[at + 1] === NONE.high;
   }
 
   lastInsertRowid(): number | bigint {
-    return this.#counters.lastInsertRowid;
+    if (this.#insertedNothing) return 0;
+    const words = this.instance.i32;
+    const at = this.#counters.lastInsertRowid;
+    const rowid = words[at + 1]! * TWO_32 + (words[at]! >>> 0);
+    return Number.isSafeInteger(rowid) ? rowid : this.instance.int64(at << 2);
   }
 
   beginStatement(): void {
-    this.#counters.beginStatement();
+    const words = this.instance.i32;
+    const at = this.#counters.lastInsertRowid;
+    if ((words[at] === 0 && words[at + 1] === 0) || this.#insertedNothing) return;
+    this.#inserted.low = words[at]!;
+    this.#inserted.high = words[at + 1]!;
+    words[at] = NONE.low;
+    words[at + 1] = NONE.high;
   }
 
   setCounters(lastInsertRowid: bigint, changes: number): void {
-    this.#counters.set(lastInsertRowid, changes);
+    const words = this.instance.i32;
+    const at = this.#counters;
+    words[at.lastInsertRowid] = Number(BigInt.asIntN(32, lastInsertRowid));
+    words[at.lastInsertRowid + 1] = Number(BigInt.asIntN(32, lastInsertRowid >> 32n));
+    words[at.changes] = changes;
+    words[at.changes + 1] = 0;
   }
 
   deferredForeignKeysPending(): boolean {
-    return this.#counters.deferredPending;
+    const words = this.instance.i32;
+    const { deferred, deferredImmediate } = this.#counters;
+    return isPositive(words, deferred) || isPositive(words, deferredImmediate);
   }
 
   /** Resets what a statement could see of earlier ones, which differ between replicas. No cursor may be open. */
@@ -168,12 +206,14 @@ export class WriterConnection extends Connection implements Writer {
     const { instance, linked } = this;
     this.dropLargeStatements();
     this.forgetHistory();
-    this.#counters.reset();
-    this.#totalAtBegin = this.#counters.totalChanges;
     const words = instance.i32;
+    const { lastInsertRowid, changes } = this.#counters;
+    words[lastInsertRowid] = words[lastInsertRowid + 1] = 0;
+    words[changes] = words[changes + 1] = 0;
+    this.#totalAtBegin = this.totalChanges();
     this.#cookieBefore = null;
     this.#statisticsWritten = false;
-    linked.resetCharge();
+    linked.chargedBytes = 0;
     const at = instance.control >> 2;
     const heap = words[at + WORD.heapUsed]! >>> 0;
     this.#heapAtBegin = heap;
@@ -277,4 +317,9 @@ export class WriterConnection extends Connection implements Writer {
     this.instance.crash(new Error('another writer was opened on the same page store'));
     this.#onClose(this.instance.release());
   }
+}
+
+function isPositive(words: Int32Array, at: number): boolean {
+  const high = words[at + 1]!;
+  return high > 0 || (high === 0 && words[at] !== 0);
 }

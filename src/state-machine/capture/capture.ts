@@ -5,12 +5,13 @@
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { Item } from '../../modules/changes/format.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
 import { selectAllOf } from '../database/names.ts';
-import { maintenanceOf } from '../sql-text.ts';
+import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../sql-text.ts';
+import { type TableStatement, tableStatement } from './capture.ts';
 import { type Block, Items, type KeepBlock } from './items.ts';
-import { type TableStatement, tableStatement } from './table-statement.ts';
 import {
   type Definition,
   definitions,
@@ -190,4 +191,28 @@ export class Capture extends Items {
   #note(kind: number, table: string, ...texts: string[]): void {
     if (this.add(kind, feedTable([table]))) for (const text of texts) this.out.text(text);
   }
+}
+
+/** How many words stand before the name, where there is a condition. */
+const WORDS_BEFORE: { readonly [words: string]: number } = { 'IF EXISTS': 4, 'IF NOT': 5 };
+
+/** A statement about a table. */
+interface TableStatement {
+  /** CREATE, ALTER or DROP. */
+  readonly verb: string;
+  readonly table: string;
+  /** The statement alone. */
+  readonly sql: string;
+}
+
+/** The statement of `text` at `from`; null when it is of another kind. */
+function tableStatement(text: string, from: number): TableStatement | null {
+  const [verb, subject, third, fourth] = firstTokens(text, from, 4);
+  if (verb === undefined || subject !== 'TABLE') return null;
+  const sql = text.slice(skipBlank(text, from, true), endOfStatement(text, from));
+  const tokens = new Tokens(sql);
+  for (let words = WORDS_BEFORE[`${third} ${fourth}`] ?? 2; words > 0; words--) tokens.next();
+  const name = tokens.name();
+  const table = tokens.take('.') ? tokens.name() : name;
+  return { verb, table, sql: sql.endsWith(';') ? sql.slice(0, -1) : sql };
 }

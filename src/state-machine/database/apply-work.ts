@@ -30,7 +30,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   database.setSettings(settings, level, capture);
   const entry = entryOf(work);
   try {
-    const schemaChanged = atOnce(database.applyAnew(entry, index));
+    const schemaChanged = atOnce(database.apply(entry, index, 'fresh'));
     const blocks: Block[] = [];
     capture?.give((block) => blocks.push({ ...block, items: block.items.slice() }));
     return {

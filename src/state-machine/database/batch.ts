@@ -4,14 +4,15 @@
  * one that failed would lose the rows. A batch that rebuilds a table fails as a whole if it would leave child rows without parents.
  */
 import { QuorliteError } from '../../wire/error.ts';
+import { readLongText } from '../../wire/long-text.ts';
 import { FLAG_ATOMIC } from '../../wire/operation.ts';
 import type { OperationResult, StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Sliced } from '../pace.ts';
 import { withoutRollback } from '../sql-text.ts';
+import { readText } from './batch.ts';
 import type { CommandContext } from './context.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { loosensForeignKeys } from './foreign-keys.ts';
-import { readText } from './long-text.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { planStatement, rebuildsIn, runScript, runScriptStep } from './script.ts';
@@ -79,5 +80,15 @@ function* runPart(
     const failure = publicError(error, position, from);
     if (context.writer.autocommit()) throw new PartFailed(position, failure);
     return { error: failure };
+  }
+}
+
+/** The text where the context's input stands, decoded in slices. */
+function* readText({ input, pace }: CommandContext): Sliced<string> {
+  const reading = readLongText(input);
+  for (;;) {
+    const step = reading.next();
+    if (pace.due()) yield;
+    if (step.done) return step.value;
   }
 }

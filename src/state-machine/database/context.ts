@@ -3,8 +3,10 @@
  * `settings.ts`). One object per state machine, set anew for every command.
  */
 
-import type { Statement, Writer } from '../../../wasm/engine.ts';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { SEED_BYTES } from '../../wire/command.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
@@ -18,13 +20,15 @@ import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
+import { refuseLongStatement } from '../long-statement.ts';
 import type { Pace, Sliced } from '../pace.ts';
-import { noAnswer, type Pragma } from '../pragmas.ts';
+import { noAnswer, type Pragma, refuseMore } from '../pragmas.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
+import { endOfStatement, isLongerThan, skipBlank } from '../sql-text.ts';
 import type { Effect } from './effect.ts';
-import { EntryHost } from './entry-host.ts';
 import { ForeignKeys } from './foreign-keys.ts';
-import { RETAINED_BYTES } from './retained.ts';
+import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
+import { danglingKeysError } from './savepoint.ts';
 import { TableSources } from './table-sources.ts';
 import type { TableMarks } from './tables.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './texts.ts';
@@ -63,7 +67,8 @@ export class CommandContext {
   readonly modules: () => CommandModules;
   /** What the operations of modules in this transaction answered, by their position. */
   answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
-  #keys: ForeignKeys | null = null;
+  /** Null until a command needs `keys`: single statements run with the defaults. */
+  foreignKeys: ForeignKeys | null = null;
   #sources: { readonly schema: number; readonly known: TableSources } | null = null;
   /** Between two statements it is asked whether others have their turn. */
   readonly pace: Pace;
@@ -117,7 +122,7 @@ export class CommandContext {
 
   /** Who enforces foreign keys, made for the first command. */
   get keys(): ForeignKeys {
-    return (this.#keys ??= new ForeignKeys(this));
+    return (this.foreignKeys ??= new ForeignKeys(this));
   }
 
   /**
@@ -184,8 +189,10 @@ export class CommandContext {
     this.capture?.next();
     this.#wholeReals = null;
     this.undone = false;
-    this.#forget();
-    this.answerAnew(0);
+    if (this.#written.length > 0) this.#written = [];
+    this.#distinct = false;
+    this.#rows = 0;
+    this.#bytes = 0;
   }
 
   /** What follows is an answer with bounds of its own, to an operation with these flags. */
@@ -224,7 +231,7 @@ export class CommandContext {
     if (this.level > 1) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     if (this.level > 2 && !statement.readonly && !statement.explain)
-      this.#keys?.noteWrite(statement, written);
+      this.foreignKeys?.noteWrite(statement, written);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
     this.capture?.before(statement, effect, this);
@@ -239,7 +246,7 @@ export class CommandContext {
     const counts = (all || effect !== 'none') && writer.totalChanges() !== before;
     const rowsAffected = counts ? writer.changes() : 0;
     const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
-    const columns = this.#columns(statement, text);
+    const columns = statement.columnCount === 0 ? undefined : this.#columns(statement, text);
     if (written.length > 0) this.#wrote(written);
     // SQLite does not tell that it writes to the schema when it renames, or drops a column.
     if (!all && effect === 'none' && !statement.readonly) this.schema++;
@@ -281,16 +288,11 @@ export class CommandContext {
       this.tables.changed(written[i]!, this.index);
       if (isSchemaChange(written[i]!)) this.tables.schemaChanged(this.index);
     }
-    this.#forget();
-  }
-
-  /** There is one as a rule, and setting a length is a call into the engine. */
-  #forget(): void {
-    while (this.#written.length > 0) this.#written.pop();
+    // There is usually one element, and `pop` is cheaper than setting `length`.
+    while (written.length > 0) written.pop();
   }
 
   #columns(statement: Statement, text: SqlText | null): readonly Column[] | undefined {
-    if (statement.columnCount === 0) return undefined;
     const columns = text === null ? columnsOf(statement) : text.columns(statement, this.schema);
     if (this.#distinct && columns !== undefined) refuseRepeated(columns);
     return columns;
@@ -309,4 +311,170 @@ function refuseRepeated(columns: readonly Column[]): void {
   throw new QuorliteError('BAD_REQUEST', `two columns are named "${repeated}"`, {
     hint: "name them apart with AS, or ask for arrays (format: 'arrays')",
   });
+}
+
+/** Characters of a statement that is compiled in a thread, where there is one: it would take some 20 ms. */
+const LONG_TEXT = 131_072;
+
+/** Runs an `execute` operation; `input` stands behind its op code. No savepoint: the caller checks what a failure left. */
+export function runExecute(context: CommandContext): OperationResult {
+  const { input } = context;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance !== null)
+    return { type: 'statement', result: runMaintenance(context, text) };
+  const statement = prepareText(context, text);
+  const bound = bindEncoded(statement, text.shape(statement), input, null);
+  context.finish();
+  const result = context.run(statement, text, bound);
+  if (!statement.readonly && context.writer.deferredForeignKeysPending()) throw danglingKeysError();
+  return { type: 'statement', result };
+}
+
+/** The same in two slices, for a text that may take long to compile: the connection keeps what is compiled. */
+export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
+  const { input, pace } = context;
+  const start = input.at;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance === null) prepareText(context, text);
+  if (pace.due()) yield;
+  input.at = start;
+  return runExecute(context);
+}
+
+/** Binds and runs a statement of a transaction whose parameters stand at `input`. */
+export function runBound(
+  context: CommandContext,
+  text: SqlText,
+  statement: Statement,
+  refs: RefReader,
+): StatementResult {
+  const bound = bindEncoded(statement, text.shape(statement), context.input, refs);
+  return context.run(statement, text, bound);
+}
+
+/** Compiles a text that must hold one statement, or what answers it in its place. */
+export function prepareText(context: CommandContext, text: SqlText): Statement {
+  const { writer } = context;
+  const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
+  if (mayBeLong || text.hasVerticalTab) refuseLong(context, text.sql, 0);
+  if (context.level > 1) {
+    const answer = text.pragma === null ? null : context.obey(text.pragma);
+    if (answer !== null) {
+      refuseMore(text.sql);
+      return writer.privileged(() => writer.prepare(answer)!);
+    }
+    context.foreignKeys?.before(text.sql, 0);
+  }
+  const statement = writer.prepare(text.sql);
+  if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');
+  if (context.level > 2 && text.shape(statement).hasDelimiter) {
+    throw new QuorliteError(
+      'SQL_NOT_ALLOWED',
+      'a parameter name must not contain a semicolon, quote or comment',
+      {
+        hint: 'rename the parameter',
+      },
+    );
+  }
+  return statement;
+}
+
+/**
+ * Refuses a statement beyond `sqlBytes` (below feature level 2 SQLite does), or that would pass the limits of compiling. One that
+ * takes long to compile is stopped like one that takes long to run, where a thread can do it.
+ */
+export function refuseLong(context: CommandContext, sql: string, from: number): void {
+  if (context.level > 1) {
+    refuseLongStatement(sql, from, context.settings.sqlBytes);
+    refuseVerticalTab(sql, from);
+  }
+  if (!context.mayLeave || context.canonical || !isLongerThan(sql, from, LONG_TEXT)) return;
+  throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
+}
+
+/** ANALYZE and REINDEX anywhere, `PRAGMA optimize` and VACUUM when they are alone in their entry. */
+function runMaintenance(context: CommandContext, text: SqlText): StatementResult {
+  refuseUnlessAlone(context, text.maintenance!);
+  return context.writer.privileged(() => {
+    const statement = prepareText(context, text);
+    bindEncoded(statement, text.shape(statement), context.input, null);
+    context.finish();
+    return context.run(statement, null, 0);
+  });
+}
+
+/** VACUUM cannot run inside a transaction; what `PRAGMA optimize` does depends on what the connection did before. */
+export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
+  if (maintenance === 'analyze' || maintenance === 'reindex' || context.alone) return;
+  const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
+  throw new QuorliteError('SQL_NOT_ALLOWED', `${name} runs as a command of its own`, {
+    hint: 'send it with execute, and again if other commands were put into the same log entry',
+  });
+}
+
+/** First letters of those statements; all others cost one look. */
+const INITIAL = /[cave]/i;
+
+/**
+ * Why a vertical tab behind other space is refused in CREATE, ALTER, VACUUM and EXPLAIN. SQLite takes it for
+ * space. The engine, which looks at these words before it compiles, does not, and its limits would be passed. It cannot learn
+ * to: entries below feature level 2 have to keep their results.
+ */
+function refuseVerticalTab(sql: string, from: number): void {
+  if (!INITIAL.test(sql.charAt(skipBlank(sql, from, true)))) return;
+  if (!/\s\v/.test(sql.slice(from, endOfStatement(sql, from)))) return;
+  throw new QuorliteError('SQL_NOT_ALLOWED', 'a vertical tab is not allowed here');
+}
+
+/** The writer's clock and random source: the leader's timestamp and the entry's seed (rule C5). */
+export class EntryHost implements EngineHost {
+  entropy: CommandEntropy = new CommandEntropy();
+  wall = 0;
+
+  wallMs(): number {
+    return this.wall;
+  }
+
+  random(out: Uint8Array): void {
+    this.entropy.fill(out);
+  }
+
+  /** The writer has no deadlines (decision 0002): it may not see a clock that differs per node. */
+  monotonicMs(): number {
+    return 0;
+  }
+}
+
+const BLOCK_BYTES = 32;
+
+/**
+ * What `random()` gives in a write: the same bytes on every replica, however often the write is run again. They follow
+ * from the entry's seed and the command's place in it. Computed only when SQLite asks.
+ */
+export class CommandEntropy {
+  readonly #input = new Uint8Array(SEED_BYTES + 8);
+  readonly #view = new DataView(this.#input.buffer);
+  #block = 0;
+
+  /** Sets the seed of the entry that is applied from now on. */
+  seed(seed: Uint8Array): void {
+    this.#input.set(seed);
+  }
+
+  /** Starts the stream of command `ordinal` from its beginning. */
+  start(ordinal: number): void {
+    this.#view.setUint32(SEED_BYTES, ordinal, true);
+    this.#block = 0;
+  }
+
+  /** Fills `out` with the next bytes of the stream. */
+  fill(out: Uint8Array): void {
+    for (let at = 0; at < out.length; at += BLOCK_BYTES) {
+      this.#view.setUint32(SEED_BYTES + 4, this.#block++, true);
+      const block = sha256(this.#input);
+      out.set(out.length - at < BLOCK_BYTES ? block.subarray(0, out.length - at) : block, at);
+    }
+  }
 }

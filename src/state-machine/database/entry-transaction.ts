@@ -17,8 +17,7 @@ import type { QuorliteError } from '../../wire/error.ts';
 import type { Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
-import type { CommandContext } from './context.ts';
-import type { EntryHost } from './entry-host.ts';
+import type { CommandContext, EntryHost } from './context.ts';
 import { CannotApply, isCrash, isLimit } from './errors.ts';
 
 /** Steps and memory without bound, for what is known to end. */
@@ -64,14 +63,13 @@ export class EntryTransaction {
   constructor(
     engine: Engine,
     store: PageStore,
-    host: EntryHost,
     context: CommandContext,
     settings: ClusterSettings,
     again: (past: Past) => Sliced<void>,
   ) {
     this.#engine = engine;
     this.#store = store;
-    this.host = host;
+    this.host = context.host;
     this.#context = context;
     this.#settings = settings;
     this.#again = again;

@@ -51,10 +51,14 @@ export interface ParamShape {
   readonly plain: boolean;
   /** Plain `?` beside `?n` or `$n`: their numbers would depend on their order. */
   readonly mixed: boolean;
+  /** Whether a name such as `$a(;)` could hide the rest of the statement from the engine host's checks. */
+  readonly hasDelimiter: boolean;
 }
 
 /** A number that SQLite could have as well; `$99999` is a name. */
 const NUMBERED = /^[?$]([1-9][0-9]{0,4})$/;
+/** Characters that the engine host reads as the end of a statement, or the start of a quote or comment. */
+const DELIMITER = /[;'"`[]|--|\/\*/;
 /** `SQLITE_LIMIT_VARIABLE_NUMBER`. */
 const LARGEST_NUMBER = 32_766;
 
@@ -86,6 +90,7 @@ export function shapeOf(statement: Statement, sql: string): ParamShape {
     named,
     plain,
     mixed: plain && named.some((index) => numberOf(statement.parameterName(index)!) > 0),
+    hasDelimiter: [...names.keys()].some((name) => DELIMITER.test(name)),
   };
 }
 
@@ -118,7 +123,7 @@ export function bindEncoded(
   }
   const count = input.uint();
   if (tag === PARAMS_POSITIONAL) {
-    checkArray(shape, count);
+    if (count !== shape.arity) throw arrayError(shape, count);
     for (let i = 0; i < count; i++) {
       if (shape.direct) bindOne(statement, i + 1, input, refs);
       else bindTargets(statement, shape.targets[i]!, input, refs);
@@ -147,7 +152,7 @@ export function bindValues(
   }
   let bytes = 0;
   if (Array.isArray(params)) {
-    checkArray(shape, params.length);
+    if (params.length !== shape.arity) throw arrayError(shape, params.length);
     for (let i = 0; i < params.length; i++) {
       if (shape.direct) bytes += bindValue(statement, i + 1, params[i]);
       else for (const index of shape.targets[i]!) bytes += bindValue(statement, index, params[i]);
@@ -173,18 +178,17 @@ function notANumber(): QuorliteError {
   return new QuorliteError('BAD_REQUEST', 'NaN has no place in SQL; pass null');
 }
 
-function checkArray(shape: ParamShape, count: number): void {
-  if (count === shape.arity) return;
+function arrayError(shape: ParamShape, count: number): QuorliteError {
   if (shape.mixed) {
-    throw new QuorliteError('BAD_REQUEST', 'plain ? and numbered parameters cannot be mixed');
+    return new QuorliteError('BAD_REQUEST', 'plain ? and numbered parameters cannot be mixed');
   }
   if (shape.arity < 0) {
-    throw new QuorliteError(
+    return new QuorliteError(
       'BAD_REQUEST',
       `the parameters have names (${[...shape.names.keys()].filter(hasPrefix).join(', ')}): pass an object`,
     );
   }
-  throw wrongCount(shape, count);
+  return wrongCount(shape, count);
 }
 
 function hasPrefix(name: string): boolean {
@@ -274,9 +278,13 @@ export function bindOne(
     case TAG_REAL:
       bindReal(statement, index, input.f64());
       return;
-    case TAG_TEXT:
-      bindText(statement, index, input);
+    case TAG_TEXT: {
+      const length = input.uint();
+      const start = input.at;
+      input.skip(length);
+      statement.bindTextBytes(index, input.bytes, start, start + length);
       return;
+    }
     case TAG_BLOB:
       statement.bindBlob(index, input.blob());
       return;
@@ -287,13 +295,6 @@ export function bindOne(
     default:
       throw malformed(`value tag at ${input.at - 1}`);
   }
-}
-
-function bindText(statement: Statement, index: number, input: ByteReader): void {
-  const length = input.uint();
-  const start = input.at;
-  input.skip(length);
-  statement.bindTextBytes(index, input.bytes, start, start + length);
 }
 
 function bindReal(statement: Statement, index: number, value: number): void {
@@ -309,3 +310,6 @@ function bindRef(statement: Statement, index: number, ref: Ref, refs: RefReader 
   if (wholeReal) statement.bindReal(index, value as number);
   else statement.bind(index, value);
 }
+
+/** Bound values above this many bytes are let go after the run: cached statements would keep them. */
+export const RETAINED_BYTES = 4096;

@@ -53,8 +53,11 @@ function undo(context: Undoable, name: string, error: unknown): void {
 
 /** A deferred foreign key that is broken now would make the COMMIT fail, for everybody in the entry. */
 export function refuseDanglingKeys(context: Undoable): void {
-  if (!context.writer.deferredForeignKeysPending()) return;
-  throw new QuorliteError('SQL_CONSTRAINT', 'FOREIGN KEY constraint failed', {
+  if (context.writer.deferredForeignKeysPending()) throw danglingKeysError();
+}
+
+export function danglingKeysError(): QuorliteError {
+  return new QuorliteError('SQL_CONSTRAINT', 'FOREIGN KEY constraint failed', {
     sqliteCode: 'SQLITE_CONSTRAINT_FOREIGNKEY',
     hint: 'deferred foreign keys are checked at the end of each command',
   });

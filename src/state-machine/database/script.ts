@@ -6,10 +6,9 @@ import { atOnce, type Sliced } from '../pace.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement, maintenanceOf } from '../sql-text.ts';
-import type { CommandContext } from './context.ts';
+import { type CommandContext, refuseLong, refuseUnlessAlone } from './context.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
-import { refuseLong, refuseUnlessAlone } from './execute.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 
 /** What one statement of a script did, null when only blanks were left, and where the next one begins. */

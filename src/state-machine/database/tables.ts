@@ -36,19 +36,18 @@ export class TableMarks implements StateModule {
 
   /** Tables changed in the entry at `index`. Names come lower-case from the engine. */
   changed(tables: readonly string[], index: LogIndex): void {
-    for (let i = 0; i < tables.length; i++) this.#mark(tables[i]!, index);
+    for (let i = 0; i < tables.length; i++) {
+      const name = tables[i]!;
+      const before = this.#map.get(name);
+      if (before === index) continue;
+      this.#before.push([name, before]);
+      this.#map.set(name, index);
+    }
   }
 
   /** The schema or the statistics changed: every table counts as changed. */
   schemaChanged(index: LogIndex): void {
-    this.#mark(SCHEMA, index);
-  }
-
-  #mark(name: string, index: LogIndex): void {
-    const before = this.#map.get(name);
-    if (before === index) return;
-    this.#before.push([name, before]);
-    this.#map.set(name, index);
+    this.changed([SCHEMA], index);
   }
 
   /** Index of the last entry that changed the schema; 0 when none has. */

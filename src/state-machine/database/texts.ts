@@ -15,8 +15,6 @@ import { type ParamShape, shapeOf } from './params.ts';
 const SLOTS = 1024;
 /** Longer texts are not kept. */
 const TEXT_BYTES = 4096;
-/** What the engine host takes for the end of a statement, or for the start of a quote or comment. */
-const DELIMITER = /[;'"`[]|--|\/\*/;
 const NONE: readonly string[] = [];
 
 /** One text, and what is known of it. */
@@ -27,8 +25,8 @@ export class SqlText {
   readonly pragma: Pragma | null;
   readonly effect: Effect;
   readonly tableChange: TableChange | null;
+  readonly hasVerticalTab: boolean;
   #shape: ParamShape | null = null;
-  #hasDelimiterInParameter: boolean | undefined;
   #columns: readonly Column[] | undefined;
   #written: readonly string[] = NONE;
   #columnsAt = -1;
@@ -41,19 +39,12 @@ export class SqlText {
     this.pragma = pragmaAt(sql);
     this.effect = effectOf(sql);
     this.tableChange = tableChangeAt(sql);
+    this.hasVerticalTab = sql.includes('\v');
   }
 
   /** How its parameters are bound; the text alone decides. */
   shape(statement: Statement): ParamShape {
     return (this.#shape ??= shapeOf(statement, this.sql));
-  }
-
-  /** Whether a parameter such as `$a(;)` can hide the rest of the statement from the checks of the engine host. */
-  hasDelimiterInParameter(statement: Statement): boolean {
-    this.#hasDelimiterInParameter ??= [...this.shape(statement).names.keys()].some((name) =>
-      DELIMITER.test(name),
-    );
-    return this.#hasDelimiterInParameter;
   }
 
   /**
@@ -109,10 +100,15 @@ export class SqlTexts {
       return new SqlText(input.text(), NO_BYTES);
     }
     const slot = slotOf(bytes, at, length);
-    const known = this.#slots[slot]!;
-    if (known !== null && sameText(known.bytes, bytes, at, length)) {
-      input.at = at + length;
-      return known;
+    const known = this.#slots[slot];
+    if (known?.bytes.length === length) {
+      const cached = known.bytes;
+      let same = 0;
+      while (same < length && cached[same] === bytes[at + same]) same++;
+      if (same === length) {
+        input.at = at + length;
+        return known;
+      }
     }
     input.at = start;
     const text = new SqlText(input.text(), bytes.slice(at, at + length));
@@ -132,10 +128,4 @@ function slotOf(bytes: Uint8Array, at: number, length: number): number {
   hash = (hash * 31 + bytes[at + Math.min(12, length - 1)]!) | 0;
   hash = (hash * 31 + bytes[at + Math.min(17, length - 1)]!) | 0;
   return (hash ^ (hash >>> 10)) & (SLOTS - 1);
-}
-
-function sameText(known: Uint8Array, bytes: Uint8Array, at: number, length: number): boolean {
-  if (known.length !== length) return false;
-  for (let i = 0; i < length; i++) if (known[i] !== bytes[at + i]) return false;
-  return true;
 }

@@ -2,7 +2,6 @@
  * How long a read may run before others have their turn, and how much memory the reads of a node may take together.
  * A read runs on a snapshot, at once where it fits into a slice, else by a cursor.
  */
-
 import {
   type EngineHost,
   type EngineLimits,
@@ -12,23 +11,25 @@ import {
 } from '../../../wasm/engine.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash } from '../database/errors.ts';
-import { bindValues } from '../database/params.ts';
-import { RETAINED_BYTES } from '../database/retained.ts';
-import { enforceReadScope } from '../modules.ts';
+import { selectAllOf } from '../database/names.ts';
+import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
+import { isRefusal, TableSources } from '../database/table-sources.ts';
+import { columnsOf } from '../database/texts.ts';
+import { answerAlone, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
 import { endedTwice, readError, tooLarge } from './read-errors.ts';
-import { readTables } from './read-tables.ts';
-import { prepareRead, type ReadText, ReadTexts } from './read-text.ts';
+import { readTables } from './reads.ts';
 
 /** Engine time that a read may take before others have their turn, milliseconds. */
 export const READ_SLICE_MS = 20;
@@ -60,7 +61,7 @@ export class Reads {
   readonly #database: Database;
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
-  readonly #texts = new ReadTexts();
+  readonly #texts = new Map<string, ReadText>();
   /** By what the engine says of a statement, which is another object under another schema. */
   readonly #tables = new WeakMap<object, string[]>();
 
@@ -99,8 +100,9 @@ export class Reads {
     let statement: Statement | undefined;
     let bound = 0;
     try {
-      statement = this.#prepare(reader, request);
-      text = this.#texts.of(statement, sql);
+      text = this.#texts.get(sql);
+      statement = this.#prepare(reader, request, text);
+      text ??= this.#textOf(statement, sql);
       bound = bindValues(statement, text.shape, params);
       reader.setDeadline(mayGoOn ? patienceWith(text) : deadlineMs);
       const rows: SqlValue[][] = [];
@@ -111,7 +113,7 @@ export class Reads {
         rows.push(withWholeReals(statement.row(), statement.wholeReals));
       }
       text.misses = 0;
-      const columns = text.columns(statement, this.#database.schema);
+      const columns = text.columns(statement, this.#database.context.schema);
       return { columns, rows, index: this.#applied() };
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'timeout' && mayGoOn) {
@@ -125,10 +127,21 @@ export class Reads {
     }
   }
 
-  #prepare(reader: Reader, { sql, scope }: ReadRequest): Statement {
-    const statement = prepareRead(reader, sql, this.#limits);
-    if (scope) enforceReadScope(reader, statement, scope);
+  #prepare(reader: Reader, { sql, scope }: ReadRequest, text?: ReadText): Statement {
+    const statement = prepareRead(reader, sql, text ? text.pragma : pragmaAt(sql), this.#limits);
+    if (scope) this.#modules().enforceReadScope(reader, statement, scope);
     return statement;
+  }
+
+  /** Returns the cached facts about a query. The cache is emptied when it is full. */
+  #textOf(statement: Statement, sql: string): ReadText {
+    const known = this.#texts.get(sql);
+    if (known !== undefined) return known;
+    const text = new ReadText(statement, sql);
+    if (sql.length > KEPT_UNITS) return text;
+    if (this.#texts.size >= KEPT_TEXTS) this.#texts.clear();
+    this.#texts.set(sql, text);
+    return text;
   }
 
   /** See `StateMachine.openRead`. */
@@ -151,7 +164,7 @@ export class Reads {
       reader.exec('BEGIN');
       reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
       const statement = this.#prepare(reader, request);
-      const { shape } = this.#texts.of(statement, request.sql);
+      const { shape } = this.#textOf(statement, request.sql);
       const bound = bindValues(statement, shape, request.params);
       const retained = bound <= RETAINED_BYTES;
       return new Cursor(taken, statement, retained, request, this.#host, this.#applied());
@@ -178,7 +191,7 @@ export class Reads {
   #detach(request: ReadRequest): DetachedRead {
     const { sql, params } = request;
     const statement = this.#prepare(this.pool.instant(), request);
-    const { shape } = this.#texts.of(statement, sql);
+    const { shape } = this.#textOf(statement, sql);
     const values = valuesOf(shape, params);
     const pin = this.#database.store.pin();
     return {
@@ -208,7 +221,7 @@ export class Reads {
   tablesRead(sql: string): string[] {
     try {
       const reader = this.pool.instant();
-      const statement = prepareRead(reader, sql, this.#limits);
+      const statement = prepareRead(reader, sql, pragmaAt(sql), this.#limits);
       const named = statement.tables();
       if (statement.explain) return ['', ...named.written];
       const tables = this.#tables.get(named) ?? readTables(reader, statement.sql, named.read);
@@ -244,4 +257,82 @@ export class Reads {
 
 function patienceWith({ misses }: ReadText): number {
   return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : GLANCE_MS;
+}
+
+/** Texts kept. */
+const KEPT_TEXTS = 1024;
+/** Longer texts are not kept. */
+const KEPT_UNITS = 4096;
+const NO_COLUMNS: readonly Column[] = [];
+
+/** A text that was read with. */
+class ReadText {
+  readonly shape: ParamShape;
+  readonly pragma: Pragma | null;
+  /** Reads in a row that were not answered at once. */
+  misses = 0;
+  #columns: readonly Column[] = NO_COLUMNS;
+  #schema = -1;
+
+  constructor(statement: Statement, sql: string) {
+    this.shape = shapeOf(statement, sql);
+    this.pragma = pragmaAt(sql);
+  }
+
+  /** Columns, as of the schema with the number `schema`. Asked after the first step. */
+  columns(statement: Statement, schema: number): readonly Column[] {
+    if (this.#schema !== schema) {
+      this.#schema = schema;
+      this.#columns = columnsOf(statement) ?? NO_COLUMNS;
+    }
+    return this.#columns;
+  }
+}
+
+/** Compiles a text that must be one statement that only reads; for many a PRAGMA a text that answers it. */
+function prepareRead(
+  reader: Reader,
+  sql: string,
+  pragma: Pragma | null,
+  limits: () => EngineLimits,
+): Statement {
+  if (pragma?.name === 'optimize') throw writes();
+  const answer = pragma === null ? null : answerToRead(pragma, limits);
+  if (answer !== null) refuseMore(sql);
+  const statement = reader.prepare(answer ?? sql);
+  if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the SQL contains no statement');
+  if (statement.readonly || statement.explain) return statement;
+  throw writes();
+}
+
+/** Which modules a connection lists depends on what it did before: only reads may know. */
+function answerToRead(pragma: Pragma, limits: () => EngineLimits): string | null {
+  const { name, value } = pragma;
+  return name === 'module_list' && value === null
+    ? 'PRAGMA module_list'
+    : answerAlone(pragma, limits());
+}
+
+function writes(): QuorliteError {
+  return new QuorliteError('SQL_READ_ONLY', 'this statement writes: send it with execute', {
+    sqliteCode: 'SQLITE_READONLY',
+  });
+}
+
+/** Lower case; the authorizer has `named` some of them. */
+function readTables(reader: Reader, sql: string, named: readonly string[]): string[] {
+  reader.setDeadline(Infinity);
+  // SQLite names common table expressions, too, when a statement reads no column of them.
+  return new TableSources(reader, FEATURE_LEVELS[1])
+    .of(sql, named)
+    .filter((name) => exists(reader, name));
+}
+
+function exists(reader: Reader, name: string): boolean {
+  try {
+    return reader.prepare(selectAllOf(name)) !== null;
+  } catch (error) {
+    if (isRefusal(error)) return false;
+    throw error;
+  }
 }

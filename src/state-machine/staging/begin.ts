@@ -2,14 +2,12 @@
  * How an import gets its schema. Its statements run with the rights of any other, on a schema that is empty for the moment, so their
  * names may be taken. What they create is written down as it is, and put aside.
  */
-
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import type { CommandContext } from '../database/context.ts';
+import { type CommandContext, refuseLong } from '../database/context.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import { refuseLong } from '../database/execute.ts';
 import type { Sliced } from '../pace.ts';
 import { firstTokens } from '../sql-text.ts';
 import { rowAside, type SchemaRow } from './aside.ts';
