@@ -1,6 +1,7 @@
 /**
- * Whether a command of a log entry is new, a retry or refused, before the database runs it. What it finds stands in
- * columns, one slot per command, that are used again for every entry.
+ * Admission: classifies each command of a log entry as new, a retry or refused, before the database
+ * runs it. The results are stored in parallel arrays, indexed by the command's ordinal and reused
+ * for every entry.
  */
 import { ByteReader, malformed } from '../wire/bytes.ts';
 import { type BatchHeader, CommandReader, readBatchHeader } from '../wire/command.ts';
@@ -19,67 +20,66 @@ import type { KeyRecord, Keys } from './keys.ts';
 import type { Session, Sessions } from './sessions/sessions.ts';
 import type { Settings } from './settings-module.ts';
 
-/** Fewest bytes of a command: three varints, flags, length. */
+/** Minimum size of a command: three varints, flags and length. */
 const COMMAND_BYTES = 8;
 
 const NO_INPUT = new ByteReader(new Uint8Array(0));
-/** Stands in a slot that is not in use. */
+/** Placeholder for an unused slot. */
 const NO_OUTCOME: CommandOutcome = { ok: true, index: 0, result: { type: 'done' } };
 
-/** What becomes of a command after admission. */
 export const Verdict = {
   /** The database runs it. */
   run: 0,
-  /** `outcomes` has its outcome, which is kept for retries. */
+  /** `outcomes` has its outcome, which is retained for retries. */
   answered: 1,
-  /** `outcomes` has its outcome, which is not kept: it was refused and may be sent again. */
+  /** `outcomes` has its error, which is not retained: the command may be sent again. */
   refused: 2,
   /** `outcomes` has the outcome of an earlier entry. */
   duplicate: 3,
-  /** It repeats the command `original` of this entry. */
+  /** It repeats an earlier command of this entry, given by `originals`. */
   repeated: 4,
 } as const;
 
-/** What was found out about an entry: what the database has to know to apply it. */
+/** The result of admission, as the database needs it. */
 export interface AdmittedEntry {
   readonly header: BatchHeader;
   /** The entry's record. */
   readonly input: ByteReader;
   readonly count: number;
-  /** Commands for the database. */
+  /** Number of commands that run SQL. */
   readonly runs: number;
-  /** Commands with operations of modules, alone or in a transaction. */
+  /** Number of commands with module operations, alone or in a transaction. */
   readonly calls: number;
   readonly verdicts: readonly number[];
-  /** Where the operation of each command stands, and where it ends. */
+  /** Start and end offsets of each command's operation. */
   readonly starts: readonly number[];
   readonly ends: readonly number[];
-  /** Where the text of an `execute` stands, in it or above it; 0 for other operations. */
+  /**
+   * Offset of the SQL of an `execute`, which may be in an earlier command; 0 for other operations.
+   */
   readonly texts: readonly number[];
   /** The tables that each command may touch (`wire/scope.ts`); '' for all. */
   readonly scopes: readonly string[];
-  /** Written by who runs a command. */
+  /** Written by the code that runs each command. */
   readonly outcomes: CommandOutcome[];
   hasCalls(start: number): boolean;
 }
 
-/** Who is asked about a command. */
 interface AdmissionDeps {
   readonly sessions: Sessions;
   readonly keys: Keys;
   readonly settings: Settings;
-  /** Absent where no command has a scope. */
+  /** Returns the modules. Needed only for commands with a scope. */
   acting?(): { admitScope(scope: string, elapsed: number): string };
 }
 
-/** See the file's comment. */
 export class Admission implements AdmittedEntry {
   header: BatchHeader = { wall: 0, elapsed: 0, seed: new Uint8Array(0), count: 0 };
   input: ByteReader = NO_INPUT;
   count = 0;
   runs = 0;
   calls = 0;
-  /** Commands that do nothing: retries and refusals. */
+  /** Number of commands without effect: retries and refusals. */
   skips = 0;
   /** Set while writes pause for a restore. */
   pause: { refusal(code: number): QuorliteError | undefined } | null = null;
@@ -93,16 +93,16 @@ export class Admission implements AdmittedEntry {
   readonly #sessions: (Session | null)[] = [];
   readonly #sequences: number[] = [];
   readonly #keys: (KeyRecord | null)[] = [];
-  readonly #modules: AdmissionDeps;
+  readonly #deps: AdmissionDeps;
   readonly #command = new CommandReader();
   #elapsed = 0;
   #index: LogIndex = 0;
 
-  constructor(modules: AdmissionDeps) {
-    this.#modules = modules;
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
   }
 
-  /** Reads the header of an entry; false when there is none, and nothing in it can be applied. */
+  /** Reads the entry's header. Returns false if it is malformed, so that nothing can be applied. */
   open({ bytes, index }: Pick<Entry, 'bytes' | 'index'>): boolean {
     this.input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
     this.#index = index;
@@ -118,7 +118,7 @@ export class Admission implements AdmittedEntry {
     return this.header.count * COMMAND_BYTES <= bytes.length;
   }
 
-  /** Admits all commands; `elapsed` is the replicated time they are admitted at. */
+  /** `elapsed` is the entry's replicated time. */
   admitAll(elapsed: number): void {
     this.#elapsed = elapsed;
     const { count } = this.header;
@@ -156,7 +156,7 @@ export class Admission implements AdmittedEntry {
     const paused = this.pause?.refusal(this.input.bytes[this.starts[ordinal]!]!);
     try {
       if (id !== 0) {
-        const session = this.#modules.sessions.admit(id, sequence, acknowledged, this.#elapsed);
+        const session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
         const slot = session.at(sequence);
         if (slot !== undefined) {
           this.#markRetry(ordinal, slot);
@@ -165,14 +165,15 @@ export class Admission implements AdmittedEntry {
         this.#sessions[ordinal] = session;
         this.#sequences[ordinal] = sequence;
       }
-      const record = key && this.#modules.keys.find(key);
+      const record = key && this.#deps.keys.find(key);
       if (record !== undefined) {
         this.#markRetry(ordinal, record.outcome);
         return;
       }
-      this.scopes[ordinal] = scope && this.#modules.acting!().admitScope(scope, this.#elapsed);
-      // Its key stays free for another try. Its session keeps the refusal: a copy may still be on its way.
-      if (key && !paused) this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
+      this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
+      // During a pause the key stays free for another try. The session retains the refusal, because
+      // a duplicate may still be in flight.
+      if (key && !paused) this.#keys[ordinal] = this.#deps.keys.add(key, this.#elapsed, ordinal);
     } catch (error) {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
@@ -184,7 +185,7 @@ export class Admission implements AdmittedEntry {
     } else this.#route(ordinal);
   }
 
-  /** A retry: by its session in an earlier entry or in this one, or by its key. */
+  /** `known` is the outcome from an earlier entry, or the ordinal of the original in this one. */
   #markRetry(ordinal: number, known: CommandOutcome | number): void {
     this.skips++;
     if (typeof known === 'number') {
@@ -196,7 +197,7 @@ export class Admission implements AdmittedEntry {
     }
   }
 
-  /** Refused before it did anything, and not kept: the same command may succeed later. */
+  /** The error is not retained, so the same command may succeed later. */
   #refuse(ordinal: number, error: QuorliteError): void {
     this.skips++;
     this.verdicts[ordinal] = Verdict.refused;
@@ -205,7 +206,7 @@ export class Admission implements AdmittedEntry {
     this.#keys[ordinal] = null;
   }
 
-  /** A new command: the database's turn, or done here. */
+  /** Marks a new command for the database, or performs it if it needs neither SQL nor a module. */
   #route(ordinal: number): void {
     const { bytes } = this.input;
     const start = this.starts[ordinal]!;
@@ -231,16 +232,18 @@ export class Admission implements AdmittedEntry {
     }
   }
 
-  /** Whether the operation at `start` is one of a module, or a transaction with some. Below level 2 there are none. */
+  /**
+   * Whether the operation at `start` is or contains a module operation. Always false below level 2.
+   */
   hasCalls(start: number): boolean {
-    return this.#modules.settings.level > 1 && hasCalls(this.input.bytes, start);
+    return this.#deps.settings.level > 1 && hasCalls(this.input.bytes, start);
   }
 
-  /** Operations on what is not the database's and changes for the entries behind this one. */
+  /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
     if (body[0]! >= FIRST_MODULE_CODE) throw malformed(`operation ${body[0]}`);
     const operation = decodeOperation(body);
-    const { sessions, settings } = this.#modules;
+    const { sessions, settings } = this.#deps;
     switch (operation.op) {
       case 'openSession':
         sessions.open(operation.session, this.#elapsed);
@@ -251,7 +254,7 @@ export class Admission implements AdmittedEntry {
       case 'settings':
         return { type: 'settings', settings: settings.patch(operation.patch) };
       case 'tick':
-        // What is due has expired when its entry began.
+        // Expiry has already run, at the start of the entry.
         return { type: 'done' };
       case 'execute':
       case 'txn':
@@ -262,9 +265,9 @@ export class Admission implements AdmittedEntry {
     }
   }
 
-  /** Keeps the outcomes of new commands for retries, and fills in those of repeated ones. */
+  /** Retains the outcomes of new commands for retries, and fills in those of repeated ones. */
   settle(): void {
-    const { sessions, keys } = this.#modules;
+    const { sessions, keys } = this.#deps;
     for (let ordinal = 0; ordinal < this.count; ordinal++) {
       const verdict = this.verdicts[ordinal]!;
       if (verdict === Verdict.repeated) {
@@ -291,7 +294,7 @@ export class Admission implements AdmittedEntry {
   }
 }
 
-/** An error that is a result; any other is a mistake of ours and is thrown on. */
+/** Only a `QuorliteError` is a valid outcome. Any other error is a bug and is rethrown. */
 function asOutcomeError(error: unknown): QuorliteError {
   if (error instanceof QuorliteError) return error;
   throw error;

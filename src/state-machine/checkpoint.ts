@@ -1,6 +1,6 @@
 /**
- * What goes into a checkpoint (pages and records changed since an earlier one), and how a state machine is filled from
- * one.
+ * Takes checkpoints of the state machine, as the pages and records changed since an earlier one,
+ * and restores from them.
  */
 import type { PageSource, PageStore, Pin } from '../../wasm/page-store.ts';
 import type {
@@ -16,28 +16,30 @@ import { QuorliteError } from '../wire/error.ts';
 import type { FrozenState } from './contract.ts';
 import type { FrozenModule, ModuleMark, StateModule } from './state-module.ts';
 
-/** A moment that later cuts can build on. */
+/** A past cut that later cuts can build on. */
 interface Base {
   readonly index: LogIndex;
   readonly epoch: number;
   readonly marks: readonly ModuleMark[];
-  /** Keeps the epoch until the checkpoint is durable, for a store that then adopts its files; else null. */
+  /**
+   * Pins the epoch until the checkpoint is durable, if the store then adopts its files. Otherwise
+   * null.
+   */
   readonly hold: Pin | null;
 }
 
-/** Bytes that a changed pair of a section counts in the estimate of dirty bytes. */
+/** Estimated size of one changed key-value pair. */
 const PAIR_BYTES = 256;
-/** Commits between two looks at how many pages are dirty. */
-const LOOK_EVERY = 64;
+/** Commits between two counts of the dirty pages. */
+const RECOUNT_EVERY = 64;
 
-/** Keeps the moments of past cuts. */
 export class Checkpoints {
   readonly #store: PageStore;
   readonly #modules: readonly StateModule[];
   /** Cuts that may have become durable, ascending; the first is the newest known to be. */
   #bases: Base[] = [];
   #seen = { epoch: -1, pages: 0 };
-  /** Where the newest checkpoint has its pages; null when that is of no use. */
+  /** The page files of the newest checkpoint, or null if they cannot be used. */
   readonly #images: () => CheckpointImages | null;
 
   constructor(
@@ -50,7 +52,7 @@ export class Checkpoints {
     this.#images = images;
   }
 
-  /** The state as it is now came from the checkpoint at `index`. */
+  /** Records that the current state was restored from the checkpoint at `index`. */
   restored(index: LogIndex): void {
     const marks = this.#modules.map((module) => {
       const frozen = module.freeze();
@@ -60,18 +62,22 @@ export class Checkpoints {
     this.#bases = [{ index, epoch: this.#store.epoch, marks, hold: null }];
   }
 
-  /** The next cut holds everything. */
+  /** Makes the next cut a full one. */
   forgetCuts(): void {
     for (const { hold } of this.#bases.splice(0)) hold?.release();
   }
 
-  /** Cuts the state as of `meta.index`, as changes since the cut at `since`; everything when that one is unknown. */
+  /**
+   * Cuts the state at `meta.index` as a delta from the cut at `since`, or in full if that cut is
+   * unknown.
+   */
   cut(meta: CheckpointMeta, since: LogIndex): CheckpointCut {
     const base = since === 0 ? undefined : this.#bases.find(({ index }) => index === since);
     const pin = this.#store.pin();
     const frozen = this.#modules.map((module) => module.freeze());
     const marks = frozen.map(({ mark }) => mark);
-    // Of an earlier cut nothing was heard: should it be durable, the checkpoint after it is adopted.
+    // Earlier cuts were never confirmed, so release their pins. Only this cut's checkpoint can be
+    // adopted.
     for (const { hold } of this.#bases) hold?.release();
     this.#bases = this.#bases
       .filter(({ index }) => index !== meta.index)
@@ -81,7 +87,9 @@ export class Checkpoints {
     return new Cut(meta, base, pin, frozen, sectionsOf(this.#modules, frozen, base?.marks));
   }
 
-  /** The state as of `meta.index` with the sections named, for somebody who takes no checkpoint of ours. */
+  /**
+   * Freezes the pages and the named sections without recording a cut, for example for an observer.
+   */
   freeze(meta: FrozenState['meta'], names: readonly string[]): FrozenState {
     const pin = this.#store.pin();
     const modules = this.#modules.filter(({ section }) => names.includes(section));
@@ -101,7 +109,7 @@ export class Checkpoints {
     };
   }
 
-  /** The checkpoint at `index` is durable: earlier ones are not built on any more. */
+  /** Records that the checkpoint at `index` is durable, and drops earlier bases. */
   checkpointed(index: LogIndex): void {
     const at = this.#bases.findIndex((base) => base.index === index);
     if (at < 0) return;
@@ -114,7 +122,7 @@ export class Checkpoints {
     });
   }
 
-  /** The store's pages of that moment are in the checkpoint's files now. */
+  /** Lets the page store read that epoch's pages from the checkpoint's files. */
   #adopt({ index, epoch, hold }: Base): void {
     if (hold === null) return;
     const images = this.#images();
@@ -122,11 +130,11 @@ export class Checkpoints {
     hold.release();
   }
 
-  /** About how many bytes the next cut will hold. Pages are counted anew every few commits. */
+  /** Estimated size of the next cut. Pages are recounted every few commits. */
   dirtyBytes(): number {
     const base = this.#bases[0];
     const { epoch, pageSize } = this.#store;
-    if (this.#seen.epoch < 0 || epoch - this.#seen.epoch >= LOOK_EVERY) {
+    if (this.#seen.epoch < 0 || epoch - this.#seen.epoch >= RECOUNT_EVERY) {
       const pin = this.#store.pin();
       this.#seen = { epoch, pages: pin.changedSince(base?.epoch ?? 0).length };
       pin.release();
@@ -139,7 +147,7 @@ export class Checkpoints {
   }
 }
 
-/** What modules changed since `marks`; everything for those without one. */
+/** The changes of each module since its mark, or all its pairs if it has none. */
 function sectionsOf(
   modules: readonly StateModule[],
   frozen: readonly FrozenModule[],
@@ -154,7 +162,6 @@ function sectionsOf(
   return sections;
 }
 
-/** See `CheckpointCut`. */
 class Cut implements CheckpointCut {
   readonly meta: CheckpointMeta;
   readonly since: LogIndex;
@@ -180,7 +187,7 @@ class Cut implements CheckpointCut {
     this.sections = sections;
   }
 
-  /** Found at the first look, so that cutting itself is O(1). */
+  /** Computed on first use, so that cutting is O(1). */
   get pages(): Int32Array {
     return (this.#pages ??= this.#pin.changedSince(this.#epoch));
   }
@@ -198,7 +205,6 @@ class Cut implements CheckpointCut {
   }
 }
 
-/** The pages of a checkpoint as a page store takes them. */
 export function pagesOf(content: CheckpointContent): PageSource {
   return {
     pageCount: content.meta.pageCount,
@@ -209,8 +215,8 @@ export function pagesOf(content: CheckpointContent): PageSource {
 }
 
 /**
- * Fills the modules from their sections, in their order; `join` finds one that is there for its section alone. A section that no
- * module owns is refused: `NOT_SUPPORTED`.
+ * Restores the modules from their sections, in order. `join` creates the module for any other
+ * section. Throws `NOT_SUPPORTED` for a section that no module owns.
  */
 export function restoreModules(
   content: CheckpointContent,
@@ -234,7 +240,7 @@ export function restoreModules(
   }
 }
 
-/** What makes no sense in a section is damage, and nobody's bad request. */
+/** Reports a malformed section as `CORRUPT`, not as a bad request. */
 function restoreSection(module: StateModule, content: CheckpointContent): void {
   try {
     module.restore(content.entries(module.section));

@@ -1,14 +1,12 @@
 /**
- * Which record ends next, or is the oldest: keys in the order of moments or of versions. Whoever adds a key gets its
- * place, and with that it is taken out again, wherever it stands: no step takes longer than the logarithm of their
- * number.
+ * A min-heap of keys by expiry time or version. `add` returns a handle, with which a key can be
+ * removed in O(log n).
  */
 
-/** Where a key stands. */
 export interface Place<K extends string | number> {
   readonly key: K;
   readonly at: number;
-  /** Position in the heap; −1 when it was taken out. */
+  /** Position in the heap; −1 after removal. */
   slot: number;
 }
 
@@ -16,7 +14,6 @@ export interface Place<K extends string | number> {
 export class DueHeap<K extends string | number> {
   readonly #places: Place<K>[] = [];
 
-  /** The place with the least number. */
   get first(): Place<K> | undefined {
     return this.#places[0];
   }
@@ -28,7 +25,7 @@ export class DueHeap<K extends string | number> {
     return place;
   }
 
-  /** Takes a key out; once is enough. */
+  /** Idempotent. */
   remove(place: Place<K>): void {
     const { slot } = place;
     if (slot < 0) return;
@@ -63,7 +60,7 @@ export class DueHeap<K extends string | number> {
     }
   }
 
-  /** `upper` stands right above `lower`. */
+  /** `upper` is the parent of `lower`. */
   #swap(upper: Place<K>, lower: Place<K>): void {
     const slot = upper.slot;
     this.#put(upper, lower.slot);

@@ -1,4 +1,4 @@
-/** The database as a plain SQLite file: the pages of one moment, in order. */
+/** Exports the database as a plain SQLite file: the pages of one snapshot, in order. */
 
 import type { Engine } from '../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
@@ -14,19 +14,22 @@ export interface DatabaseExport {
   bytes: number;
   read(maxBytes: number): Uint8Array | null;
   close(): void;
-  /** Throws when whoever opened it may read no more. */
+  /** Throws if the caller has lost the right to read. */
   check?(): void;
-  /** What other formats are made with: the pages, readers that see the same in this turn of the loop, their engine. */
+  /**
+   * For other export formats: the pages, and readers that see the same snapshot during this
+   * event-loop tick.
+   */
   pin: Pin;
   readers: Pick<ReaderPool, 'take'>;
   engine: Engine;
-  /** Handed over, not imported: code that a page loads late would cut its first scripts into more parts. */
+  /** Passed in, so that the lazily loaded export code shares no chunk with the core. */
   createStore: typeof createMemoryPageStore;
-  /** What a reader threw, in public terms. */
+  /** Converts a reader's error to a public one. */
   explain(error: unknown): unknown;
 }
 
-/** Pins the database as it is at `index`; a restore may have staged pages behind its `pageCount`. */
+/** Pins the database at `index`. A restore may have staged more pages after `pageCount`. */
 export function exportDatabase(
   store: PageStore,
   index: LogIndex,

@@ -1,6 +1,7 @@
 /**
- * What the change feed notes while statements run: each row that SQLite's hook tells, and what the hook is silent about, which is CREATE,
- * ALTER, DROP and VACUUM. On an engine without the hook it notes which tables were written. Every replica notes the same bytes.
+ * Change capture for the change feed. Row changes come from SQLite's pre-update hook. CREATE,
+ * ALTER, DROP and VACUUM, which the hook does not report, are detected from the SQL. On an engine
+ * without the hook, only the written tables are recorded. Every replica captures the same bytes.
  */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
@@ -21,46 +22,51 @@ import {
   named,
 } from './tables.ts';
 
-/** Copying rows counts as no step: a statement that changes more of them moves to a thread, where there is one. */
+/**
+ * Capturing costs no steps, so a statement that changes more rows than this moves to a thread, if
+ * there is one.
+ */
 const LOOP_ROWS = 3000;
 
-/** SQLite undoes a statement that breaks one of these, unless somebody has asked for FAIL. */
+/**
+ * SQLite undoes a statement that violates one of these constraints, unless the conflict clause is
+ * FAIL.
+ */
 const UNDONE = /^SQLITE_CONSTRAINT_(?:UNIQUE|PRIMARYKEY|ROWID|NOTNULL|CHECK|FOREIGNKEY|TRIGGER)$/;
 const FAIL = /\bFAIL\b/i;
 const SCHEMA_HAS_FAIL = "SELECT 1 FROM sqlite_schema WHERE lower(sql) GLOB '*fail[^a-z_]*'";
 
-/** What matters here of the running command, as `CommandContext` has it. */
+/** The fields of `CommandContext` that capture uses. */
 interface Command {
   readonly schema: number;
   readonly mayLeave: boolean;
   readonly canonical: boolean;
 }
 
-/** See the file's comment. */
 export class Capture extends Items {
-  /** What a thread noted of the entry, in the place of what was noted here. */
+  /** Blocks captured by the apply thread. They replace the local items. */
   fromThread: readonly Block[] | undefined;
   #hook!: RowHook;
-  /** By their names, for the schema of `#schema`; null: not in the feed. */
+  /** Cached by name for schema version `#schema`. Null for tables that are not in the feed. */
   readonly #described = new Map<string, FeedTable | null>();
   #all: readonly Definition[] | undefined;
   #schema = -1;
-  /** The running statement writes rows of users' tables. */
-  #isHearing = false;
+  /** Whether the running statement writes rows of user tables. */
+  #isCapturing = false;
   #rowsLeft = Infinity;
   #sql = '';
-  /** The running statement, if it is about a table, and what that table was. */
+  /** The running statement if it is table DDL, and the table's previous definition. */
   #defining: TableStatement | null = null;
-  #was: Definition | undefined;
+  #previous: Definition | undefined;
 
-  /** A writer was opened. */
+  /** Installs the hook on a newly opened writer. */
   attach(writer: Writer): void {
     this.#hook = new RowHook(writer, (table, hasBefore, hasAfter) => {
-      if (this.#isHearing) this.#row(table, hasBefore, hasAfter);
+      if (this.#isCapturing) this.#row(table, hasBefore, hasAfter);
     });
   }
 
-  /** A statement is about to run. */
+  /** Called before a statement runs. */
   before(
     { sql, from, readonly }: Statement,
     effect: Effect,
@@ -74,29 +80,30 @@ export class Capture extends Items {
     }
     this.#sql = sql;
     this.#defining = null;
-    this.#isHearing = effect !== 'none';
-    if (this.#isHearing || readonly) return;
+    this.#isCapturing = effect !== 'none';
+    if (this.#isCapturing || readonly) return;
     if (maintenanceOf(sql, from) === 'vacuum') this.#vacuum();
     this.#defining = tableStatement(sql, from);
     if (this.#defining === null) return;
-    [this.#was] = definitions(this.#hook, named(this.#defining.table));
-    // It deletes first what foreign keys refer to.
-    this.#isHearing = this.#defining.verb === 'DROP';
+    [this.#previous] = definitions(this.#hook, named(this.#defining.table));
+    // DROP TABLE first deletes the rows that foreign keys refer to.
+    this.#isCapturing = this.#defining.verb === 'DROP';
   }
 
-  /** It has succeeded; `written` are the tables that it may have written, if it `hasChanged` any row. */
+  /** Called after a statement succeeds. `written` lists the tables that it may have written. */
   after(written: readonly string[], hasChanged: boolean): void {
-    if (!this.#hook.hearsRows && this.#isHearing && hasChanged) {
+    if (!this.#hook.hearsRows && this.#isCapturing && hasChanged) {
       this.#all ??= definitions(this.#hook);
       for (const { name } of this.#all) if (written.includes(name.toLowerCase())) this.reset(name);
     }
-    this.#isHearing = false;
-    if (this.#defining !== null) this.#defined(this.#defining, this.#was);
+    this.#isCapturing = false;
+    if (this.#defining !== null) this.#defined(this.#defining, this.#previous);
   }
 
   /**
-   * A command without a savepoint has failed: forgets its rows. False when SQLite may have left some of them, which its counters do not
-   * always show; the entry then has to run again without the command.
+   * Discards the rows of a failed command that has no savepoint. Returns false if SQLite may have
+   * left some of them, which its counters do not always show. The entry must then be redone without
+   * the command.
    */
   forget(error: unknown): boolean {
     if (this.count === this.begun) return true;
@@ -106,12 +113,12 @@ export class Capture extends Items {
     return true;
   }
 
-  /** An import is about to replace a table. */
+  /** Records that an import is about to replace a table. */
   tableGoes(table: string): void {
     for (const { name } of definitions(this.#hook, named(table))) this.#note(Item.drop, name);
   }
 
-  /** An import has published a table, whose rows are not told. */
+  /** Records that an import published a table. Its rows are not captured. */
   tableCame(table: string): void {
     for (const { name, sql } of definitions(this.#hook, named(table))) {
       this.#note(Item.create, name, sql);
@@ -145,7 +152,10 @@ export class Capture extends Items {
     this.reset(name);
   }
 
-  /** VACUUM may give other rowids to rows that have no other key. It is alone in its entry, and may be tried twice. */
+  /**
+   * VACUUM may renumber rows that have no key but their rowid. It is alone in its entry, and may be
+   * attempted twice.
+   */
   #vacuum(): void {
     this.clear();
     for (const { name } of definitions(this.#hook)) {
@@ -153,21 +163,21 @@ export class Capture extends Items {
     }
   }
 
-  #defined({ verb, table, sql }: TableStatement, was: Definition | undefined): void {
-    const [now] = definitions(this.#hook, was ? `rowid = ${was.rowid}` : named(table));
-    if (was === undefined) {
+  #defined({ verb, table, sql }: TableStatement, previous: Definition | undefined): void {
+    const [now] = definitions(this.#hook, previous ? `rowid = ${previous.rowid}` : named(table));
+    if (previous === undefined) {
       if (now !== undefined) this.#created(now);
-    } else if (now === undefined) this.#note(Item.drop, was.name);
+    } else if (now === undefined) this.#note(Item.drop, previous.name);
     else if (verb === 'ALTER') {
-      this.#note(Item.alter, was.name, sql, now.name);
-      if (now.name !== was.name) this.#note(Item.renamed, now.name, was.name);
+      this.#note(Item.alter, previous.name, sql, now.name);
+      if (now.name !== previous.name) this.#note(Item.renamed, now.name, previous.name);
     }
   }
 
-  /** CREATE TABLE … AS SELECT brings rows, numbered from 1 on. */
+  /** Also captures the rows of CREATE TABLE … AS SELECT, whose rowids count from 1. */
   #created({ name, sql }: Definition): void {
     this.#note(Item.create, name, sql);
-    // Other tables may have generated columns, which nobody should compile without limits.
+    // An empty table may have generated columns, which must not be compiled without limits.
     if (!this.#hasRows(selectAllOf(name).replace('*', '1'))) return;
     let table: FeedTable | undefined;
     let rowid = 0;
@@ -193,10 +203,9 @@ export class Capture extends Items {
   }
 }
 
-/** How many words stand before the name, where there is a condition. */
+/** Number of words before the table name when the statement has IF [NOT] EXISTS. */
 const WORDS_BEFORE: { readonly [words: string]: number } = { 'IF EXISTS': 4, 'IF NOT': 5 };
 
-/** A statement about a table. */
 interface TableStatement {
   /** CREATE, ALTER or DROP. */
   readonly verb: string;
@@ -205,7 +214,9 @@ interface TableStatement {
   readonly sql: string;
 }
 
-/** The statement of `text` at `from`; null when it is of another kind. */
+/**
+ * Parses the statement at `from`, which SQLite has already compiled. Null unless it is table DDL.
+ */
 function tableStatement(text: string, from: number): TableStatement | null {
   const [verb, subject, third, fourth] = firstTokens(text, from, 4);
   if (verb === undefined || subject !== 'TABLE') return null;

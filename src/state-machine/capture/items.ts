@@ -1,58 +1,69 @@
 /**
- * How many bytes of changes a transaction and a log entry may have before the feed says `reset` instead, and how they are cut into blocks.
- * Items wait here until their entry has taken effect, and are taken back with what SQL undoes.
+ * Buffer of the change items of one log entry. Items are held until the entry commits, are
+ * discarded when SQL rolls back, and are finally split into blocks. A transaction that exceeds its
+ * size limit is recorded as a `reset` of its tables.
  */
 import { Item, LAST_ITEM } from '../../modules/changes/format.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type FeedTable, feedTable } from './tables.ts';
 
-/** A transaction has this share of `changeBytes`, up to `MAX_TRANSACTION_BYTES`; an entry has twice as much. */
+/**
+ * A transaction may use this share of `changeBytes`, up to `MAX_TRANSACTION_BYTES`. An entry may
+ * use twice as much.
+ */
 const SHARE = 1 / 8;
 const MAX_TRANSACTION_BYTES = 8 * 1024 * 1024;
-/** A block ends with the item that reaches one of these. A byte numbers the layouts of its items. */
+/**
+ * A block ends with the item that reaches either limit. An item refers to its table layout with one
+ * byte.
+ */
 const BLOCK_BYTES = 64 * 1024;
 const BLOCK_ITEMS = 256;
-/** A larger buffer is not kept for the next entry. */
-const KEPT_BYTES = 1024 * 1024;
+/** A larger buffer is not reused for the next entry. */
+const REUSED_BYTES = 1024 * 1024;
 
-/** Whole transactions of one entry, or a piece of a large one. Each is an event of the feed. */
+/**
+ * Whole transactions of one entry, or part of a large one. Each transaction is one event of the
+ * feed.
+ */
 export interface Block {
   readonly events: number;
-  /** Its transaction goes on in the next block. */
+  /** Whether the transaction continues in the next block. */
   readonly more: boolean;
-  /** In the order of the numbers that its items have. */
+  /** Indexed by the table number in each item. */
   readonly tables: readonly Pick<FeedTable, 'folded' | 'bytes'>[];
   readonly items: Uint8Array;
 }
 
-/** Copies a block, whose `items` are written over afterwards. */
+/** Must copy the block: its `items` are overwritten afterwards. */
 export type KeepBlock = (block: Block) => void;
 
-/** See the file's comment. */
 export class Items {
-  /** What follows the head of an item is written here. */
+  /** Callers write an item's body here, after `add`. */
   out: ByteWriter = new ByteWriter();
-  readonly #mostBytes: number;
-  /** How many items there are. */
+  readonly #maxBytes: number;
   count = 0;
-  /** Of each item. Lists are written over, not made anew for each entry: they may be longer than their counts. */
+  /** Per item. The arrays are reused across entries, so they may be longer than `count`. */
   #tables: FeedTable[] = [];
   #starts: number[] = [];
-  /** How many items there were at the end of each transaction that has any, and when the running one began. */
+  /**
+   * The item count at the end of each non-empty transaction. `begun` is the count when the current
+   * one began.
+   */
   #ends: number[] = [];
   #transactions = 0;
   protected begun = 0;
-  /** The length of `out` beyond which the running transaction is too large. */
+  /** The length of `out` beyond which the current transaction is too large. */
   #limit: number;
-  /** Tables for which it has a `reset`. */
+  /** Tables that have a `reset` item in the current transaction. */
   readonly #reset = new Set<string>();
 
   constructor(changeBytes: number) {
-    this.#mostBytes = Math.min(changeBytes * SHARE, MAX_TRANSACTION_BYTES);
-    this.#limit = this.#mostBytes;
+    this.#maxBytes = Math.min(changeBytes * SHARE, MAX_TRANSACTION_BYTES);
+    this.#limit = this.#maxBytes;
   }
 
-  /** Begins an item. False when there is no room for it, and its table is reset instead. */
+  /** Begins an item. If the size limit is reached, resets its table instead and returns false. */
   add(kind: number, table: FeedTable): boolean {
     const fits = this.out.length <= this.#limit;
     if (fits) this.#push(kind, table);
@@ -60,14 +71,14 @@ export class Items {
     return fits;
   }
 
-  /** The transaction changes a table in ways that are not told. */
+  /** Records that a table changed, without listing the rows. */
   reset(name: string): void {
     if (this.#reset.has(name)) return;
     this.#reset.add(name);
     this.#push(Item.reset, feedTable([name]));
   }
 
-  /** Takes back all but the first `count`. */
+  /** Discards all but the first `count` items. */
   undo(count: number): void {
     if (count >= this.count) return;
     for (let at = count; at < this.count && this.#reset.size > 0; at++)
@@ -77,19 +88,18 @@ export class Items {
     this.count = count;
   }
 
-  /** The running transaction ends, and the next begins. */
+  /** Ends the current transaction and begins the next. */
   next(): void {
     if (this.count === this.begun) return;
     if (this.#reset.size > 0 || this.#starts[this.count - 1]! > this.#limit) this.#settleResets();
     this.out.bytes[this.#starts[this.count - 1]!]! += LAST_ITEM;
     this.begun = this.count;
     this.#ends[this.#transactions++] = this.begun;
-    this.#limit = Math.min(this.out.length, this.#mostBytes) + this.#mostBytes;
+    this.#limit = Math.min(this.out.length, this.#maxBytes) + this.#maxBytes;
   }
 
-  /** Nothing of the entry stays. */
   clear(): void {
-    if (this.out.bytes.length > KEPT_BYTES) {
+    if (this.out.bytes.length > REUSED_BYTES) {
       this.out = new ByteWriter();
       [this.#tables, this.#starts, this.#ends] = [[], [], []];
     }
@@ -98,11 +108,11 @@ export class Items {
     this.count = 0;
     this.#transactions = 0;
     this.begun = 0;
-    this.#limit = this.#mostBytes;
+    this.#limit = this.#maxBytes;
     if (this.#reset.size > 0) this.#reset.clear();
   }
 
-  /** The entry has taken effect: `keep` gets all that it changed. */
+  /** Passes all blocks of the committed entry to `keep`, and clears the buffer. */
   give(keep: KeepBlock): void {
     this.next();
     const ends = this.#ends;
@@ -121,7 +131,7 @@ export class Items {
     this.out.u8(0);
   }
 
-  /** A transaction that ran out of room keeps a `reset` for each of its tables, and nothing else. */
+  /** Replaces the items of an oversized transaction with one `reset` per table. */
   #settleResets(): void {
     if (this.#starts[this.count - 1]! > this.#limit) {
       const tables = new Set(this.#tables.slice(this.begun, this.count));
@@ -135,7 +145,7 @@ export class Items {
     return to - from <= BLOCK_ITEMS && this.#starts[to - 1]! - this.#starts[from]! < BLOCK_BYTES;
   }
 
-  /** Several transactions fit into one block; a single one may need more. */
+  /** Emits a range as blocks. Only a single transaction can need more than one. */
   #cut(keep: KeepBlock, start: number, end: number, events: number): void {
     for (let from = start, to = start; from < end; from = to) {
       to = Math.min(end, from + BLOCK_ITEMS);
@@ -150,7 +160,8 @@ export class Items {
     for (let item = from, number = 0; item < to; item++) {
       const table = this.#tables[item]!;
       if (tables[number] !== table) {
-        // By their texts: whether a table was described once or twice differs between replicas.
+        // Compare by layout, not identity: replicas differ in how often they have described a
+        // table.
         number = tables.findIndex(({ layout }) => layout === table.layout);
         if (number < 0) number = tables.push(table) - 1;
       }

@@ -1,6 +1,7 @@
 /**
- * Which tables and columns are in the change feed, and what the key of a row is. Left out are tables of SQLite and of Quorlite, virtual
- * tables with those that they keep for themselves, and generated columns that are not stored.
+ * Table layouts for the change feed: columns and primary key. The feed omits internal tables of
+ * SQLite and Quorlite, virtual tables and their shadow tables, and generated columns that are not
+ * stored.
  */
 
 import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
@@ -10,9 +11,12 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { firstTokens } from '../sql-text.ts';
 
-/** Every block repeats the names of columns: rows of a table that has more characters of them are not told. */
+/**
+ * Every block repeats the column names, so the rows of a table with a longer layout are not
+ * captured.
+ */
 const MAX_LAYOUT_LENGTH = 64 * 1024;
-/** What `PRAGMA table_xinfo` says of a generated column that is not stored. */
+/** The `hidden` value in `PRAGMA table_xinfo` of a generated column that is not stored. */
 const VIRTUAL = 2;
 const SHADOW = /^(.*)_(?:(node|rowid|parent)|data|idx|content|docsize|config)$/is;
 
@@ -20,10 +24,10 @@ const SHADOW = /^(.*)_(?:(node|rowid|parent)|data|idx|content|docsize|config)$/i
 export interface FeedTable {
   readonly name: string;
   readonly folded: string;
-  /** Its `TableLayout`, as text and as it stands in a block. */
+  /** The `TableLayout` as JSON, and as encoded in a block. */
   readonly layout: string;
   readonly bytes: Uint8Array;
-  /** Empty when its rows cannot be told. */
+  /** Empty if the rows cannot be captured. */
   readonly columns: readonly StoredColumn[];
   readonly hasKey: boolean;
   readonly hasRowid: boolean;
@@ -46,7 +50,6 @@ type ColumnRow = [
   hidden: number,
 ];
 
-/** The table with this layout. */
 export function feedTable(
   described: TableLayout,
   columns: readonly StoredColumn[] = [],
@@ -59,7 +62,9 @@ export function feedTable(
   return { name, folded: foldedName(name), layout, bytes: out.take(), columns, hasKey, hasRowid };
 }
 
-/** Asks the schema about a table that has pages; null when it is not in the feed. */
+/**
+ * Reads the layout of a non-virtual table from the schema. Null if the table is not in the feed.
+ */
 export function describeTable(hook: RowHook, name: string): FeedTable | null {
   if (isInternal(hook, name)) return null;
   const all = rowsOf<ColumnRow>(hook, `PRAGMA table_xinfo(${literal(name)})`);
@@ -88,7 +93,7 @@ export function definitions(hook: RowHook, condition: string = 'true'): Definiti
   return found.filter(({ name }) => !isInternal(hook, name));
 }
 
-/** The condition for the table with a name. */
+/** A SQL condition that matches the table `name`. */
 export function named(name: string): string {
   return `name = ${literal(name)} COLLATE NOCASE`;
 }

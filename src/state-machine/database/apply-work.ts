@@ -1,4 +1,4 @@
-/** Applies one long entry in a thread, on a database that lives for it alone: the other end of `entry-work.ts`. */
+/** The apply thread's side of `entry-work.ts`: applies one long entry on a temporary `Database`. */
 
 import type { Engine } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';

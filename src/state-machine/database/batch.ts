@@ -1,7 +1,10 @@
 /**
- * What a batch leaves when one of its statements fails: nothing where it is atomic, else what the others did. One that
- * switches foreign keys off is always atomic: each of its statements builds on those before, and a DROP TABLE behind
- * one that failed would lose the rows. A batch that rebuilds a table fails as a whole if it would leave child rows without parents.
+ * The `batch` operation: a script of several statements.
+ *
+ * If a statement fails, an atomic batch leaves nothing, and any other batch retains the effects of
+ * the other statements. A batch that switches foreign keys off is always atomic, because a DROP
+ * TABLE after a failed copy would lose the rows. A batch that rebuilds a table fails as a whole if
+ * it would leave child rows without parents.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { readLongText } from '../../wire/long-text.ts';
@@ -17,7 +20,7 @@ import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { planStatement, rebuildsIn, runScript, runScriptStep } from './script.ts';
 
-/** Runs a `batch` operation; `input` stands behind its op code. */
+/** `context.input` is positioned after the op code. */
 export function* runBatch(context: CommandContext): Sliced<OperationResult> {
   const flags = context.flags();
   const sql = yield* readText(context);
@@ -35,8 +38,8 @@ export function* runBatch(context: CommandContext): Sliced<OperationResult> {
 }
 
 /**
- * Runs each statement in a savepoint of its own. The text is cut here, not by SQLite, since what does not compile has
- * an end, too. A limit fails the whole batch.
+ * Runs each statement in its own savepoint. The script is split here, because SQLite cannot find
+ * the end of a statement that does not compile. Reaching a limit fails the whole batch.
  */
 function* runEach(
   context: CommandContext,
@@ -67,7 +70,7 @@ function* runPart(
   from: number,
 ): Sliced<StatementResult | StatementFailure> {
   try {
-    // One that ends the transaction would make all those before it run again.
+    // OR ROLLBACK would make all earlier statements run again.
     const isShort = sql.length <= context.settings.sqlBytes;
     const text = (context.level > 1 && isShort && withoutRollback(sql)) || sql;
     return yield* slicedSavepoint(context, 'part', function* () {
@@ -83,7 +86,7 @@ function* runPart(
   }
 }
 
-/** The text where the context's input stands, decoded in slices. */
+/** Decodes the SQL string at `input` in slices, since it may be megabytes long. */
 function* readText({ input, pace }: CommandContext): Sliced<string> {
   const reading = readLongText(input);
   for (;;) {

@@ -1,4 +1,7 @@
-/** Runs the operations of modules in one command. They come before its SQL, which may take more than one attempt. */
+/**
+ * Runs the module operations of one command. They run before its SQL, which may need more than one
+ * attempt.
+ */
 import { ByteReader } from '../../wire/bytes.ts';
 import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -6,7 +9,10 @@ import type { AdmittedEntry } from '../admission.ts';
 import type { CommandContext } from './context.ts';
 import { publicError } from './errors.ts';
 
-/** The command's outcome; null for a transaction whose SQL is to run, after which the modules are to be settled. */
+/**
+ * Returns the outcome, or null for a transaction whose SQL must still run. The caller then settles
+ * the modules.
+ */
 export function startCalls(
   context: CommandContext,
   { starts, ends, input }: AdmittedEntry,

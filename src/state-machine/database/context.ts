@@ -1,6 +1,9 @@
 /**
- * What a command sees while it runs, and when it fails for returning too much (`resultRows`, `resultBytes` of
- * `settings.ts`). One object per state machine, set anew for every command.
+ * The statement executor. `runExecute` compiles, binds and runs a single statement, the common case
+ * of all writes. Transactions, batches and migrations use the same steps.
+ *
+ * `CommandContext` is the environment of the running command: its input, the writer, the replicated
+ * clock and randomness, and the result limits. There is one per database, reset for every command.
  */
 
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -33,7 +36,7 @@ import { TableSources } from './table-sources.ts';
 import type { TableMarks } from './tables.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './texts.ts';
 
-/** What commands need of `Modules`. */
+/** The part of `Modules` that commands use. */
 export interface CommandModules {
   restart(): void;
   run(body: ByteReader): StatementResult;
@@ -56,61 +59,64 @@ const COUNTERS = /^(\d{1,10}),(-?\d{1,19})$/;
 
 const NO_ANSWERS: readonly never[] = [];
 
-/** Statements whose tables are kept apart. */
+/** Number of table lists at which `#written` is merged into one. */
 const MANY_WRITES = 64;
 
-/** See the file's comment. */
 export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
   readonly host: EntryHost = new EntryHost();
   readonly tables: TableMarks;
   readonly modules: () => CommandModules;
-  /** What the operations of modules in this transaction answered, by their position. */
+  /** Results of this transaction's module operations, by position. */
   answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
   /** Null until a command needs `keys`: single statements run with the defaults. */
   foreignKeys: ForeignKeys | null = null;
   #sources: { readonly schema: number; readonly known: TableSources } | null = null;
-  /** Between two statements it is asked whether others have their turn. */
   readonly pace: Pace;
   writer!: Writer;
-  /** Notes what changes, while the change feed is on. */
+  /** Set while the change feed is on. */
   capture: Capture | undefined;
   settings: ClusterSettings = DEFAULT_SETTINGS;
-  /** The feature level in force: what a release does differently it does from a level on. */
+  /** The feature level in force. Every change of behaviour is conditional on it. */
   level = 1;
   /** The entry's payload; a command begins with `input.at` at its operation and ends at `end`. */
   input: ByteReader = new ByteReader(new Uint8Array(0));
   end = 0;
-  /** Rows become objects: no two columns of a result may have one name. */
+  /** Whether column names must be unique, because the client turns rows into objects. */
   #distinct = false;
-  /** Where the text of an `execute` stands. */
+  /** Offset in `input` of the SQL of an `execute`. */
   textAt = 0;
   /** The tables that the command may touch (`wire/scope.ts`); '' for all. */
   scope = '';
   index: LogIndex = 0;
   wall = 0;
-  /** Statements or files of this command that are not run (again): they ended the transaction and failed. */
+  /**
+   * Statements or migrations to skip in this attempt, with their errors. They failed and rolled
+   * back the transaction.
+   */
   skip: ReadonlyMap<number, QuorliteError> | null = null;
-  /** The entry holds this command only, which is maintenance and was prepared for. */
+  /** Whether this is a maintenance command that is alone in its entry. */
   alone = false;
-  /** The run whose limits decide the result. */
+  /** Whether this is the attempt whose limits decide the result. */
   canonical = false;
-  /** The command ran before in this entry and succeeded: its guard held then, and is not asked again. */
+  /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
   hasPassed = false;
-  /** A thread applies the entry when it would take long here. */
+  /** Whether a long entry may move to a thread. */
   mayLeave = false;
-  /** Set when a failed command has undone itself by its savepoint. */
+  /** Set when a failed command was rolled back to its savepoint. */
   undone = false;
-  /** Grows when the schema may be another one: what is known of texts then holds no longer. */
+  /**
+   * Incremented whenever the schema may have changed. Invalidates cached facts about statements.
+   */
   schema = 0;
   /** Tables written by the statements of this command. */
   #written: (readonly string[])[] = [];
-  /** Result rows and their bytes in this command. */
+  /** Rows and bytes that this command has returned. */
   #rows = 0;
   #bytes = 0;
-  /** Rows that hold a REAL without a fraction, and which columns are REALs. */
+  /** For each result row with a whole-number REAL, the columns that hold one. */
   #wholeReals: Map<readonly SqlValue[], readonly number[]> | null = null;
-  /** The text read last in this entry, and where it stands. */
+  /** The SQL read last in this entry, and its offset. */
   #text: SqlText | null = null;
   #textReadAt = 0;
 
@@ -120,7 +126,6 @@ export class CommandContext {
     this.pace = pace;
   }
 
-  /** Who enforces foreign keys, made for the first command. */
   get keys(): ForeignKeys {
     return (this.foreignKeys ??= new ForeignKeys(this));
   }
@@ -137,7 +142,7 @@ export class CommandContext {
     return noAnswer();
   }
 
-  /** What guards have to watch under the schema of now. */
+  /** Resolves the tables that guards must watch under the current schema. */
   get sources(): TableSources {
     const { schema, writer } = this;
     if (this.#sources?.schema !== schema || this.#sources.known.level !== this.level)
@@ -145,14 +150,14 @@ export class CommandContext {
     return this.#sources.known;
   }
 
-  /** An entry begins; its commands stand in `input`. */
+  /** Begins an entry. */
   begin(input: ByteReader): void {
     this.input = input;
     this.answers = NO_ANSWERS;
     this.#text = null;
   }
 
-  /** The text of an `execute`, which stands where `input` is, or above it. */
+  /** Reads the SQL of an `execute`, either at the current position or from an earlier command. */
   text(): SqlText {
     const { input, textAt } = this;
     const after = input.at;
@@ -169,22 +174,22 @@ export class CommandContext {
     return this.#text;
   }
 
-  /** Of the last `execute`. */
+  /** The SQL of the last `execute`. */
   get lastSql(): string {
     return this.#text?.sql ?? '';
   }
 
-  /** From here on `isWholeReal` is asked: references take values with their types. */
+  /** Enables `isWholeReal` for this command, so that a `$ref` preserves its value's type. */
   rememberReals(): void {
     this.#wholeReals = new Map();
   }
 
-  /** Whether a value that a statement returned since then is a REAL, though it has no fraction. */
+  /** Whether a returned value is a REAL although it has no fraction. */
   isWholeReal(row: readonly SqlValue[], column: number): boolean {
     return this.#wholeReals?.get(row)?.includes(column) === true;
   }
 
-  /** Forgets what the command before left. */
+  /** Begins a command. */
   start(): void {
     this.capture?.next();
     this.#wholeReals = null;
@@ -195,7 +200,7 @@ export class CommandContext {
     this.#bytes = 0;
   }
 
-  /** What follows is an answer with bounds of its own, to an operation with these flags. */
+  /** Starts a new result with its own size limits, for an operation with these flags. */
   answerAnew(flags: number): void {
     this.#distinct = (flags & FLAG_DISTINCT) !== 0;
     this.#rows = 0;
@@ -216,8 +221,8 @@ export class CommandContext {
   }
 
   /**
-   * Runs a bound statement to its end and tells what it did. `text` keeps what is known of a statement run before; a
-   * statement of a script has none. `boundBytes`: size of its parameters.
+   * Runs a bound statement to completion and returns its result. `text` caches facts about the
+   * statement, and is null in a script. `boundBytes` is the size of the parameters.
    */
   run(
     statement: Statement,
@@ -236,7 +241,7 @@ export class CommandContext {
     let rows: SqlValue[][] | undefined;
     this.capture?.before(statement, effect, this);
     try {
-      while (statement.step()) this.#take(statement, (rows ??= []));
+      while (statement.step()) this.#collectRow(statement, (rows ??= []));
     } finally {
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
@@ -247,19 +252,19 @@ export class CommandContext {
     const rowsAffected = counts ? writer.changes() : 0;
     const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
     const columns = statement.columnCount === 0 ? undefined : this.#columns(statement, text);
-    if (written.length > 0) this.#wrote(written);
-    // SQLite does not tell that it writes to the schema when it renames, or drops a column.
+    if (written.length > 0) this.#recordWrites(written);
+    // SQLite does not report a write to the schema for a rename or a dropped column.
     if (!all && effect === 'none' && !statement.readonly) this.schema++;
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
   }
 
-  #take(statement: Statement, rows: SqlValue[][]): void {
+  #collectRow(statement: Statement, rows: SqlValue[][]): void {
     const row = statement.row();
     if (statement.explain) hideHistory(row);
     const { wholeReals } = statement;
     if (wholeReals !== undefined) this.#wholeReals?.set(row, wholeReals);
-    // Results are kept in checkpoints, whose bytes at level 1 are those of the first release.
+    // Results are stored in checkpoints, whose bytes at level 1 must match the first release.
     if (this.level > 1) withWholeReals(row, wholeReals);
     this.#bytes += rowBytes(row);
     this.#rows++;
@@ -274,14 +279,14 @@ export class CommandContext {
     rows.push(row);
   }
 
-  #wrote(written: readonly string[]): void {
-    // A hundred thousand statements tend to write the same few.
+  #recordWrites(written: readonly string[]): void {
+    // A long command tends to write the same few tables.
     if (!this.#written.includes(written)) this.#written.push(written);
     if (this.#written.length === MANY_WRITES) this.#written = [[...new Set(this.#written.flat())]];
     if (isSchemaChange(written)) this.schema++;
   }
 
-  /** What the command wrote stays: its tables count as changed. */
+  /** Marks the tables that the command wrote as changed. */
   settle(): void {
     const written = this.#written;
     for (let i = 0; i < written.length; i++) {
@@ -299,7 +304,10 @@ export class CommandContext {
   }
 }
 
-/** A program names virtual tables by their addresses, and counts how often its connection has loaded the schema. */
+/**
+ * Removes what differs between replicas from an EXPLAIN row: addresses of virtual tables, and the
+ * count of schema loads.
+ */
 function hideHistory(instruction: SqlValue[]): void {
   const [, opcode, , , , operand] = instruction;
   if (opcode === 'Transaction' || /^vtab:/.test(`${operand}`)) instruction[5] = null;
@@ -313,10 +321,16 @@ function refuseRepeated(columns: readonly Column[]): void {
   });
 }
 
-/** Characters of a statement that is compiled in a thread, where there is one: it would take some 20 ms. */
+/**
+ * A statement with more characters takes about 20 ms to compile, so it moves to a thread if there
+ * is one.
+ */
 const LONG_TEXT = 131_072;
 
-/** Runs an `execute` operation; `input` stands behind its op code. No savepoint: the caller checks what a failure left. */
+/**
+ * Runs an `execute`; `context.input` is positioned after the op code. There is no savepoint, so
+ * after a failure the caller checks for leftover rows.
+ */
 export function runExecute(context: CommandContext): OperationResult {
   const { input } = context;
   context.flags();
@@ -331,7 +345,10 @@ export function runExecute(context: CommandContext): OperationResult {
   return { type: 'statement', result };
 }
 
-/** The same in two slices, for a text that may take long to compile: the connection keeps what is compiled. */
+/**
+ * Like `runExecute`, but may yield between compiling and running. The connection caches the
+ * compiled statement.
+ */
 export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
   const { input, pace } = context;
   const start = input.at;
@@ -343,7 +360,7 @@ export function* runLongExecute(context: CommandContext): Sliced<OperationResult
   return runExecute(context);
 }
 
-/** Binds and runs a statement of a transaction whose parameters stand at `input`. */
+/** Binds the parameters at `context.input` and runs a statement of a transaction. */
 export function runBound(
   context: CommandContext,
   text: SqlText,
@@ -354,7 +371,7 @@ export function runBound(
   return context.run(statement, text, bound);
 }
 
-/** Compiles a text that must hold one statement, or what answers it in its place. */
+/** Compiles exactly one statement, or the substitute for an emulated PRAGMA. */
 export function prepareText(context: CommandContext, text: SqlText): Statement {
   const { writer } = context;
   const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
@@ -382,8 +399,9 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
 }
 
 /**
- * Refuses a statement beyond `sqlBytes` (below feature level 2 SQLite does), or that would pass the limits of compiling. One that
- * takes long to compile is stopped like one that takes long to run, where a thread can do it.
+ * Rejects a statement that exceeds `sqlBytes` (below feature level 2, SQLite does) or would evade
+ * the compile limits. If a thread is available, a statement that is slow to compile is interrupted
+ * like one that is slow to run.
  */
 export function refuseLong(context: CommandContext, sql: string, from: number): void {
   if (context.level > 1) {
@@ -394,7 +412,9 @@ export function refuseLong(context: CommandContext, sql: string, from: number): 
   throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
 }
 
-/** ANALYZE and REINDEX anywhere, `PRAGMA optimize` and VACUUM when they are alone in their entry. */
+/**
+ * ANALYZE and REINDEX may run anywhere. `PRAGMA optimize` and VACUUM must be alone in their entry.
+ */
 function runMaintenance(context: CommandContext, text: SqlText): StatementResult {
   refuseUnlessAlone(context, text.maintenance!);
   return context.writer.privileged(() => {
@@ -405,7 +425,10 @@ function runMaintenance(context: CommandContext, text: SqlText): StatementResult
   });
 }
 
-/** VACUUM cannot run inside a transaction; what `PRAGMA optimize` does depends on what the connection did before. */
+/**
+ * VACUUM cannot run inside a transaction, and `PRAGMA optimize` depends on the connection's
+ * history.
+ */
 export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
   if (maintenance === 'analyze' || maintenance === 'reindex' || context.alone) return;
   const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
@@ -414,16 +437,17 @@ export function refuseUnlessAlone(context: CommandContext, maintenance: string):
   });
 }
 
-/** First letters of those statements; all others cost one look. */
-const INITIAL = /[cave]/i;
+/** First letters of CREATE, ALTER, VACUUM and EXPLAIN. */
+const DDL_INITIAL = /[cave]/i;
 
 /**
- * Why a vertical tab behind other space is refused in CREATE, ALTER, VACUUM and EXPLAIN. SQLite takes it for
- * space. The engine, which looks at these words before it compiles, does not, and its limits would be passed. It cannot learn
- * to: entries below feature level 2 have to keep their results.
+ * Rejects a vertical tab after other white space in CREATE, ALTER, VACUUM and EXPLAIN. SQLite
+ * treats it as white space. The engine host, which inspects these statements before compiling, does
+ * not, so its limits could be evaded. The host cannot be changed, because entries below feature
+ * level 2 must retain their results.
  */
 function refuseVerticalTab(sql: string, from: number): void {
-  if (!INITIAL.test(sql.charAt(skipBlank(sql, from, true)))) return;
+  if (!DDL_INITIAL.test(sql.charAt(skipBlank(sql, from, true)))) return;
   if (!/\s\v/.test(sql.slice(from, endOfStatement(sql, from)))) return;
   throw new QuorliteError('SQL_NOT_ALLOWED', 'a vertical tab is not allowed here');
 }
@@ -441,40 +465,45 @@ export class EntryHost implements EngineHost {
     this.entropy.fill(out);
   }
 
-  /** The writer has no deadlines (decision 0002): it may not see a clock that differs per node. */
+  /**
+   * The writer has no deadlines (decision 0002): it must not see a clock that differs between
+   * nodes.
+   */
   monotonicMs(): number {
     return 0;
   }
 }
 
-const BLOCK_BYTES = 32;
+const ENTROPY_BLOCK_BYTES = 32;
 
 /**
- * What `random()` gives in a write: the same bytes on every replica, however often the write is run again. They follow
- * from the entry's seed and the command's place in it. Computed only when SQLite asks.
+ * The bytes behind `random()` in a write: SHA-256 in counter mode over (entry seed, command
+ * ordinal, block number). They are the same on every replica and in every attempt, and are computed
+ * only on demand.
  */
 export class CommandEntropy {
   readonly #input = new Uint8Array(SEED_BYTES + 8);
   readonly #view = new DataView(this.#input.buffer);
   #block = 0;
 
-  /** Sets the seed of the entry that is applied from now on. */
   seed(seed: Uint8Array): void {
     this.#input.set(seed);
   }
 
-  /** Starts the stream of command `ordinal` from its beginning. */
+  /** Restarts the stream for command `ordinal`. */
   start(ordinal: number): void {
     this.#view.setUint32(SEED_BYTES, ordinal, true);
     this.#block = 0;
   }
 
-  /** Fills `out` with the next bytes of the stream. */
   fill(out: Uint8Array): void {
-    for (let at = 0; at < out.length; at += BLOCK_BYTES) {
+    for (let at = 0; at < out.length; at += ENTROPY_BLOCK_BYTES) {
       this.#view.setUint32(SEED_BYTES + 4, this.#block++, true);
       const block = sha256(this.#input);
-      out.set(out.length - at < BLOCK_BYTES ? block.subarray(0, out.length - at) : block, at);
+      out.set(
+        out.length - at < ENTROPY_BLOCK_BYTES ? block.subarray(0, out.length - at) : block,
+        at,
+      );
     }
   }
 }

@@ -30,23 +30,27 @@ import type { TableMarks } from './tables.ts';
 import { runTxn } from './txn.ts';
 import { vacuum } from './vacuum.ts';
 
-/** An entry of so many bytes is left to a thread at once, where there is one. */
+/** An entry of this size goes straight to a thread, if there is one. */
 const LONG_ENTRY_BYTES = 4 * 1024 * 1024;
-/** A larger database is vacuumed in a thread, where there is one. */
+/** A database with more pages is vacuumed in a thread, if there is one. */
 const VACUUM_PAGES = 256;
 
-/** A statement of so many bytes is compiled and run in two slices. */
+/** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
-/** Steps of one statement, where a thread takes over what would take longer: some 10 to 30 ms. */
+/**
+ * Steps that one statement may take on the event loop if a thread is available: about 10 to 30 ms.
+ */
 export const LOOP_STEPS = 200;
-/** Statements that are run again, at most, since others of the same batch end the transaction: it could be half their square. */
-const AGAIN_MAX = 100_000;
+/**
+ * Limit on the statements that are rerun because others in the batch rolled back the transaction.
+ * The number is quadratic otherwise.
+ */
+const RERUNS_MAX = 100_000;
 
-/** A run of a command that ended with an error. */
 interface FailedAttempt {
   readonly error: unknown;
   readonly canonical: boolean;
-  /** Changes that the connection had counted before. */
+  /** `totalChanges` before the attempt. */
   readonly before: number;
 }
 
@@ -62,18 +66,17 @@ export class Database {
   readonly context: CommandContext;
   readonly #transaction: EntryTransaction;
   readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
-  readonly #partial = new PartialFailures();
+  readonly #partialFailures = new PartialFailures();
   #admission: AdmittedEntry | null = null;
   /** Whether this entry changed the schema or the statistics. */
   #schemaChanged = false;
   /** Set after a failed COMMIT: see `#runCarefully`. */
   #careful = false;
-  /** Applies what would take long here. */
   readonly #thread: EntryThread | undefined;
   /** The store's epoch before the entry. */
   #epoch = 0;
-  /** Entries that a thread applied. */
-  #leftEntries = 0;
+  /** Number of entries that a thread applied. */
+  #offloadedEntries = 0;
 
   constructor(
     engine: Engine,
@@ -94,9 +97,9 @@ export class Database {
     );
   }
 
-  /** Changed settings, the feature level and who notes changes, from the next entry on. */
+  /** Takes effect from the next entry. */
   setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
-    // What an instance has compiled depends on who hears of its rows.
+    // Compiled statements depend on whether the row hook is installed.
     if (capture !== this.context.capture) this.#transaction.renewBare();
     this.context.capture = capture;
     this.context.settings = settings;
@@ -153,7 +156,6 @@ export class Database {
     return this.#schemaChanged;
   }
 
-  /** Runs all commands that were admitted and writes their outcomes. */
   *#runCommands(admission: AdmittedEntry): Sliced<void> {
     const { count, verdicts, outcomes, starts, ends, input, calls } = admission;
     if (calls > 0) this.context.modules().restart();
@@ -168,32 +170,37 @@ export class Database {
       }
       const isShort = ends[ordinal]! - start < LONG_BYTES;
       const single = isShort && input.bytes[start] === Op.execute && !this.#careful;
-      const tried = single ? this.#attemptShort(ordinal) : null;
+      const attempt = single ? this.#attemptShort(ordinal) : null;
       outcomes[ordinal] =
-        tried !== null && 'ok' in tried ? tried : yield* this.#runWithRetries(ordinal, tried);
+        attempt !== null && 'ok' in attempt
+          ? attempt
+          : yield* this.#runWithRetries(ordinal, attempt);
       if (this.context.pace.due()) yield;
     }
   }
 
-  /** Runs the SQL of a transaction; what its operations of modules did stays when it succeeds. */
+  /** Runs the SQL of a transaction. Its module operations take effect only if the SQL succeeds. */
   *#runWithCalls(ordinal: number): Sliced<CommandOutcome> {
     const outcome = yield* this.#runWithRetries(ordinal, null);
     this.context.modules().settle(outcome.ok);
     return outcome;
   }
 
-  /** Runs a command to its outcome, whatever attempts that takes; `failed` is one that was made. */
+  /**
+   * Attempts a command until it has an outcome. `failed` is an attempt that the caller has already
+   * made.
+   */
   *#runWithRetries(ordinal: number, failed: FailedAttempt | null): Sliced<CommandOutcome> {
     const transaction = this.#transaction;
-    const ended = new Map<number, QuorliteError>();
-    const mostAgain = this.context.level > 1 ? AGAIN_MAX : Infinity;
-    let skip: typeof ended | null = null;
-    let again = 0;
+    const failedParts = new Map<number, QuorliteError>();
+    const maxReruns = this.context.level > 1 ? RERUNS_MAX : Infinity;
+    let skip: typeof failedParts | null = null;
+    let reruns = 0;
     for (let next = failed; ; next = null) {
       if (next === null && this.context.pace.due()) yield;
-      const tried = next ?? (yield* this.#attempt(ordinal, skip));
-      if ('ok' in tried) return tried;
-      const { error, canonical, before } = tried;
+      const attempt = next ?? (yield* this.#attempt(ordinal, skip));
+      if ('ok' in attempt) return attempt;
+      const { error, canonical, before } = attempt;
       if (isCrash(error)) {
         transaction.crashed(error);
         yield* transaction.renew();
@@ -202,16 +209,17 @@ export class Database {
         transaction.stats.canonicalRuns++;
         if (this.context.pace.due()) yield;
         yield* transaction.renew();
-      } else if (error instanceof PartFailed && again < mostAgain) {
-        skip = ended.set(error.part, error.error);
-        again += ordinal + error.part;
+      } else if (error instanceof PartFailed && reruns < maxReruns) {
+        skip = failedParts.set(error.part, error.error);
+        reruns += ordinal + error.part;
         yield* this.#undo(canonical);
       } else {
-        const failure = again < mostAgain ? publicError(error) : tooManyEnds(ended.size);
+        const failure =
+          reruns < maxReruns ? publicError(error) : tooManyRollbacks(failedParts.size);
         if (
           isLimit(error) ||
-          this.#leftSomething(before, error) ||
-          this.#leftUncounted(ordinal, failure)
+          this.#leftChanges(before, error) ||
+          this.#leftTriggerRows(ordinal, failure)
         ) {
           yield* this.#undo(canonical);
           transaction.leaveOut();
@@ -223,7 +231,6 @@ export class Database {
     }
   }
 
-  /** One run of a command under its limits. */
   *#attempt(
     ordinal: number,
     skip: ReadonlyMap<number, QuorliteError> | null,
@@ -245,7 +252,10 @@ export class Database {
     }
   }
 
-  /** The first run of a single statement, nearly always the only one. It cannot be cut, and work in slices has its price. */
+  /**
+   * The first attempt of a short statement, and nearly always the only one. It never yields, so it
+   * avoids the cost of generators.
+   */
   #attemptShort(ordinal: number): CommandOutcome | FailedAttempt {
     const { pristine: canonical, writer } = this.#transaction;
     const before = writer.totalChanges();
@@ -266,7 +276,6 @@ export class Database {
     }
   }
 
-  /** Gives a command its seed and its limits. */
   #beginAttempt(
     ordinal: number,
     skip: ReadonlyMap<number, QuorliteError> | null,
@@ -292,14 +301,14 @@ export class Database {
     return { ok: true, index: this.context.index, result };
   }
 
-  /** A run ended, well or not: a migration that failed leaves the files before it. */
+  /** Also called after a failure, because the migrations before a failed one stay applied. */
   #endAttempt(): void {
     const { writer } = this.#transaction;
     writer.endCommand();
     if (writer.schemaOrStatisticsChanged()) this.#schemaChanged = true;
   }
 
-  /** Runs a command again that is known to end. */
+  /** Reruns a command during a redo. It is known to terminate. */
   *#runAgain({ ordinal, skip, ok }: Past): Sliced<void> {
     const context = this.context;
     context.skip = skip;
@@ -308,13 +317,12 @@ export class Database {
     yield* this.#run(ordinal);
   }
 
-  /** One run of a command, to which its limits were given. */
   #run(ordinal: number): Sliced<OperationResult> {
     this.#seekCommand(ordinal);
     return this.#careful ? this.#runCarefully() : this.#dispatch();
   }
 
-  /** The command's operation stands where the context reads. */
+  /** Points the context at the command's operation. */
   #seekCommand(ordinal: number): void {
     const { starts, ends, texts, scopes, calls } = this.#admission!;
     const context = this.context;
@@ -348,7 +356,6 @@ export class Database {
     }
   }
 
-  /** The limits of a first or of a canonical run. */
   #budgetOf(ordinal: number, canonical: boolean): Budget {
     const { starts, input } = this.#admission!;
     const { softSteps, hardSteps, slowSteps } = this.context.settings;
@@ -367,8 +374,8 @@ export class Database {
     return budget;
   }
 
-  /** Whether a failed command ended the transaction or left rows behind. */
-  #leftSomething(before: number, error: unknown): boolean {
+  /** Whether a failed command rolled back the transaction or left changed rows. */
+  #leftChanges(before: number, error: unknown): boolean {
     const { writer } = this.#transaction;
     const { undone, capture } = this.context;
     return (
@@ -377,22 +384,27 @@ export class Database {
     );
   }
 
-  /** The same for rows of triggers, which stay below feature level 2. All but single statements have a savepoint. */
-  #leftUncounted(ordinal: number, { code }: QuorliteError): boolean {
+  /**
+   * Whether a failed single statement left rows that its triggers wrote. Below feature level 2 they
+   * stay. Other commands have a savepoint.
+   */
+  #leftTriggerRows(ordinal: number, { code }: QuorliteError): boolean {
     const { starts, input } = this.#admission!;
     const context = this.context;
     if (context.level === 1 || code !== 'SQL_CONSTRAINT') return false;
-    return input.bytes[starts[ordinal]!] === Op.execute && this.#partial.mayHaveLeftRows(context);
+    return (
+      input.bytes[starts[ordinal]!] === Op.execute && this.#partialFailures.mayHaveLeftRows(context)
+    );
   }
 
-  /** A canonical run that failed may have left its instance short of memory. */
+  /** A failed canonical attempt may have left its instance short of memory. */
   #undo(canonical: boolean): Sliced<void> {
     return canonical ? this.#transaction.renew() : this.#transaction.redo(this.#schemaChanged);
   }
 
   /**
-   * In careful mode a command also settles what it would leave to COMMIT: opening a savepoint makes FTS5 write what it
-   * has gathered, so that a full database is the command's own failure.
+   * Runs a command and forces the work that it would leave to COMMIT. Opening a savepoint makes
+   * FTS5 flush its pending writes, so a full database fails the command that caused it.
    */
   #runCarefully(): Sliced<OperationResult> {
     const { writer } = this.#transaction;
@@ -412,11 +424,11 @@ export class Database {
     this.tables.revert();
     const result = yield* this.#thread!.apply(this.store, this.context, admission);
     if (result === null) return yield* this.apply(admission, index, 'local');
-    this.#leftEntries++;
+    this.#offloadedEntries++;
     return result.schemaChanged;
   }
 
-  /** Begins the transaction; false when it needs a fresh instance for that. */
+  /** Returns false if the instance crashed and must be renewed. */
   #begin(): boolean {
     try {
       this.#transaction.begin();
@@ -428,7 +440,7 @@ export class Database {
     }
   }
 
-  /** Commits; returns what went wrong, or null. */
+  /** Returns the error, or null on success. */
   #commit(): SqlError | null {
     try {
       this.#transaction.writer.exec('COMMIT');
@@ -439,12 +451,12 @@ export class Database {
     }
   }
 
-  /** Ends the entry after a COMMIT failed; false when the commands must run again, in careful mode. */
+  /** Handles a failed COMMIT. Returns false if the commands must run again in careful mode. */
   *#commitFailed(admission: AdmittedEntry, first: SqlError): Sliced<boolean> {
     const transaction = this.#transaction;
     for (let error: SqlError | null = first; error !== null; error = this.#commit()) {
       if (isCrash(error)) {
-        // A crash behind the commit point looks like a failure; the store knows better.
+        // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (this.store.epoch !== this.#epoch) {
           transaction.renewBare();
           return true;
@@ -453,7 +465,7 @@ export class Database {
         yield* transaction.renew();
       } else if (!this.#careful) {
         this.#careful = true;
-        // Below level 2 guards see what the first attempt has marked.
+        // Below level 2, guards see the marks of the first attempt.
         if (this.context.level > 1) this.tables.revert();
         yield* transaction.restart(this.#schemaChanged);
         return false;
@@ -474,7 +486,7 @@ export class Database {
     }
   }
 
-  /** Which maintenance the entry consists of, or null. */
+  /** The kind of maintenance if that is the entry's only command, otherwise null. */
   #loneMaintenance({ count, verdicts, starts, input }: AdmittedEntry): Maintenance | null {
     const start = starts[0]!;
     if (count !== 1 || verdicts[0] !== Verdict.run || input.bytes[start] !== Op.execute)
@@ -512,7 +524,7 @@ export class Database {
     }
   }
 
-  /** Pages were changed behind the writer's back. */
+  /** Drops the writer after pages were changed directly in the store. */
   reopen(): void {
     this.#transaction.renewBare();
   }
@@ -523,7 +535,7 @@ export class Database {
       this.#transaction.writer.reloadSchema();
     } catch (error) {
       if (!isCrash(error)) throw error;
-      // A fresh instance loads it.
+      // The next instance loads the schema when it opens.
       this.#transaction.renewBare();
     }
   }
@@ -531,7 +543,7 @@ export class Database {
   stats(): { readonly [name: string]: number } {
     return {
       ...this.#transaction.stats,
-      leftEntries: this.#leftEntries,
+      leftEntries: this.#offloadedEntries,
       engineBytes: this.#transaction.engineBytes,
       pageBytes: this.store.bytesHeld,
       pages: this.store.pageCount,
@@ -549,7 +561,7 @@ export class Database {
   }
 }
 
-function tooManyEnds(count: number): QuorliteError {
+function tooManyRollbacks(count: number): QuorliteError {
   return new QuorliteError(
     'TRANSACTION_TOO_LARGE',
     `${count} statements of this batch failed with ROLLBACK, and each made those before it run again`,

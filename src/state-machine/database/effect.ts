@@ -1,22 +1,21 @@
 /**
- * Which statements report changed rows and the id of the last one: SQLite's counters also move when it writes for
- * purposes of its own.
+ * Classifies which statements report `rowsAffected` and `lastInsertRowid`. SQLite's counters also
+ * change on its internal writes.
  */
 import { firstTokens } from '../sql-text.ts';
 
-/** Rows count for statements that write rows, the id of the last one for those that insert. */
+/** `rows` reports `rowsAffected`. `inserts` also reports `lastInsertRowid`. */
 export type Effect = 'none' | 'rows' | 'inserts';
 
 const EFFECTS: { readonly [verb: string]: Effect } = {
   INSERT: 'inserts',
   REPLACE: 'inserts',
-  // What follows the tables may be any of them.
+  // Any kind of statement may follow the common table expressions.
   WITH: 'inserts',
   UPDATE: 'rows',
   DELETE: 'rows',
 };
 
-/** What the statement of `sql` at `from` may report. */
 export function effectOf(sql: string, from: number = 0): Effect {
   return EFFECTS[firstTokens(sql, from, 1)[0] ?? ''] ?? 'none';
 }

@@ -1,14 +1,15 @@
 /**
- * What happens to the other writes of a log entry when one fails, rolls all back or crashes the engine.
+ * The SQLite transaction of one log entry, and its recovery when a command fails or the engine
+ * crashes.
  *
- * A command that fails leaves nothing behind. Where SQLite itself undid it, or its savepoint did, that is so already.
- * Where it took the whole transaction along (`OR ROLLBACK`, an interrupt, a full database) or left rows behind (`OR
- * FAIL`), the transaction is **redone**: rolled back, begun again, and the commands before run once more with their
- * seeds and savepoints. What is undone and redone is the same on every replica.
+ * A failed command must leave no effect. Usually SQLite or a savepoint has undone it. If it rolled
+ * back the whole transaction (`OR ROLLBACK`, an interrupt, a full database) or left rows (`OR
+ * FAIL`), the transaction is *redone*: it is rolled back, and the earlier commands run again with
+ * their seeds and savepoints. Every replica redoes the same commands.
  *
- * Two things are not the same everywhere: whether the first attempt crosses its soft limit, and whether the instance
- * crashes. Both lead to a fresh instance over the last committed pages and to the same commands again, so the pages
- * come out the same.
+ * Replicas may differ in whether a first attempt reaches its soft limit, and in whether the
+ * instance crashes. Both cases rerun the same commands on a fresh instance over the last committed
+ * pages, so the resulting pages are equal.
  */
 import type { Engine, Writer } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
@@ -20,25 +21,23 @@ import { engineLimits } from '../settings-module.ts';
 import type { CommandContext, EntryHost } from './context.ts';
 import { CannotApply, isCrash, isLimit } from './errors.ts';
 
-/** Steps and memory without bound, for what is known to end. */
+/** The budget of commands that are known to terminate. */
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
 
-/** A command that ran since BEGIN and left the transaction open: it is part of what a redo repeats. */
+/** A command that ran since BEGIN and left the transaction open. A redo repeats it. */
 export interface Past {
   readonly ordinal: number;
   readonly skip: ReadonlyMap<number, QuorliteError> | null;
-  /** Whether it succeeded; it does so every time. */
+  /** A command that succeeded must succeed in every redo. */
   readonly ok: boolean;
 }
 
-/** Counters for metrics. */
 export interface TransactionStats {
   redos: number;
   canonicalRuns: number;
   crashes: number;
 }
 
-/** The writer and the open transaction. */
 export class EntryTransaction {
   readonly stats: TransactionStats = { redos: 0, canonicalRuns: 0, crashes: 0 };
   readonly host: EntryHost;
@@ -46,57 +45,55 @@ export class EntryTransaction {
   readonly #engine: Engine;
   readonly #store: PageStore;
   readonly #context: CommandContext;
-  /** Runs one command again, discarding its result; errors of SQL are its own. */
-  readonly #again: (past: Past) => Sliced<void>;
-  #past: Past[] = [];
+  /** Reruns one command and discards its result. Throws the command's SQL errors. */
+  readonly #rerun: (past: Past) => Sliced<void>;
+  #finishedCommands: Past[] = [];
   /**
-   * The instance is fresh and has run nothing but what stays of this entry, in order: its state is a function of the
-   * log, so a run on it is canonical.
+   * Whether the instance is fresh and has run only this entry's retained commands, in order. Its
+   * state is then a function of the log, so an attempt on it is canonical.
    */
   pristine = false;
   #settings: ClusterSettings;
   #heapAtBegin = 0;
-  /** Commands that had ended when the instance crashed last, -1 for no crash in this entry. */
+  /** The value of `#finished` at the last crash, or -1 if there was none in this entry. */
   #crashedAfter = -1;
-  #ended = 0;
+  #finished = 0;
 
   constructor(
     engine: Engine,
     store: PageStore,
     context: CommandContext,
     settings: ClusterSettings,
-    again: (past: Past) => Sliced<void>,
+    rerun: (past: Past) => Sliced<void>,
   ) {
     this.#engine = engine;
     this.#store = store;
     this.host = context.host;
     this.#context = context;
     this.#settings = settings;
-    this.#again = again;
+    this.#rerun = rerun;
   }
 
-  /** Opened when the first entry wants it: a node that was woken for a read alone needs none. */
+  /** Opened on first use: a node that wakes only for a read needs no writer. */
   get writer(): Writer {
     return this.#writer ?? this.#open();
   }
 
-  /** Bytes of memory that the writer's instance holds. */
   get engineBytes(): number {
     return this.#writer?.memoryBytes() ?? 0;
   }
 
-  /** Changed limits, from the next entry on. */
   setSettings(settings: ClusterSettings): void {
     this.#settings = settings;
     this.#writer?.setLimits(engineLimits(settings));
   }
 
-  /** An entry starts. */
+  /** Resets the state for a new entry. */
   start(): void {
-    this.#past.length = 0;
+    this.#finishedCommands.length = 0;
     this.pristine = false;
     this.#crashedAfter = -1;
-    this.#ended = 0;
+    this.#finished = 0;
   }
 
   begin(): void {
@@ -105,31 +102,31 @@ export class EntryTransaction {
     this.#heapAtBegin = this.writer.heapBytes?.() ?? 0;
   }
 
-  /** What a command may use of memory: the whole transaction shares one allowance, since it holds all of it. */
+  /** Memory available to the next command. All commands of the transaction share one allowance. */
   memoryLeft(canonical: boolean): number {
     const { softMemoryBytes, hardMemoryBytes } = this.#settings;
     const used = (this.writer.heapBytes?.() ?? 0) - this.#heapAtBegin;
     return Math.max(0, (canonical ? hardMemoryBytes : softMemoryBytes) - used);
   }
 
-  /** A command ended and is part of the transaction now. */
+  /** Records a finished command that a redo must repeat. */
   keep(ordinal: number, skip: Past['skip'], ok: boolean): void {
-    this.#past.push({ ordinal, skip, ok });
-    this.#ended++;
+    this.#finishedCommands.push({ ordinal, skip, ok });
+    this.#finished++;
   }
 
-  /** A command ended and is no part of the transaction. */
+  /** Records a finished command that a redo must omit. */
   leaveOut(): void {
-    this.#ended++;
+    this.#finished++;
   }
 
   /**
-   * Undoes everything since BEGIN and does again what stays. `reload`: schema or statistics changed meanwhile; the
-   * connection would remember statistics that were rolled back, and plan differently from a fresh instance.
+   * Rolls back and reruns the retained commands. Set `reload` if the schema or statistics changed:
+   * the connection would otherwise plan with rolled-back statistics, unlike a fresh instance.
    */
   *redo(reload: boolean): Sliced<void> {
     this.stats.redos++;
-    yield* this.#surviving(() => this.#beginAgain(reload));
+    yield* this.#withRecovery(() => this.#beginAgain(reload));
   }
 
   *#beginAgain(reload: boolean): Sliced<void> {
@@ -139,31 +136,30 @@ export class EntryTransaction {
     yield* this.#repeat();
   }
 
-  /** A fresh instance over the last committed pages, with what stays done again. */
+  /** Opens a fresh instance over the last committed pages, and reruns the retained commands. */
   *renew(): Sliced<void> {
-    yield* this.#surviving(() => this.#beginAnew());
+    yield* this.#withRecovery(() => this.#beginFresh());
   }
 
-  *#beginAnew(): Sliced<void> {
+  *#beginFresh(): Sliced<void> {
     this.#open();
     this.begin();
     yield* this.#repeat();
     this.pristine = true;
   }
 
-  /** What comes next has a fresh instance, without a transaction. */
+  /** Drops the instance and its uncommitted pages. The next use opens a fresh one. */
   renewBare(): void {
     this.#drop();
     this.#store.abort();
   }
 
-  /** Starts the entry over: nothing of it stays. */
+  /** Rolls back and begins again without any commands. */
   *restart(reload: boolean): Sliced<void> {
-    this.#past.length = 0;
-    yield* this.#surviving(() => this.#beginAgain(reload));
+    this.#finishedCommands.length = 0;
+    yield* this.#withRecovery(() => this.#beginAgain(reload));
   }
 
-  /** Undoes everything since BEGIN. */
   rollback(): void {
     this.#context.capture?.clear();
     this.pristine = false;
@@ -172,20 +168,20 @@ export class EntryTransaction {
   }
 
   /**
-   * The instance crashed. Throws `CannotApply` when it has done so before without getting further: no result may come
-   * of that (rule C7), so the node stops.
+   * Records a crash of the instance. Throws `CannotApply` on a second crash without progress: a
+   * crash must never become a result (rule C7), so the node stops.
    */
   crashed(error: unknown): void {
     this.stats.crashes++;
     const { failure } = this.#store;
     if (failure) throw new CannotApply(failure.message, { cause: failure });
-    if (this.#crashedAfter >= this.#ended) {
+    if (this.#crashedAfter >= this.#finished) {
       const reason = error instanceof Error ? error.message : String(error);
       throw new CannotApply(`the SQL engine failed twice at the same command: ${reason}`, {
         cause: error,
       });
     }
-    this.#crashedAfter = this.#ended;
+    this.#crashedAfter = this.#finished;
   }
 
   #drop(): void {
@@ -208,11 +204,11 @@ export class EntryTransaction {
   }
 
   *#repeat(): Sliced<void> {
-    for (const past of this.#past) {
+    for (const past of this.#finishedCommands) {
       this.host.entropy.start(past.ordinal);
       this.writer.beginCommand(UNLIMITED);
       try {
-        yield* this.#again(past);
+        yield* this.#rerun(past);
       } catch (error) {
         if (isCrash(error) || isLimit(error)) throw error;
         assert(!past.ok, () => `command ${past.ordinal} fails when it is done again: ${error}`);
@@ -224,8 +220,8 @@ export class EntryTransaction {
     }
   }
 
-  /** Does `work`, once more on a fresh instance when the first one crashes meanwhile. */
-  *#surviving(work: () => Sliced<void>): Sliced<void> {
+  /** Runs `work`, and renews the instance if it crashes or reaches a limit. */
+  *#withRecovery(work: () => Sliced<void>): Sliced<void> {
     try {
       yield* work();
     } catch (error) {

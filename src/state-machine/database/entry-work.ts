@@ -1,6 +1,7 @@
 /**
- * Hands a log entry that takes long to a thread, and takes over the pages and results that come of it. A thread begins
- * on a fresh instance of the engine, so its runs are canonical, and results are the same as here.
+ * Offloads a long log entry to a thread, and adopts the resulting pages and outcomes. The thread
+ * starts on a fresh engine instance, so its attempts are canonical and its results equal the local
+ * ones.
  */
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { ByteReader } from '../../wire/bytes.ts';
@@ -15,20 +16,20 @@ import type { ClusterSettings } from '../settings.ts';
 import type { CommandContext } from './context.ts';
 import { type Forecast, runModules } from './forecast.ts';
 
-/** What a thread has to know, as a structured clone carries it. */
+/** The thread's input. It must survive a structured clone. */
 export interface EntryWork
   extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts' | 'scopes'> {
   readonly index: LogIndex;
   readonly forecast: Forecast;
   readonly level: number;
   readonly settings: ClusterSettings;
-  /** The entry's record, in a buffer of its own. */
+  /** The entry's record, in its own buffer. */
   readonly bytes: Uint8Array;
-  /** When each table changed last. */
+  /** The index of each table's last change. */
   readonly tables: readonly (readonly [name: string, index: LogIndex])[];
 }
 
-/** What came of it, besides pages. */
+/** The thread's output, apart from pages. */
 export interface EntryResult {
   /** Outcomes of the commands that ran, in order, as `writeOutcome` writes them. */
   readonly outcomes: Uint8Array;
@@ -38,24 +39,27 @@ export interface EntryResult {
   readonly blocks?: readonly Block[] | undefined;
 }
 
-/** A thread that applies entries. */
 export interface EntryThread {
-  /** Whether there is one, as far as is known. */
+  /** False once it is known that no thread can be used. */
   readonly isUsable: boolean;
-  /** Applies the entry that `context` is about: `applyInThread` with a thread of its own. */
+  /** Calls `applyInThread` with this thread. */
   apply(
     store: PageStore,
     context: CommandContext,
     entry: AdmittedEntry,
   ): Sliced<EntryResult | null>;
-  /** Runs a statement of an interactive transaction over `store`, which stays as it is; null when no thread can. */
+  /**
+   * Runs a statement of an interactive transaction without changing `store`. The result is null if
+   * no thread is available.
+   */
   runInView(work: ViewWork, store: PageStore, done: (result: ThreadResult | null) => void): void;
   close(): void;
 }
 
 /**
- * Applies an entry on the pages of `store`, which nobody else writes meanwhile. `done` hears what came of it when all that it
- * wrote stands in the open transaction of `store`; null when no thread can do it, and nothing is left of it.
+ * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written
+ * pages are in the store's open transaction. The result is null if no thread is available; the
+ * store is then unchanged.
  */
 export type DoWork = (
   work: EntryWork,
@@ -63,10 +67,10 @@ export type DoWork = (
   done: (result: EntryResult | null) => void,
 ) => void;
 
-/** Bytes that are copied between two looks at the clock. */
+/** Bytes copied between two clock checks. */
 const COPY_BYTES = 1024 * 1024;
 
-/** Has a thread apply an entry, and takes over what came of it; null when it has to be done here. */
+/** Returns null if the entry must be applied locally. */
 export function* applyInThread(
   doWork: DoWork,
   store: PageStore,
@@ -90,7 +94,7 @@ export function* applyInThread(
   return result;
 }
 
-/** Memory that was never used takes longer than copying. */
+/** Copies in slices, because first touching the new memory is slow. */
 function* copied(bytes: Uint8Array, pace: Pace): Sliced<Uint8Array> {
   const copy = new Uint8Array(bytes.length);
   for (let at = 0; at < bytes.length; at += COPY_BYTES) {

@@ -1,25 +1,30 @@
-/** Which error code, message and hint a failed statement gets, and how long the message may be. */
+/**
+ * Errors that arise while an entry is applied, and the conversion of engine errors to public ones.
+ */
 import { SqlError } from '../../../wasm/engine.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../wire/error.ts';
 
-/** Longest message that goes into a result: SQLite quotes the offending text, which may be long. */
+/** Maximum length of a stored message. SQLite quotes the offending SQL, which may be long. */
 const MESSAGE_UNITS = 1000;
 const PRIMARY_MASK = 0xff;
 const SQLITE_READONLY = 8;
 const SQLITE_TOOBIG = 18;
 const SQLITE_CONSTRAINT = 19;
 
-/** This node cannot go on: what failed is no result (rule C7). */
+/** A failure that must not become a result, so the node stops (rule C7). */
 export class CannotApply extends Error {
   override readonly name = 'CannotApply';
 }
 
-/** An entry would hold up the loop for too long: a thread applies it, from its beginning. */
+/** The entry would block the event loop for too long. A thread applies it from the start. */
 export class TakesLong extends Error {
   override readonly name = 'TakesLong';
 }
 
-/** A statement of a command ended the transaction; the command goes on without it after a redo. */
+/**
+ * One statement of a command rolled back the transaction. After a redo, the command runs without
+ * it.
+ */
 export class PartFailed extends Error {
   override readonly name = 'PartFailed';
   readonly part: number;
@@ -32,20 +37,20 @@ export class PartFailed extends Error {
   }
 }
 
-/** Whether `error` says that a limit was reached, so that only a canonical run may answer. */
+/**
+ * Whether a step or memory limit was reached. Only a canonical attempt may report that as a result.
+ */
 export function isLimit(error: unknown): boolean {
   return error instanceof SqlError && (error.kind === 'steps' || error.kind === 'memory');
 }
 
-/** Whether the engine's instance is gone. */
 export function isCrash(error: unknown): boolean {
   return error instanceof SqlError && error.kind === 'crash';
 }
 
 /**
- * The public error for what a statement threw; `statement` is its position in a transaction or batch, `from` where its
- * text begins there. What is neither
- * the engine's nor ours is a mistake in the program and is thrown on.
+ * Converts a statement's error to a public one. `statement` is its position in a transaction or
+ * batch, and `from` its offset there. Rethrows crashes and unexpected errors.
  */
 export function publicError(error: unknown, statement?: number, from: number = 0): QuorliteError {
   if (error instanceof PartFailed) return error.error;

@@ -1,7 +1,8 @@
 /**
- * How an entry with operations of modules is applied in a thread, though their records stay with the node. The node runs them
- * beforehand as if all SQL succeeded, and once more afterwards if some did not. The thread gives the entry back when SQL would
- * go by answers that hold no longer.
+ * Lets a thread apply an entry with module operations, although the modules' records stay on the
+ * main thread. The node runs the operations first, assuming that all SQL succeeds, and again
+ * afterwards if some failed. The thread abandons the entry if SQL would depend on a result that has
+ * become invalid.
  */
 import { Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -10,17 +11,20 @@ import type { Sliced } from '../pace.ts';
 import { startCalls } from './calls.ts';
 import type { CommandContext, CommandModules } from './context.ts';
 
-/** What modules answer in an entry. */
+/** The predicted results of an entry's module operations. */
 export interface Forecast {
-  /** The entry's verdicts, in which commands that need no SQL are answered. */
+  /** The entry's verdicts, with `answered` for commands that need no SQL. */
   readonly verdicts: readonly number[];
-  /** In the other transactions with operations of modules, by ordinal and position. */
+  /** Module results within transactions, by ordinal and position. */
   readonly answers: ReadonlyMap<number, readonly (StatementResult | undefined)[]>;
-  /** Ordinal of the last transaction with such operations, be it refused. */
+  /** Ordinal of the last transaction with module operations, even a refused one. */
   readonly last: number;
 }
 
-/** Runs all operations of modules, and writes the outcomes of commands that need no SQL. `succeeds`: the SQL of the others. */
+/**
+ * Runs all module operations, and writes the outcomes of commands without SQL. `succeeds` predicts
+ * the SQL of the others.
+ */
 export function* runModules(
   context: CommandContext,
   entry: AdmittedEntry,
@@ -58,7 +62,7 @@ function cloneable(answer: StatementResult | undefined): StatementResult | undef
 /** Thrown in a thread before anything is committed: the node has to apply the entry itself. */
 export class WrongForecast extends Error {}
 
-/** The modules as a thread has them. */
+/** A substitute for the modules that replays the forecast in the thread. */
 export function forecastModules({
   answers,
   last,

@@ -1,11 +1,13 @@
 /**
- * How long `PRAGMA foreign_keys = OFF` holds in a write, and when foreign keys that it broke are refused.
- * `PRAGMA foreign_keys = OFF` is how tools rebuild a table: enforcement is off from there on, what was written without
- * it must hold at the command's end, and then it is on again. Nothing is left for the next command, so a switch that
- * nothing follows is refused: a DROP TABLE sent after it would delete what refers to the table.
+ * Foreign key enforcement within one command.
  *
- * From feature level 3, the DROP TABLE of a rebuild (`../rebuilds.ts`) runs without enforcement even without a PRAGMA, and the
- * final check covers only the tables that were changed without enforcement.
+ * Tools rebuild a table under `PRAGMA foreign_keys = OFF`. Here that PRAGMA lasts until the end of
+ * the command, when all keys must hold and enforcement resumes. A PRAGMA that no statement follows
+ * is rejected, because a DROP TABLE in the next command would unexpectedly delete child rows.
+ *
+ * From feature level 3, the DROP TABLE of a rebuild (`../rebuilds.ts`) runs without enforcement
+ * even without a PRAGMA, and the final check covers only the tables that were changed without
+ * enforcement.
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -34,18 +36,17 @@ interface Command extends Undoable {
   readonly level: number;
 }
 
-/** What the PRAGMAs of the running command have asked for. */
 export class ForeignKeys {
   /** Whether the next DROP TABLE leaves child rows unchanged. A caller that sets it does so before every DROP TABLE. */
   keepsChildren = false;
   readonly #context: Command;
-  /** Statements may follow in the same command. */
+  /** Whether more statements may follow in the same command. */
   #shared = false;
   #enforced = true;
   #deferred = false;
-  /** `legacy_alter_table`: a table can be rebuilt though views and triggers name it. */
+  /** `legacy_alter_table`, which allows rebuilding a table that views and triggers refer to. */
   #legacy = false;
-  /** What the connection does now. */
+  /** The connection's actual setting. `#enforced` is the requested one. */
   #enforcing = true;
   /** A PRAGMA made something run without enforcement, or made SQLite forget violations. */
   #unchecked = false;
@@ -55,7 +56,7 @@ export class ForeignKeys {
   readonly #uncheckedTables = new Set<string>();
   /** The table that the last write dropped without enforcement. */
   #lastDropped: string | null = null;
-  /** The last switch that loosened them, while nothing has run since. */
+  /** The last PRAGMA that loosened enforcement, until a statement runs after it. */
   #unused: Pragma | null = null;
 
   constructor(context: Command) {
@@ -74,28 +75,27 @@ export class ForeignKeys {
       if (!isCrash(error)) this.#restore();
       throw error;
     } finally {
-      this.#forget();
+      this.#reset();
     }
   }
 
-  /** Statements follow that share what their PRAGMAs ask for. */
+  /** Begins a sequence of statements that share their PRAGMA state. */
   begin(): void {
     this.#shared = true;
   }
 
-  /** Ends what `begin` began, without a check. */
+  /** Ends the sequence without checking the keys. */
   end(): void {
     this.#restore();
-    this.#forget();
+    this.#reset();
   }
 
-  /** Whether the end of the command may fail, or has to look at all tables. */
+  /** Whether the end of the command needs a check, which may fail. */
   get mustCheck(): boolean {
     return this.#unchecked || this.#uncheckedTables.size > 0 || this.#unused !== null;
   }
 
-  /** A command begins, on a connection that enforces. */
-  #forget(): void {
+  #reset(): void {
     this.#shared = false;
     this.#enforced = true;
     this.#deferred = false;
@@ -110,8 +110,8 @@ export class ForeignKeys {
   }
 
   /**
-   * The text to run in the place of a PRAGMA, null when SQLite runs it as it stands. Those of foreign keys are obeyed.
-   * Throws `SQL_NOT_ALLOWED` for one that must not be ignored.
+   * Applies a foreign key PRAGMA. Returns the SQL to run in place of any PRAGMA, or null to let
+   * SQLite run it. Throws `SQL_NOT_ALLOWED` for one that cannot be ignored.
    */
   obey(pragma: Pragma): string | null {
     const { settings } = this.#context;
@@ -119,7 +119,7 @@ export class ForeignKeys {
     const { name } = pragma;
     const on = switchOf(pragma);
     if (name === 'legacy_alter_table') {
-      this.#alterAsOfOld(on ?? this.#legacy);
+      this.#setLegacyAlter(on ?? this.#legacy);
       return on === null ? `SELECT ${Number(this.#legacy)} AS ${name}` : noAnswer();
     }
     if (name !== 'foreign_keys' && name !== 'defer_foreign_keys') return answerTo(pragma, settings);
@@ -132,7 +132,7 @@ export class ForeignKeys {
     return noAnswer();
   }
 
-  #alterAsOfOld(on: boolean): void {
+  #setLegacyAlter(on: boolean): void {
     if (on !== this.#legacy) this.#context.writer.exec(`PRAGMA legacy_alter_table = ${on}`);
     this.#legacy = on;
   }
@@ -140,7 +140,7 @@ export class ForeignKeys {
   #defer(on: boolean): void {
     if (on === this.#deferred) return;
     const { writer } = this.#context;
-    // SQLite forgets what is broken when it defers no longer.
+    // SQLite forgets pending violations when deferral is switched off.
     if (!on && writer.deferredForeignKeysPending()) {
       this.#unchecked = true;
       this.#forgotViolations = true;
@@ -151,15 +151,18 @@ export class ForeignKeys {
   #switchDeferral(on: boolean): void {
     const { writer } = this.#context;
     writer.exec(`PRAGMA defer_foreign_keys = ${on ? 'ON' : 'OFF'}`);
-    // Which tables a statement reads depends on it: this makes the writer forget them.
+    // Deferral changes which tables a statement reads. This call invalidates the writer's cached
+    // table lists.
     writer.setForeignKeys(this.#enforcing);
     this.#deferred = on;
   }
 
   /**
-   * Before the statement of `sql` at `from` is compiled. With deferred keys a DROP TABLE deletes no rows of other tables
-   * either: their keys need not hold before the end, when the table may be there again. Nor does it once something has run without
-   * them: drizzle-kit switches them on again behind the first of a file's rebuilds.
+   * Sets enforcement before the statement at `from` is compiled.
+   *
+   * With deferred keys, DROP TABLE runs without enforcement, because the table may exist again by
+   * the end of the command. The same holds once any statement has run without enforcement:
+   * drizzle-kit switches keys on again after the first rebuild in a file.
    */
   before(sql: string, from: number): void {
     const isLoose = this.#deferred || this.#unchecked;
@@ -198,7 +201,7 @@ export class ForeignKeys {
     if (on === this.#enforcing) return;
     this.#enforcing = on;
     this.#context.writer.setForeignKeys(on);
-    // Which tables a statement writes to depends on it.
+    // Enforcement changes which tables a statement writes.
     this.#context.schema++;
   }
 
@@ -217,12 +220,12 @@ export class ForeignKeys {
 
   #restore(): void {
     this.#enforce(true);
-    this.#alterAsOfOld(false);
+    this.#setLegacyAlter(false);
     if (this.#deferred) this.#switchDeferral(false);
   }
 }
 
-/** Whether a script has such a PRAGMA. */
+/** Whether a script has a PRAGMA that disables or defers foreign keys. */
 export function* loosensForeignKeys(context: Command, sql: string): Sliced<boolean> {
   if (!/foreign_keys/i.test(sql)) return false;
   for (let from = 0; from < sql.length; from = yield* endOfNext(context, sql, from)) {
@@ -233,7 +236,7 @@ export function* loosensForeignKeys(context: Command, sql: string): Sliced<boole
   return false;
 }
 
-/** What was written without enforcement must hold with it. */
+/** Throws `SQL_CONSTRAINT` if any foreign key in the database is violated. */
 export function checkForeignKeys({ writer }: Command): void {
   const statement = writer.prepare('PRAGMA foreign_key_check')!;
   try {

@@ -1,24 +1,25 @@
 /**
- * When a changed migration file still counts as the same: when its statements are, however they are laid out. Editors,
- * formatters and version control change line ends, indentation, blank lines and comments.
+ * Normalizes and hashes migration files. Two files are the same migration if their statements are
+ * equal, because editors, formatters and version control change line endings, indentation, blank
+ * lines and comments.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hexOf } from '../../wire/hex.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import { endOfToken, skipBlank } from '../sql-text.ts';
 
-/** Characters or bytes that are worked through between two looks at the clock. */
+/** Characters or bytes processed between two clock checks. */
 const PIECE = 256 * 1024;
 
-/** Tokens that are worked through between two looks at the clock. */
+/** Tokens processed between two clock checks. */
 const PIECE_TOKENS = 4096;
 
-/** White space beside them means nothing. */
+/** White space next to these characters is insignificant. */
 const SEPARATORS = '(),;';
 
 /**
- * The statements as they are hashed: one space stands for white space and comments, none for those beside a separator, and
- * quotes hold what they held, with line feeds as line ends.
+ * The normal form that is hashed. White space and comments become one space, or nothing next to a
+ * separator. Quoted text is unchanged, except that line endings become line feeds.
  */
 export function* statementsText(pace: Pace, sql: string): Sliced<string> {
   let text = '';
@@ -45,11 +46,14 @@ function isSeparator(sql: string, at: number): boolean {
   return SEPARATORS.includes(sql[at]!);
 }
 
-/** The lines as most editors save them: with a line feed as their end, nothing before it, and no blanks around the text. */
+/**
+ * The file as most editors save it: with line feeds, and without trailing or surrounding white
+ * space.
+ */
 function* savedText(pace: Pace, sql: string): Sliced<string> {
   let text = '';
   for (let at = 0; at < sql.length; ) {
-    // Pieces end behind a line, so that they can be put together again.
+    // Pieces end at a line break, so they can be processed independently.
     const end = sql.indexOf('\n', at + PIECE) + 1 || sql.length;
     const lines = sql.slice(at, end).split(/\r\n|\r|\n/);
     text += lines.map((line) => line.trimEnd()).join('\n');
@@ -59,7 +63,7 @@ function* savedText(pace: Pace, sql: string): Sliced<string> {
   return text.trim();
 }
 
-/** SHA-256 of a text, lower-case hex. */
+/** SHA-256 in lower-case hex. */
 export function* hashOf(pace: Pace, sql: string): Sliced<string> {
   const bytes = new TextEncoder().encode(sql);
   const hash = sha256.create();
@@ -71,15 +75,15 @@ export function* hashOf(pace: Pace, sql: string): Sliced<string> {
 }
 
 /**
- * Whether the migration that was remembered with `hash` is this one: the hash of its statements, or null. Below feature level 2
- * the text was hashed as it stood in its file.
+ * Returns the normalized hash of `sql` if it matches the recorded `hash`, otherwise null. Below
+ * feature level 2, the raw file was hashed.
  */
 export function* hashOfSame(pace: Pace, hash: string, sql: string): Sliced<string | null> {
   const own = yield* hashOf(pace, yield* statementsText(pace, sql));
   return hash === own || (yield* isHashOfFile(pace, hash, sql)) ? own : null;
 }
 
-/** As files are saved: with either line end, and one at their end or none. */
+/** Tries the raw file with either line ending, with and without a final one. */
 function* isHashOfFile(pace: Pace, hash: string, sql: string): Sliced<boolean> {
   if (hash === (yield* hashOf(pace, sql))) return true;
   const text = yield* savedText(pace, sql);
@@ -91,7 +95,6 @@ function* isHashOfFile(pace: Pace, hash: string, sql: string): Sliced<boolean> {
   return false;
 }
 
-/** Whether a migration holds no statement. */
 export function isEmptyMigration(sql: string): boolean {
   return skipBlank(sql, 0, true) === sql.length;
 }

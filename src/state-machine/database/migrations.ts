@@ -1,7 +1,7 @@
 /**
- * Which migrations are applied, and which are refused because they changed or come too late. Files are applied once, in
- * the order of their ids, and remembered in `quorlite_migrations` with a hash. Each file is a savepoint together with
- * its row: a failing file undoes itself and ends the command, earlier ones stay.
+ * The `migrate` operation. Each file is applied once, in id order, and recorded with its hash in
+ * `quorlite_migrations`. Changed and out-of-order files are rejected. A file and its row share a
+ * savepoint: a failing file is rolled back and ends the command, and earlier files stay applied.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
@@ -18,7 +18,6 @@ import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript, runScriptStep } from './script.ts';
 
-/** The table of applied migrations. */
 export const CREATE_MIGRATIONS = `CREATE TABLE IF NOT EXISTS quorlite_migrations (
   id INTEGER PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL, applied_at INTEGER NOT NULL)`;
 const HAS_TABLE =
@@ -26,13 +25,13 @@ const HAS_TABLE =
 const READ_TABLE = 'SELECT id, hash FROM quorlite_migrations';
 
 interface Migration extends SentMigration {
-  /** The database has what it would do. */
+  /** Recorded without being run, because the database already has its changes. */
   readonly isBaseline?: true;
   /** Where its Up section ends. The hash covers the whole text, as it does at every feature level. */
   readonly end?: number;
 }
 
-/** Runs a `migrate` operation; `input` stands behind its op code. */
+/** `context.input` is positioned after the op code. */
 export function* runMigrate(context: CommandContext): Sliced<OperationResult> {
   const migrations = migrationsOf(context);
   const known = readApplied(context);
@@ -93,8 +92,9 @@ function rowsOf(context: CommandContext, sql: string) {
 }
 
 /**
- * The files to apply, after checking that those applied before are still the same and that none comes too late. `renewed` gets the
- * hashes of those that were remembered by the text of their file, so that it may be laid out anew from now on.
+ * Returns the files to apply, after checking that applied files are unchanged and new ones are in
+ * order. `renewed` receives the normalized hashes of files that were recorded by their raw text, so
+ * that they may be reformatted later.
  */
 function* pendingOf(
   context: CommandContext,
@@ -125,7 +125,7 @@ function* pendingOf(
   return pending;
 }
 
-/** What an applied migration is to be remembered by; null when its text is another one. */
+/** The hash to record for an applied migration, or null if its SQL has changed. */
 function* sameHash(
   { level, pace }: CommandContext,
   hash: string,
@@ -135,7 +135,7 @@ function* sameHash(
   return hash === (yield* hashOf(pace, sql)) ? hash : null;
 }
 
-/** Throws for a file that was not applied and must not be. */
+/** Throws if a new file is empty or out of order. */
 function refuseNew({ level }: CommandContext, { id, name, sql }: Migration, current: number): void {
   if (level > 1 && isEmptyMigration(sql)) {
     throw new QuorliteError('BAD_REQUEST', `migration ${id} "${name}" holds no statement`, {
@@ -158,11 +158,14 @@ function* withUpSection({ level, pace }: CommandContext, migration: Migration): 
   return { ...migration, end: to };
 }
 
-/** Applies one file, or fails as it did before when it is known to end the transaction. */
+/**
+ * Applies one file. If it rolled back the transaction in an earlier attempt, throws the same error
+ * without running it.
+ */
 function* applyFile(context: CommandContext, migration: Migration, position: number): Sliced<void> {
   const known = context.skip?.get(position);
   if (known !== undefined) {
-    // It is left out of this run, and what the files before it did stays.
+    // The effects of the earlier files stay.
     context.undone = true;
     throw known;
   }
@@ -235,7 +238,7 @@ function* runStatements(context: CommandContext, sql: string): Sliced<void> {
   }
 }
 
-/** Says which file failed and which ones stay. */
+/** Adds the failed file and the applied ones to the error. */
 function describe(
   error: unknown,
   { id, name }: Migration,
@@ -244,17 +247,16 @@ function describe(
   if (error instanceof PartFailed || isCrash(error) || isLimit(error)) return error;
   const { code, message, sqliteCode, statement, offset, hint } = publicError(error);
   return new QuorliteError(code, `migration ${id} "${name}" failed: ${message}`, {
-    // Honest about the command as a whole: the files before this one are applied and stay.
+    // The outcome describes the whole command, and the earlier files stay applied.
     outcome: applied.length > 0 ? 'applied' : 'not-applied',
     sqliteCode,
     statement,
     offset,
-    hint: [stayed(applied), hint].filter((part) => part !== undefined).join('; ') || undefined,
+    hint: [appliedHint(applied), hint].filter((part) => part !== undefined).join('; ') || undefined,
   });
 }
 
-/** What a caller need not send again, though it may. */
-function stayed(applied: readonly { readonly id: number }[]): string | undefined {
+function appliedHint(applied: readonly { readonly id: number }[]): string | undefined {
   const [first, last] = [applied.at(0), applied.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   const which =

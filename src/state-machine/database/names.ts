@@ -1,6 +1,6 @@
-/** Names of tables, as SQL text. */
+/** SQL that names a table. */
 
-/** Everything of a table or view; prepared, it tells whether there is one and which tables it stands for. */
+/** Compiling this query shows whether the table or view exists, and which tables it reads. */
 export function selectAllOf(table: string): string {
   return `SELECT * FROM "${table.replaceAll('"', '""')}"`;
 }

@@ -1,33 +1,36 @@
-/** Going through a text from statement to statement, in slices: each may have megabytes, and so may what is between two. */
+/**
+ * Finds statement boundaries in a script, in slices. Statements and the gaps between them may be
+ * megabytes long.
+ */
 import type { Pace, Sliced } from '../pace.ts';
 import { findEndOfStatement, skipBlank } from '../sql-text.ts';
 
-/** Characters that are looked through between two looks at the clock. */
-const LOOK_SLICE = 100_000;
+/** Characters scanned between two clock checks. */
+const SCAN_SLICE = 100_000;
 
-/** Where the statement at `from` or behind it begins: there may be megabytes of semicolons. */
+/** The start of the first statement at or after `from`. */
 export function* beginOfNext(
   { pace }: { readonly pace: Pace },
   sql: string,
   from: number,
 ): Sliced<number> {
   for (let at = from; ; ) {
-    const until = at + LOOK_SLICE;
+    const until = at + SCAN_SLICE;
     at = skipBlank(sql, at, true, Math.min(until, sql.length));
     if (at < until) return at;
     if (pace.due()) yield;
   }
 }
 
-/** Where the statement at `from` ends: what is too long to be run may have megabytes. */
+/** The end of the statement at `from`. */
 export function* endOfNext(
   { pace }: { readonly pace: Pace },
   sql: string,
   from: number,
 ): Sliced<number> {
-  const look = findEndOfStatement(sql, from, LOOK_SLICE);
+  const scan = findEndOfStatement(sql, from, SCAN_SLICE);
   for (;;) {
-    const step = look.next();
+    const step = scan.next();
     if (step.done) return step.value;
     if (pace.due()) yield;
   }

@@ -1,7 +1,7 @@
 /**
- * Which value goes to which parameter of a statement, and what is refused as missing, surplus or mixed.
+ * Binds parameter values to a statement.
  *
- * Arrays fill plain `?` in order; with `?n` and `$n` they are taken by number. Objects fill names, written with or
+ * An array fills plain `?` in order, and `?n` and `$n` by number. An object fills names, with or
  * without their prefix. Every parameter needs a value and every value a parameter (`BAD_REQUEST`).
  */
 import type { Statement } from '../../../wasm/engine.ts';
@@ -33,11 +33,11 @@ import { hasPlainParameter } from '../sql-text.ts';
  */
 export type RefReader = (ref: Ref) => { readonly value: SqlValue; readonly wholeReal: boolean };
 
-/** How the values of one statement are bound. */
+/** The parameters of one statement. */
 export interface ParamShape {
-  /** SQLite's number of the largest parameter. */
+  /** The largest parameter index. */
   readonly count: number;
-  /** Values that an array must hold; -1 when the parameters are named. */
+  /** Required length of an array of values; -1 if the parameters are named. */
   readonly arity: number;
   /** Value i goes to parameter i + 1. */
   readonly direct: boolean;
@@ -47,22 +47,22 @@ export interface ParamShape {
   readonly names: ReadonlyMap<string, readonly number[]>;
   /** Parameters that have a name. */
   readonly named: readonly number[];
-  /** Has plain `?`, which no name reaches. */
+  /** Has a plain `?`, which an object cannot fill. */
   readonly plain: boolean;
-  /** Plain `?` beside `?n` or `$n`: their numbers would depend on their order. */
+  /** Mixes plain `?` with `?n` or `$n`, so that the numbering would depend on their order. */
   readonly mixed: boolean;
   /** Whether a name such as `$a(;)` could hide the rest of the statement from the engine host's checks. */
   readonly hasDelimiter: boolean;
 }
 
-/** A number that SQLite could have as well; `$99999` is a name. */
+/** A numbered parameter. Beyond `LARGEST_NUMBER`, as in `$99999`, it is a name. */
 const NUMBERED = /^[?$]([1-9][0-9]{0,4})$/;
 /** Characters that the engine host reads as the end of a statement, or the start of a quote or comment. */
 const DELIMITER = /[;'"`[]|--|\/\*/;
 /** `SQLITE_LIMIT_VARIABLE_NUMBER`. */
 const LARGEST_NUMBER = 32_766;
 
-/** Works out the shape of a compiled statement; depends on its text alone. */
+/** The shape depends only on the SQL, so it can be cached. */
 export function shapeOf(statement: Statement, sql: string): ParamShape {
   const count = statement.parameterCount;
   const names = new Map<string, number[]>();
@@ -106,8 +106,8 @@ function push(map: Map<string, number[]>, key: string, index: number): void {
 }
 
 /**
- * Binds the parameters encoded at `input` and leaves it behind them. `refs` resolves references; without it they are
- * refused. Returns how many bytes were read.
+ * Binds the parameters encoded at `input`, and returns the number of bytes read. Without `refs`, a
+ * `$ref` is rejected.
  */
 export function bindEncoded(
   statement: Statement,
@@ -140,7 +140,7 @@ export function bindEncoded(
   return input.at - start;
 }
 
-/** Binds JavaScript values: the parameters of a read. Returns about how many bytes they are. */
+/** Binds the parameters of a read. Returns their approximate size in bytes. */
 export function bindValues(
   statement: Pick<Statement, 'bind'>,
   shape: ParamShape,
@@ -203,7 +203,7 @@ function wrongCount(shape: ParamShape, given: number): QuorliteError {
   );
 }
 
-/** Takes names one by one and sees that each parameter gets exactly one value. */
+/** Checks that each named parameter gets exactly one value. */
 class NamedBinding {
   readonly #shape: ParamShape;
   readonly #bound: Uint8Array;
@@ -311,5 +311,5 @@ function bindRef(statement: Statement, index: number, ref: Ref, refs: RefReader 
   else statement.bind(index, value);
 }
 
-/** Bound values above this many bytes are let go after the run: cached statements would keep them. */
+/** Larger bindings are cleared after the run, because a cached statement would retain them. */
 export const RETAINED_BYTES = 4096;

@@ -1,6 +1,7 @@
 /**
- * Whether a statement that broke a constraint may have left rows that SQLite has not counted. `FAIL` keeps what was written before,
- * and the rows of a trigger's statement are counted only when that ends well.
+ * Detects whether a statement that violated a constraint may have left rows that SQLite has not
+ * counted. `FAIL` retains earlier writes, and a trigger's rows are counted only when its statement
+ * succeeds.
  */
 
 import { SqlError } from '../../../wasm/engine.ts';
@@ -8,26 +9,27 @@ import type { CommandContext } from './context.ts';
 
 const FAIL = /\bFAIL\b/i;
 
-/** See the file's comment. The answer depends on the statement and the schema alone. */
+/** The result depends only on the statement and the schema. */
 export class PartialFailures {
-  /** The context's `schema` for which the others hold. */
+  /** The schema version for which the two flags are valid. */
   #schema = -1;
   #hasTrigger = false;
   #hasFail = false;
 
-  /** Of the `execute` that has just failed. */
+  /** Checks the `execute` that has just failed. */
   mayHaveLeftRows(context: CommandContext): boolean {
     try {
-      if (context.schema !== this.#schema) this.#look(context);
+      if (context.schema !== this.#schema) this.#scanSchema(context);
     } catch (error) {
-      // A definition may be longer than values may be by now. Undoing is always right, and also replaces a crashed instance.
+      // A definition may exceed the current `valueBytes`. Undoing is always safe, and also replaces
+      // a crashed instance.
       if (error instanceof SqlError) return true;
       throw error;
     }
     return this.#hasTrigger && (this.#hasFail || FAIL.test(context.lastSql));
   }
 
-  #look({ writer, schema }: CommandContext): void {
+  #scanSchema({ writer, schema }: CommandContext): void {
     const statement = writer.prepare('SELECT type, sql FROM sqlite_schema')!;
     this.#hasTrigger = false;
     this.#hasFail = false;

@@ -1,23 +1,21 @@
-/** Undoes a failed command of several statements, or a part of one, and refuses broken deferred foreign keys. */
+/** Savepoints for commands of several statements, and the check of deferred foreign keys. */
 import type { Writer } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Capture } from '../capture/capture.ts';
 import type { Sliced } from '../pace.ts';
 import { isCrash, isLimit } from './errors.ts';
 
-/** What a savepoint needs of the command that it belongs to. */
+/** The fields of `CommandContext` that savepoints use. */
 export interface Undoable {
   readonly writer: Writer;
   readonly capture: Capture | undefined;
-  /** Grows when the schema may be another one. */
   schema: number;
-  /** Set when a failed command has undone itself by its savepoint. */
   undone: boolean;
 }
 
 /**
- * Runs `run` inside a savepoint. When it throws, everything since is undone, provided that the transaction is still
- * open; then `context.undone` says so. What a limit or a crash leaves behind is left to the caller, who starts over.
+ * Runs `run` in a savepoint. If it throws and the transaction is still open, rolls back to the
+ * savepoint and sets `context.undone`. After a limit or a crash, the caller must start over.
  */
 export function* slicedSavepoint<T>(
   context: Undoable,
@@ -51,7 +49,7 @@ function undo(context: Undoable, name: string, error: unknown): void {
   context.schema++;
 }
 
-/** A deferred foreign key that is broken now would make the COMMIT fail, for everybody in the entry. */
+/** A pending deferred violation would fail the COMMIT for every command in the entry. */
 export function refuseDanglingKeys(context: Undoable): void {
   if (context.writer.deferredForeignKeysPending()) throw danglingKeysError();
 }

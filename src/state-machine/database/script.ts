@@ -1,4 +1,4 @@
-/** Running SQL text of several statements, each compiled when the one before has run. */
+/** Runs a script. Each statement is compiled after the previous one has run. */
 import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -11,13 +11,13 @@ import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 
-/** What one statement of a script did, null when only blanks were left, and where the next one begins. */
+/** The result of one statement (null if only white space was left), and the offset of the next. */
 export interface ScriptStep {
   readonly result: StatementResult | null;
   readonly next: number;
 }
 
-/** A statement of so many characters is compiled and run in two slices. */
+/** A statement of this length is compiled and run in two slices. */
 const LONG = 16_384;
 
 /** Compiles and runs the statement of `sql` at `from`. Scripts take no parameters. */
@@ -50,7 +50,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
   }
 }
 
-/** Runs what answers a PRAGMA in its place; null when there is no such thing. */
+/** Runs the substitute for an emulated PRAGMA. Returns null for any other statement. */
 function runAnswer(context: CommandContext, sql: string, from: number): StatementResult | null {
   const pragma = pragmaAt(sql, from);
   const answer = pragma === null ? null : context.obey(pragma);
@@ -88,12 +88,14 @@ export function planStatement({ keys }: CommandContext, rebuilt: string | undefi
   keys.keepsChildren = rebuilt !== undefined && keys.enforcesDropOf(rebuilt);
 }
 
-/** Runs every statement of `sql`; the first error ends it, telling the statement's position. */
+/**
+ * Runs every statement of `sql`. The first error stops it, and carries the statement's position.
+ */
 export function* runScript(context: CommandContext, sql: string): Sliced<StatementResult[]> {
   const results: StatementResult[] = [];
   const rebuilds = yield* rebuildsIn(context, sql);
   for (let from = 0; from < sql.length; ) {
-    // Below feature level 2 semicolons and comments count towards the length of the statement behind them.
+    // Below feature level 2, leading semicolons and comments count towards a statement's length.
     if (context.level > 1) from = yield* beginOfNext(context, sql, from);
     if (from === sql.length) break;
     try {

@@ -1,6 +1,6 @@
 /**
- * Which tables a guard has to watch for a read. SQLite's authorizer misses a table whose only columns in use are those of USING or
- * NATURAL, which the compiled program opens all the same, and the tables whose rows a virtual table shows.
+ * Finds all tables that a read depends on, for guards. SQLite's authorizer misses two kinds: tables
+ * that are used only through USING or NATURAL, and the content tables of virtual tables.
  */
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
@@ -11,12 +11,15 @@ const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
 const HIDING_JOIN = /using|natural/i;
 
-/** Answers under one schema. Names are lower case; nothing here counts towards the limits of a command. */
+/**
+ * Valid for one schema version. Names are lower case. Its queries do not count towards a command's
+ * limits.
+ */
 export class TableSources {
   readonly #inspector: Inspector;
   /** Tables by their root pages and those of their indexes. */
   readonly #byPage = new Map<SqlValue, string>();
-  /** Names of virtual tables as they are written, and how they were created. */
+  /** Each virtual table's name in its original case, and its CREATE statement. */
   readonly #virtual = new Map<string, readonly [written: string, sql: string]>();
   readonly #known = new WeakMap<readonly string[], string[]>();
   #viewsMayHide = false;
@@ -34,7 +37,7 @@ export class TableSources {
     });
   }
 
-  /** All tables behind `sql`, of which the authorizer has `named` some. */
+  /** All tables that `sql` reads. `named` are those that the authorizer reported. */
   of(sql: string, named: readonly string[]): string[] {
     let found = this.#known.get(named);
     if (found === undefined) this.#known.set(named, (found = this.#find(sql, named)));
@@ -44,7 +47,7 @@ export class TableSources {
   #find(sql: string, named: readonly string[]): string[] {
     const tables = new Set(named);
     if (this.#viewsMayHide || HIDING_JOIN.test(sql)) this.#addOpened(sql, tables);
-    // The loop comes to what it adds.
+    // The iteration also visits the tables that it adds.
     for (const name of tables) {
       const owner = ownerOfShadow(name);
       if (this.#virtual.has(owner)) tables.add(owner);
@@ -66,7 +69,10 @@ export class TableSources {
     }
   }
 
-  /** Root pages, and addresses of virtual tables. None where the text cannot be compiled, as the EXPLAIN of some PRAGMAs. */
+  /**
+   * The root pages and virtual table addresses that `sql` opens. Empty if its EXPLAIN does not
+   * compile, as for some PRAGMAs.
+   */
   #opened(sql: string): SqlValue[] {
     const opened: SqlValue[] = [];
     try {
@@ -82,7 +88,7 @@ export class TableSources {
   }
 }
 
-/** Whether an error says that a text is wrong or forbidden, rather than that the engine is in trouble. */
+/** Whether the SQL is invalid or forbidden, as opposed to a failure of the engine. */
 export function isRefusal(error: unknown): boolean {
   return error instanceof SqlError && (error.kind === 'sql' || error.kind === 'not-allowed');
 }

@@ -1,6 +1,6 @@
 /**
- * When each table changed last, which the `guard` of a transaction is compared with. Names are lower case, as SQLite
- * compares them.
+ * The log index of each table's last change, which transaction guards are compared with. Names are
+ * lower case.
  */
 import { VersionedMap } from '../../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -10,22 +10,21 @@ import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../stat
 
 /** Version of the encoding. */
 const TABLE_VERSION = 1;
-/** Under this name stands the last change of the schema, which counts for every table. No table can be called so. */
+/** Key of the last schema change, which counts as a change of every table. */
 const SCHEMA = '';
 
-/** The module of change marks. */
 export class TableMarks implements StateModule {
   readonly section = 'tables';
   readonly #map = new VersionedMap<string, LogIndex>();
-  /** What the changes of the last entry took the place of. */
+  /** Undo log of the current entry. */
   #before: (readonly [name: string, index: LogIndex | undefined])[] = [];
 
-  /** An entry begins. */
+  /** Begins an entry. */
   begin(): void {
     if (this.#before.length > 0) this.#before = [];
   }
 
-  /** Nothing of the entry stays. */
+  /** Undoes the marks of the current entry. */
   revert(): void {
     for (const [name, index] of this.#before) {
       if (index === undefined) this.#map.delete(name);
@@ -34,7 +33,7 @@ export class TableMarks implements StateModule {
     this.#before = [];
   }
 
-  /** Tables changed in the entry at `index`. Names come lower-case from the engine. */
+  /** `tables` are lower-case names. */
   changed(tables: readonly string[], index: LogIndex): void {
     for (let i = 0; i < tables.length; i++) {
       const name = tables[i]!;
@@ -45,7 +44,7 @@ export class TableMarks implements StateModule {
     }
   }
 
-  /** The schema or the statistics changed: every table counts as changed. */
+  /** Marks a change of the schema or the statistics. */
   schemaChanged(index: LogIndex): void {
     this.changed([SCHEMA], index);
   }
@@ -61,12 +60,10 @@ export class TableMarks implements StateModule {
     return Math.max(own, this.schemaChangedAt);
   }
 
-  /** Every table with its last change. */
   all(): [name: string, index: LogIndex][] {
     return [...this.#map.entries()];
   }
 
-  /** Tables whose last change is that of the entry at `index`. */
   changedIn(index: LogIndex): string[] {
     return this.all().flatMap(([name, changedAt]) => (changedAt === index ? [name] : []));
   }

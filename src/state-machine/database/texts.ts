@@ -1,6 +1,6 @@
 /**
- * How many statements are remembered with their parameters, columns and tables, and how long they may be for that.
- * Applying an entry compares the bytes of a text with theirs instead of decoding them.
+ * Cache of facts about SQL statements: parameters, columns and written tables. It is keyed by the
+ * encoded bytes, so that a repeated statement is not decoded.
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
@@ -11,13 +11,12 @@ import { type Maintenance, maintenanceOf } from '../sql-text.ts';
 import { type Effect, effectOf } from './effect.ts';
 import { type ParamShape, shapeOf } from './params.ts';
 
-/** Slots of the table; a text that falls on a taken slot takes it over. */
+/** A collision evicts the slot's previous statement. */
 const SLOTS = 1024;
-/** Longer texts are not kept. */
+/** Longer statements are not cached. */
 const TEXT_BYTES = 4096;
 const NONE: readonly string[] = [];
 
-/** One text, and what is known of it. */
 export class SqlText {
   readonly sql: string;
   readonly bytes: Uint8Array;
@@ -42,15 +41,11 @@ export class SqlText {
     this.hasVerticalTab = sql.includes('\v');
   }
 
-  /** How its parameters are bound; the text alone decides. */
   shape(statement: Statement): ParamShape {
     return (this.#shape ??= shapeOf(statement, this.sql));
   }
 
-  /**
-   * Columns of its rows, asked after its first step. `schema` counts changes of the schema: what is kept holds for one
-   * number.
-   */
+  /** The result columns, cached per `schema` version. Call it after the first step. */
   columns(statement: Statement, schema: number): readonly Column[] | undefined {
     if (this.#columnsAt !== schema) {
       this.#columnsAt = schema;
@@ -59,7 +54,10 @@ export class SqlText {
     return this.#columns;
   }
 
-  /** Tables that it writes to, triggers and foreign key actions included; asked before it runs. */
+  /**
+   * The written tables, including those of triggers and foreign key actions. Call it before the
+   * statement runs.
+   */
   written(statement: Statement, schema: number): readonly string[] {
     if (this.#writtenAt !== schema) {
       this.#writtenAt = schema;
@@ -69,7 +67,7 @@ export class SqlText {
   }
 }
 
-/** Tables that a statement writes to. Asked before it runs: afterwards it may compile no more. */
+/** Call it before the statement runs, because afterwards it may no longer compile. */
 export function writtenBy(statement: Statement): readonly string[] {
   return statement.readonly ? NONE : statement.tables().written;
 }
@@ -79,18 +77,20 @@ export function isSchemaChange(written: readonly string[]): boolean {
   return written.includes('sqlite_master') || written.includes('sqlite_schema');
 }
 
-/** Columns of a statement, undefined when it returns no rows. Read after the first step, they are never stale. */
+/**
+ * Undefined if the statement returns no rows. After the first step, the columns are never stale.
+ */
 export function columnsOf(statement: Statement): readonly Column[] | undefined {
   if (statement.columnCount === 0) return undefined;
   const types = statement.columnTypes();
   return statement.columnNames().map((name, i) => ({ name, decltype: types[i] ?? null }));
 }
 
-/** The texts seen lately, in a direct-mapped table. */
+/** A direct-mapped cache. */
 export class SqlTexts {
   readonly #slots = new Array<SqlText | null>(SLOTS).fill(null);
 
-  /** Reads a text where `input` stands. Throws `BAD_REQUEST` when it is not UTF-8 or ends too early. */
+  /** Reads a SQL string from `input`. Throws `BAD_REQUEST` if it is truncated or not UTF-8. */
   read(input: ByteReader): SqlText {
     const start = input.at;
     const length = input.uint();

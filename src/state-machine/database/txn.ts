@@ -1,6 +1,6 @@
 /**
- * When a transaction fails: its `guard`, its `expect` and its `$ref` to earlier results are checked here. Its
- * statements take effect together or not at all. Read from the operation's bytes while they run.
+ * The `txn` operation: statements that take effect together or not at all, with their `guard`,
+ * `expect` and `$ref`. Statements are decoded as they run.
  */
 import { SqlError } from '../../../wasm/engine.ts';
 import { assert } from '../../wire/assert.ts';
@@ -28,10 +28,10 @@ import type { RefReader } from './params.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import type { SqlText } from './texts.ts';
 
-/** Runs of one statement between two looks at the clock: one may take a microsecond. */
-const RUNS_PER_LOOK = 4;
+/** Runs of one statement between two clock checks. A run may take only a microsecond. */
+const RUNS_PER_CLOCK_CHECK = 4;
 
-/** Runs a `txn` operation; `input` stands behind its op code. */
+/** `context.input` is positioned after the op code. */
 export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
@@ -84,8 +84,8 @@ function* findRebuilds(
 }
 
 /**
- * Fails with `CONFLICT` when a guarded table changed after the index that the client has read at. A guard that could never
- * fail is a mistake: `BAD_REQUEST`.
+ * Throws `CONFLICT` if a guarded table changed after the index that the client read at, and
+ * `BAD_REQUEST` for a guard that could never fail.
  */
 function checkGuard(context: CommandContext, { index, tables }: Guard): void {
   if (index >= context.index) {
@@ -96,9 +96,9 @@ function checkGuard(context: CommandContext, { index, tables }: Guard): void {
     );
   }
   for (const table of tables) {
-    // First of all: a table that is gone was changed.
+    // Check the name first: a dropped table counts as changed.
     refuseChanged(context, table, index);
-    for (const read of tablesBehind(context, table)) refuseChanged(context, read, index);
+    for (const read of underlyingTables(context, table)) refuseChanged(context, read, index);
   }
 }
 
@@ -116,15 +116,15 @@ function refuseChanged(
   );
 }
 
-/** The tables that a table or view stands for. */
-function tablesBehind(context: CommandContext, table: string): readonly string[] {
+/** The tables that a table or view reads. */
+function underlyingTables(context: CommandContext, table: string): readonly string[] {
   const sql = selectAllOf(table);
   try {
     const named = context.writer.prepare(sql)?.tables().read ?? [];
     return context.level > 1 ? context.sources.of(sql, named) : named;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    // What may be read though not in a write, such as the function of a PRAGMA, has no marks of its own.
+    // Sources that only reads may use, such as PRAGMA functions, have no marks.
     if (error.kind === 'not-allowed') return [];
     if (error.kind !== 'sql') throw error;
     throw new QuorliteError('BAD_REQUEST', `guard.tables: ${publicError(error).message}`, {
@@ -134,7 +134,10 @@ function tablesBehind(context: CommandContext, table: string): readonly string[]
   }
 }
 
-/** The result of a statement; for one with many lists of parameters the work that leads to it, since slices have their price. */
+/**
+ * Returns the result directly, to avoid the cost of a generator, unless the statement has many
+ * parameter lists.
+ */
 function runStatement(
   context: CommandContext,
   text: SqlText,
@@ -186,7 +189,7 @@ function* runMany(
       rows ??= [];
       for (const row of last.rows) rows.push(row);
     }
-    if (left % RUNS_PER_LOOK === 0 && context.pace.due()) yield;
+    if (left % RUNS_PER_CLOCK_CHECK === 0 && context.pace.due()) yield;
   }
   const { columns } = last;
   return expected({ rowsAffected, lastInsertRowid, ...(columns && { columns, rows }) }, expect);
@@ -217,7 +220,6 @@ function below(name: string, wanted: number | undefined, found: number): string 
     : `expected ${name} of at least ${wanted}, got ${found}`;
 }
 
-/** The value that a reference names. */
 function resolve(
   context: CommandContext,
   results: readonly StatementResult[],

@@ -1,6 +1,6 @@
 /**
- * How much memory VACUUM needs, and when it is refused. It is the one command that runs outside of a transaction, alone
- * in its entry.
+ * Runs VACUUM. It is the only command that runs outside a transaction, and it is alone in its
+ * entry.
  */
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -9,21 +9,19 @@ import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import type { EntryTransaction } from './entry-transaction.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 
-/** Copies of the database that it holds in engine memory at once: the new one and the journal of the old one. */
+/** VACUUM holds two copies in engine memory: the new database and the journal of the old one. */
 const COPIES = 2;
 
-/** What it needs. */
 export interface VacuumJob {
   readonly transaction: EntryTransaction;
   readonly store: PageStore;
   readonly index: LogIndex;
-  /** Engine memory that it may take. */
+  /** Limit on engine memory. */
   readonly memoryBytes: number;
-  /** Runs it once under the limits of a first or of a canonical run. */
   readonly attempt: (canonical: boolean) => OperationResult;
 }
 
-/** Runs it to its outcome. Whether it may run is decided by the page count, not by memory running out. */
+/** The memory check uses the page count, so that every replica decides the same. */
 export function vacuum(job: VacuumJob): CommandOutcome {
   const { store, index, memoryBytes } = job;
   const bytes = store.pageCount * PAGE_SIZE * COPIES;
@@ -45,7 +43,7 @@ function attempts({ transaction, store, index, attempt }: VacuumJob): CommandOut
       if (isCrash(error)) {
         if (store.epoch === epoch) transaction.crashed(error);
         transaction.renewBare();
-        // Behind the commit point a crash looks like a failure; the store knows better.
+        // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (store.epoch !== epoch) return done(index);
       } else if (isLimit(error) && !canonical) {
         transaction.stats.canonicalRuns++;
