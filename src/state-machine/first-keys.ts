@@ -1,22 +1,24 @@
 /**
- * How a page of a list is found among keys that stand in no order, and from how many on that is done in steps. All of them are looked
- * at: to keep them sorted would cost each write more than the few lists save.
+ * Finds one result page among unordered keys, in slices. It scans all keys: keeping them sorted
+ * would cost each write more than the rare listings save.
  */
 import type { Steps } from '../wire/long-result.ts';
 
-/** So many keys are looked at in one step. */
 export const KEYS_PER_STEP = 4096;
 
-/** How the keys of a page begin, behind which one they stand, and how many there are at most. */
+/** The key prefix, the exclusive lower bound, and the maximum number of keys. */
 export type Page = readonly [prefix: string, after: string, most: number];
 
-/** The pairs of a page in the order of their keys; `seen` says what is shown of a value, undefined for nothing. */
+/**
+ * The pairs of a result page, in key order. `seen` maps a value to its visible form, or to
+ * undefined to omit it.
+ */
 export function* firstKeys<V, S>(
   pairs: Iterable<readonly [string, V]>,
   [prefix, after, most]: Page,
   seen: (value: V) => S | undefined,
 ): Steps<[string, S][]> {
-  // A key that is removed and written again between two steps comes twice.
+  // A key that is removed and written again between two steps is visited twice.
   let found = new Map<string, S>();
   const first = (): [string, S][] => [...found].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, most);
   let last: string | undefined;
@@ -33,7 +35,7 @@ export function* firstKeys<V, S>(
   return first();
 }
 
-/** What `finish` makes of the end of some steps. */
+/** Maps the result of `steps`. */
 export function* andThen<T, R>(steps: Steps<T>, finish: (found: T) => R): Steps<R> {
   return finish(yield* steps);
 }

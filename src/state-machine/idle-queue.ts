@@ -1,10 +1,11 @@
 /**
- * Which session has been idle longest, in replicated milliseconds: a binary heap whose recorded times may be too early.
- * An owner that uses something again tells nobody; the heap asks for the true time when the recorded one has come to
- * its top. So using costs nothing, and an entry moves once per lifetime.
+ * Orders sessions by their last use, in replicated milliseconds. It is a binary heap whose recorded
+ * times may be too early. Using a key costs nothing, because the heap fetches the true time only
+ * when the key reaches the top.
  *
- * A true time is never before the recorded one. Therefore the top, once corrected, is the true minimum, and what
- * expires does not depend on the heap's history: a replica restored from a checkpoint expires the same.
+ * A true time is never before the recorded one, so the corrected top is the true minimum. Expiry
+ * therefore does not depend on the heap's history, and a replica restored from a checkpoint expires
+ * the same keys.
  */
 
 interface Entry {
@@ -12,32 +13,30 @@ interface Entry {
   at: number;
 }
 
-/** Entries of things that are gone are swept when they are this many and more than half. */
+/** Entries of removed keys are swept when they reach this number and half of the heap. */
 const SWEEP_AT = 1024;
 
-/** Keys ordered by when they were last used. */
 export class IdleQueue {
   #heap: Entry[] = [];
   #gone = 0;
   readonly #lastUsed: (key: number) => number;
 
-  /** `lastUsed` gives the true time of a key, or `-Infinity` when it is gone. */
+  /** `lastUsed` returns the true time of a key, or `-Infinity` if it was removed. */
   constructor(lastUsed: (key: number) => number) {
     this.#lastUsed = lastUsed;
   }
 
-  /** Entries, those of gone keys included. */
+  /** Includes the entries of removed keys. */
   get size(): number {
     return this.#heap.length;
   }
 
-  /** Adds a key that was used `at`. */
   add(key: number, at: number): void {
     this.#heap.push({ key, at });
     this.#up(this.#heap.length - 1);
   }
 
-  /** Tells that a key is gone. */
+  /** Counts the removal of a key. */
   removed(): void {
     this.#gone++;
     if (this.#gone < SWEEP_AT || this.#gone * 2 < this.#heap.length) return;
@@ -49,12 +48,12 @@ export class IdleQueue {
       .sort((a, b) => (before(a, b) ? -1 : 1));
   }
 
-  /** When the longest idle key was last used; Infinity when there is none. */
+  /** The earliest time of last use, or Infinity if the queue is empty. */
   oldest(): number {
     return this.#settle()?.at ?? Infinity;
   }
 
-  /** Takes out the longest idle key if it was last used at `limit` or before; undefined when there is none. */
+  /** Removes and returns the longest idle key, if it was last used at or before `limit`. */
   takeIdle(limit: number): number | undefined {
     const top = this.#settle();
     if (top === undefined || top.at > limit) return undefined;

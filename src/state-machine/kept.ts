@@ -1,16 +1,15 @@
 /**
- * Which results are kept for retries (`keptResultBytes`, `keptBytes`), and what a retry gets when one was too big for
- * that.
+ * Sizes of results, and the limits on those retained for retries (`keptResultBytes`, `keptBytes`).
+ * Sizes depend only on content, so they are equal on every replica.
  */
 import { QuorliteError } from '../wire/error.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { ClusterSettings } from './settings.ts';
 
-/** What an outcome without rows counts. */
+/** Size of an outcome without rows. */
 const BASE_BYTES = 64;
 
-/** Bytes that a value counts towards result limits: by its content alone, equal on every replica. */
 export function valueBytes(value: SqlValue): number {
   switch (typeof value) {
     case 'string':
@@ -22,14 +21,13 @@ export function valueBytes(value: SqlValue): number {
   }
 }
 
-/** Bytes that a row counts towards result limits. */
 export function rowBytes(row: readonly SqlValue[]): number {
   let bytes = 0;
   for (let i = 0; i < row.length; i++) bytes += valueBytes(row[i]!);
   return bytes;
 }
 
-/** The same for the rows of a result with its columns, of which one without any row may have thousands. */
+/** Includes the columns, because even a result without rows may have thousands. */
 export function tableBytes({ columns, rows }: Partial<StatementResult>): number {
   let bytes = 0;
   if (columns)
@@ -38,7 +36,6 @@ export function tableBytes({ columns, rows }: Partial<StatementResult>): number 
   return bytes;
 }
 
-/** What `outcome` counts while it is kept; depends on its content alone. */
 export function outcomeBytes(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorBytes(outcome.error);
   const { result } = outcome;
@@ -71,11 +68,14 @@ function errorBytes(error: QuorliteError): number {
   return BASE_BYTES + error.message.length + (error.hint?.length ?? 0);
 }
 
-/** Counts the bytes of all kept results, so that they stay within `keptBytes`. */
+/** Tracks the total size of retained outcomes. */
 export class KeptBytes {
   total = 0;
 
-  /** What to keep of `outcome`: itself, or a note that it was applied but not kept. Counts what it returns. */
+  /**
+   * Returns and counts the outcome to retain: `outcome` itself, or a short substitute if it does
+   * not fit.
+   */
   keep(outcome: CommandOutcome, settings: ClusterSettings): CommandOutcome {
     let kept = outcome;
     let bytes = outcomeBytes(outcome);
@@ -90,18 +90,17 @@ export class KeptBytes {
     return kept;
   }
 
-  /** Counts an outcome that a checkpoint held. */
+  /** Counts an outcome from a checkpoint. */
   restored(outcome: CommandOutcome): void {
     this.total += outcomeBytes(outcome);
   }
 
-  /** An outcome is kept no longer. */
   drop(outcome: CommandOutcome): void {
     this.total -= outcomeBytes(outcome);
   }
 }
 
-/** Failed commands left nothing behind, so their stand-in says so; the code is what a retry needs most. */
+/** The substitute for an oversized outcome. An error retains its code and fields. */
 function notKept(outcome: CommandOutcome): CommandOutcome {
   const { index } = outcome;
   if (!outcome.ok) {

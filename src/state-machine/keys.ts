@@ -1,7 +1,7 @@
 /**
- * What a repeated `Idempotency-Key` gets: the first result, or a refusal when the request is another one; `settings.ts`
- * says how long keys are kept. Keys are scoped per token, and kept for `keyMs` of replicated time with a hash of the
- * body. Only keys that a client sent are here; everything else is protected by its session.
+ * Idempotency keys. A repeated `Idempotency-Key` returns the first outcome, or an error if the
+ * request differs. Keys are scoped per token, and retained with a hash of the body for `keyMs` of
+ * replicated time. Writes without a key are deduplicated by their session.
  */
 import { VersionedMap } from '../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
@@ -12,33 +12,31 @@ import type { KeptBytes } from './kept.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
 
-/** Version of the encoding. */
 const KEY_VERSION = 1;
 
-/** A key that was seen. Never changed once settled, so checkpoints may share it. */
+/** Immutable once settled, so checkpoints may share it. */
 export interface KeyRecord {
   readonly scope: string;
   readonly key: string;
   readonly hash: Uint8Array;
-  /** When it came, replicated milliseconds. */
+  /** Time of first use, in replicated milliseconds. */
   readonly at: number;
-  /** What became of the command, or its ordinal while its entry is applied. */
+  /** The command's outcome, or its ordinal while its entry is being applied. */
   outcome: CommandOutcome | number;
 }
 
-/** The module of idempotency keys. */
 export class Keys implements StateModule {
   readonly section = 'keys';
   readonly #map = new VersionedMap<string, KeyRecord>();
-  readonly #kept: KeptBytes;
+  readonly #retained: KeptBytes;
   readonly #settings: { readonly current: ClusterSettings };
   readonly #perScope = new Map<string, number>();
-  /** Records in the order of their time; `#first` is the oldest that is left. */
+  /** Records from oldest to newest. Those before `#first` have expired. */
   #order: KeyRecord[] = [];
   #first = 0;
 
   constructor(kept: KeptBytes, settings: { readonly current: ClusterSettings }) {
-    this.#kept = kept;
+    this.#retained = kept;
     this.#settings = settings;
   }
 
@@ -47,8 +45,8 @@ export class Keys implements StateModule {
   }
 
   /**
-   * The record of a key that was seen before, or undefined when it is new. Throws `IDEMPOTENCY_MISMATCH` when it came
-   * with another body, `OVERLOADED` when it is new and there is no room.
+   * Returns undefined for a new key. Throws `IDEMPOTENCY_MISMATCH` if the key was used with another
+   * body, and `OVERLOADED` if a new key exceeds a limit.
    */
   find({ scope, key, hash }: IdempotencyKey): KeyRecord | undefined {
     const record = this.#map.get(mapKey(scope, key));
@@ -72,7 +70,7 @@ export class Keys implements StateModule {
     return undefined;
   }
 
-  /** Records a new key for command `ordinal` of the open entry. */
+  /** Records a new key for command `ordinal` of the current entry. */
   add({ scope, key, hash }: IdempotencyKey, now: number, ordinal: number): KeyRecord {
     const record: KeyRecord = { scope, key, hash: hash.slice(), at: now, outcome: ordinal };
     this.#insert(record);
@@ -85,12 +83,11 @@ export class Keys implements StateModule {
     this.#perScope.set(record.scope, (this.#perScope.get(record.scope) ?? 0) + 1);
   }
 
-  /** Keeps what became of the command. */
+  /** Retains the command's outcome. */
   settle(record: KeyRecord, outcome: CommandOutcome): void {
-    record.outcome = this.#kept.keep(outcome, this.#settings.current);
+    record.outcome = this.#retained.keep(outcome, this.#settings.current);
   }
 
-  /** Forgets every key older than `keyMs`. */
   expire(now: number): void {
     const limit = now - this.#settings.current.keyMs;
     for (;;) {
@@ -111,10 +108,9 @@ export class Keys implements StateModule {
     const left = this.#perScope.get(scope)! - 1;
     if (left === 0) this.#perScope.delete(scope);
     else this.#perScope.set(scope, left);
-    if (typeof outcome === 'object') this.#kept.drop(outcome);
+    if (typeof outcome === 'object') this.#retained.drop(outcome);
   }
 
-  /** When the next key expires. */
   nextExpiry(): number {
     const oldest = this.#order[this.#first];
     return oldest === undefined ? Infinity : oldest.at + this.#settings.current.keyMs;
@@ -125,7 +121,7 @@ export class Keys implements StateModule {
     records.sort((a, b) => a.at - b.at);
     for (const record of records) {
       this.#insert(record);
-      if (typeof record.outcome === 'object') this.#kept.restored(record.outcome);
+      if (typeof record.outcome === 'object') this.#retained.restored(record.outcome);
     }
   }
 
@@ -156,7 +152,7 @@ export class Keys implements StateModule {
   }
 }
 
-/** The length in front keeps ('a', 'b:c') and ('a:b', 'c') apart. */
+/** The length prefix makes the concatenation unambiguous. */
 function mapKey(scope: string, key: string): string {
   return `${scope.length}:${scope}${key}`;
 }

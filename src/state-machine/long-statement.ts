@@ -2,7 +2,10 @@
 import { QuorliteError } from '../wire/error.ts';
 import { isLongerThan } from './sql-text.ts';
 
-/** Throws `SQL_ERROR` when the statement at `from` has more than `sqlBytes` characters. */
+/**
+ * Throws the error that SQLite would for a statement of more than `sqlBytes` characters, without
+ * SQLite having to parse it.
+ */
 export function refuseLongStatement(
   sql: string,
   from: number,

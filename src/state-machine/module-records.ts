@@ -1,8 +1,7 @@
 /**
- * When records of modules, such as counters and locks, expire, and how many go in one log entry. They are the
- * state of a module, by their keys. What an entry changes is staged until the whole entry has taken effect, as SQL's
- * changes are, so that readers see whole entries only, and a command that fails leaves nothing. Records may end at a
- * moment of replicated time, which is the same one on all replicas.
+ * The record store of a module, such as counters or locks. An entry's changes are staged until the
+ * whole entry commits, so readers see only whole entries and a failed command leaves nothing.
+ * Records can expire at a replicated time, which is the same on all replicas.
  */
 import { VersionedMap } from '../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
@@ -15,71 +14,76 @@ import type { ClusterSettings } from './settings.ts';
 import { Staged } from './staged.ts';
 import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from './state-module.ts';
 
-/** Most records that go because their time is over, and most that go for want of room, in one entry: the next ones go on. */
-const MOST_GONE = 1000;
+/**
+ * Limit on expirations, and separately on evictions, in one entry. Later entries continue the work.
+ */
+const REMOVALS_PER_ENTRY = 1000;
 
-/** How the records of a module are kept. */
+/** The encoding, expiry and eviction of a module's records. */
 export interface RecordShape<V> {
   /** Name of the section in checkpoints, unique and stable. */
   readonly section: string;
   write(out: ByteWriter, value: V): void;
-  /** The opposite of `write`. Throws `CORRUPT` for a version that it does not know. */
+  /** Throws `CORRUPT` for an unknown version. */
   read(input: ByteReader): V;
-  /** When the record ends, replicated milliseconds; `Infinity` for never. */
+  /** Expiry in replicated milliseconds; `Infinity` for never. */
   endsAt(value: V): number;
-  /** What takes the place of a record that has ended by `now`; absent: nothing does. Lists give no `key`. */
+  /** The record that replaces one that has expired by `now`, if any. Listings pass no `key`. */
   readonly successor?: ((value: V, now: number, key?: string) => V | undefined) | undefined;
-  /** Of records that grow, and keep theirs up themselves; their order is told no bytes. Absent: that of what `write` writes. */
+  /**
+   * For growing records that maintain their own checksum; their `order` gets a size of 0. Default:
+   * the checksum of the encoding.
+   */
   readonly checksum?: ((value: V) => number) | undefined;
-  /** What metrics say of so many records; absent: their number. */
+  /** Metrics for this many records. Default: their count. */
   readonly stats?: ((records: number) => { readonly [name: string]: number }) | undefined;
-  /** Made with the records of a module that bounds them. */
+  /** Creates the eviction order, for a module that limits its records. */
   readonly order?: (() => RecordOrder<V>) | undefined;
 }
 
-/** Which records go first when there are too many. It is told of those that entries have left, and decides alike on all replicas. */
+/**
+ * An eviction order. It is notified of committed changes, and must decide identically on all
+ * replicas.
+ */
 export interface RecordOrder<V> {
-  /** `bytes` is what the record takes in a checkpoint. */
+  /** `bytes` is the record's size in a checkpoint. */
   added(key: string, value: V, bytes: number): void;
   removed(key: string, value: V, bytes: number): void;
   /** Records of a checkpoint are added in ascending order of this. */
   rank(value: V): number;
-  /** The next record that has to go; undefined when all may stay. */
+  /** The next record to evict; undefined while the limits are met. */
   surplus(settings: ClusterSettings): string | undefined;
-  /** It goes; what is returned takes its place, below a key of its own. */
+  /** Called on eviction. May return a replacement record with its own key. */
   evicted(key: string): readonly [key: string, value: V] | undefined;
-  /** What metrics say, by their names. */
   stats(): { readonly [name: string]: number };
 }
 
-/** A record as it is held. */
-interface Held<V> {
+interface StoredRecord<V> {
   readonly value: V;
   readonly bytes: number;
   readonly checksum: number;
-  /** Where it waits for its end; null when it has none. */
+  /** Its handle in the expiry heap; null if it never expires. */
   readonly end: Place<string> | null;
 }
 
-/** See the file's comment. */
 export class ModuleRecords<V> implements ModuleState {
   readonly section: string;
-  /** Sum of the checksums of all records: equal on replicas whose records are. */
+  /** Sum of the checksums of all records, for comparing replicas. */
   digest = 0;
   readonly #shape: RecordShape<V>;
   #order: RecordOrder<V> | undefined;
-  #map = new VersionedMap<string, Held<V>>();
-  #ends = new DueHeap<string>();
-  /** Records whose time was over when the entry began, with what takes their place; null: nothing. */
-  readonly #over = new Map<string, V | null>();
-  /** How many of them nothing takes the place of. */
-  #gone = 0;
+  #map = new VersionedMap<string, StoredRecord<V>>();
+  #expiries = new DueHeap<string>();
+  /** Records that had expired when the entry began, each with its successor or null. */
+  readonly #expired = new Map<string, V | null>();
+  /** Number of those without a successor. */
+  #expiredCount = 0;
   #now = 0;
   readonly #staged = new Staged<V>();
   readonly #scratch = new ByteWriter();
-  /** Nothing was ever here: no checkpoint needs to know of the module. */
+  /** True if there has never been a record, so that checkpoints omit the section. */
   #isBare = true;
-  /** Grows with every entry that changes records. */
+  /** Incremented by every entry that changes records. */
   #changes = 0;
 
   constructor(shape: RecordShape<V>) {
@@ -88,12 +92,12 @@ export class ModuleRecords<V> implements ModuleState {
     this.#order = shape.order?.();
   }
 
-  // What commands see.
+  // The view of commands.
 
-  /** Records, with what the commands before have done. */
+  /** Includes the changes of earlier commands in this entry. */
   get size(): number {
     const growth = this.#staged.growth((key) => this.committed(key, this.#now) !== undefined);
-    return this.#map.size - this.#gone + growth;
+    return this.#map.size - this.#expiredCount + growth;
   }
 
   get(key: string): V | undefined {
@@ -102,74 +106,81 @@ export class ModuleRecords<V> implements ModuleState {
     return this.committed(key, this.#now);
   }
 
-  /** Sets a record, or deletes it: null. */
+  /** Null deletes the record. */
   set(key: string, value: V | null): void {
     this.#staged.set(key, value);
   }
 
-  // What becomes of them.
+  // The lifecycle of an entry.
 
-  /** An entry begins at this moment of replicated time: what is over is gone for it. */
+  /** Begins an entry at replicated time `now`. It does not see expired records. */
   begin(now: number): void {
     this.#now = now;
-    while (this.#over.size < MOST_GONE) {
-      const place = this.#ends.first;
+    while (this.#expired.size < REMOVALS_PER_ENTRY) {
+      const place = this.#expiries.first;
       if (place === undefined || place.at > now) return;
-      this.#ends.remove(place);
+      this.#expiries.remove(place);
       const next = this.committed(place.key, now) ?? null;
-      this.#over.set(place.key, next);
-      if (next === null) this.#gone++;
+      this.#expired.set(place.key, next);
+      if (next === null) this.#expiredCount++;
     }
   }
 
-  /** The commands of the entry run (again): none has done anything. */
+  /** Discards the staged changes before the entry's commands run or rerun. */
   restart(): void {
     this.#staged.clear();
   }
 
-  /** A command ended; what it did stays only if it succeeded. */
+  /** Ends a command. Its changes stay only if it succeeded. */
   settle(ok: boolean): void {
     this.#staged.settle(ok);
   }
 
-  /** The entry has taken effect: readers see it from now on. */
+  /** Makes the entry's changes visible to readers. */
   commit(settings: ClusterSettings): void {
     this.#staged.settle(false);
     const written = this.#staged.length;
-    if (this.#over.size + written > 0) this.#putAll();
-    this.#gone = 0;
-    if (this.#order !== undefined) this.#makeRoom(this.#order, settings, written);
+    if (this.#expired.size + written > 0) this.#putAll();
+    this.#expiredCount = 0;
+    if (this.#order !== undefined) this.#evict(this.#order, settings, written);
   }
 
-  /** Sets a record for an entry that nothing can undo any more, just before `commit`. */
+  /**
+   * Sets a record without staging. Call it just before `commit`, when the entry can no longer be
+   * undone.
+   */
   put(key: string, value: V | null): void {
     this.#changes++;
-    this.#over.delete(key);
+    this.#expired.delete(key);
     this.#put(key, value);
   }
 
-  /** Takes the records of `other` in the place of all, just before `commit`. Marks of earlier cuts mean nothing afterwards. */
+  /**
+   * Replaces all records with those of `other`, just before `commit`. Invalidates the marks of
+   * earlier cuts.
+   */
   takeOver(other: ModuleRecords<V>): void {
     this.#map = other.#map;
-    this.#ends = other.#ends;
+    this.#expiries = other.#expiries;
     this.#order = other.#order;
     this.digest = other.digest;
     this.#isBare = other.#isBare;
-    this.#over.clear();
+    this.#expired.clear();
     this.#changes++;
   }
 
   #putAll(): void {
     this.#changes++;
-    for (const [key, value] of this.#over) this.#put(key, value);
-    if (this.#over.size > 0) this.#over.clear();
+    for (const [key, value] of this.#expired) this.#put(key, value);
+    if (this.#expired.size > 0) this.#expired.clear();
     this.#staged.tell((key, value) => this.#put(key, value));
     this.#staged.clear();
   }
 
-  #makeRoom(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {
-    // As many more as were written, or large entries would bring more than may go.
-    for (let count = 0; count < MOST_GONE + written; count++) {
+  #evict(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {
+    // The limit grows with the writes, or large entries would add records faster than they are
+    // evicted.
+    for (let count = 0; count < REMOVALS_PER_ENTRY + written; count++) {
       const key = order.surplus(settings);
       if (key === undefined) return;
       const left = order.evicted(key);
@@ -182,7 +193,7 @@ export class ModuleRecords<V> implements ModuleState {
     const old = this.#map.get(key);
     if (old !== undefined) {
       this.digest = (this.digest - old.checksum) >>> 0;
-      if (old.end !== null) this.#ends.remove(old.end);
+      if (old.end !== null) this.#expiries.remove(old.end);
       this.#order?.removed(key, old.value, old.bytes);
     }
     if (value === null) this.#map.delete(key);
@@ -201,21 +212,21 @@ export class ModuleRecords<V> implements ModuleState {
     }
     const bytes = out.length;
     const endsAt = this.#shape.endsAt(value);
-    const end = endsAt === Infinity ? null : this.#ends.add(key, endsAt);
+    const end = endsAt === Infinity ? null : this.#expiries.add(key, endsAt);
     this.#map.set(key, { value, bytes, checksum, end });
     this.digest = (this.digest + checksum) >>> 0;
     this.#order?.added(key, value, bytes);
   }
 
-  /** When the next record ends; long ago when there are more than one entry could do away with. */
+  /** The time of the next expiry, or 0 while evictions are outstanding. */
   nextExpiry(settings: ClusterSettings): number {
     if (this.#order?.surplus(settings) !== undefined) return 0;
-    return this.#ends.first?.at ?? Infinity;
+    return this.#expiries.first?.at ?? Infinity;
   }
 
-  // What readers see.
+  // The view of readers.
 
-  /** The record as entries have left it; when it has ended by `now`, what takes its place. */
+  /** The committed record, or its successor if it has expired by `now`. */
   committed(key: string, now: number): V | undefined {
     const held = this.#map.get(key);
     return held && this.#valueAt(held.value, now, key);
@@ -229,7 +240,7 @@ export class ModuleRecords<V> implements ModuleState {
     return this.#map.size === 0;
   }
 
-  /** All that entries have left, ended or not, in no order. */
+  /** All committed records, including expired ones, in no particular order. */
   *all(): Generator<[string, V]> {
     for (const [key, { value }] of this.#map.entries()) yield [key, value];
   }
@@ -238,32 +249,37 @@ export class ModuleRecords<V> implements ModuleState {
     return this.#map.size;
   }
 
-  /** Up to `most` records that readers see, in the order of their keys: those that begin with `prefix` and stand behind `after`. */
+  /**
+   * Up to `most` visible records in key order, whose keys begin with `prefix` and sort after
+   * `after`.
+   */
   list(prefix: string, after: string, most: number, now: number): [string, V][] {
     return atOnce(this.scan([prefix, after, most], now));
   }
 
-  /** The same in steps, between which entries may be applied. */
+  /** Like `list`, in slices between which entries may be applied. */
   scan(page: Page, now: number): Steps<[string, V][]> {
     return firstKeys(this.#map.entries(), page, ({ value }) => this.#valueAt(value, now));
   }
 
-  /** Tells whether the record below `key`, or any where none is named, has changed since it was asked last. */
+  /**
+   * Returns a function that reports whether the record at `key`, or any record without one, has
+   * changed since its last call.
+   */
   watch(key: string | undefined): () => boolean {
-    const look = (): unknown => (key === undefined ? this.#changes : this.#map.get(key));
+    const current = (): unknown => (key === undefined ? this.#changes : this.#map.get(key));
     let changes = this.#changes;
-    let seen = look();
+    let seen = current();
     return () => {
-      // Mostly nothing of the module has.
+      // Usually nothing in the module has changed.
       if (this.#changes === changes) return false;
       changes = this.#changes;
       const before = seen;
-      seen = look();
+      seen = current();
       return seen !== before;
     };
   }
 
-  /** What metrics say, by their names. */
   stats(): { readonly [name: string]: number } {
     const { committedSize } = this;
     if (this.#order !== undefined) return this.#order.stats();
@@ -288,7 +304,7 @@ export class ModuleRecords<V> implements ModuleState {
     const out = new ByteWriter();
     const encode = (
       key: string,
-      held: Held<V> | undefined,
+      held: StoredRecord<V> | undefined,
     ): readonly [Uint8Array, Uint8Array | null] => {
       out.text(key);
       const name = out.take();

@@ -1,4 +1,4 @@
-/** What a module with operations in the log is made of: the shape of its records, and what each operation does. */
+/** The interface of a feature module (`src/modules`): its records and its log operations. */
 import type { ByteReader } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import type { Steps } from '../wire/long-result.ts';
@@ -9,58 +9,62 @@ import type { ModuleRecords, RecordShape } from './module-records.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { ModuleState } from './state-module.ts';
 
-/** When and how an operation of a module runs. */
+/** The context of a module operation. */
 export interface Moment {
-  /** Of the entry; for reads, of the last one that is applied. */
+  /** The entry's index; for reads, that of the last applied entry. */
   readonly index: LogIndex;
   /** Replicated milliseconds. */
   readonly elapsed: number;
-  /** What the leader's calendar said at `elapsed`, milliseconds since 1970. */
+  /** The leader's wall clock at `elapsed`, in milliseconds since 1970. */
   readonly wall?: number;
   readonly settings: ClusterSettings;
-  /** It is a part of a transaction: what it cannot do is an error, so that the other parts do not happen either. */
+  /**
+   * Set inside a transaction. An operation that cannot take effect must then throw, so that the
+   * whole transaction fails.
+   */
   readonly strict: boolean;
 }
 
-/** What an operation answers. */
 export interface ModuleAnswer extends StatementResult {
   /**
-   * Of a read that has nothing to tell yet: it may wait for so many milliseconds, during which it runs again whenever records of
-   * the module have changed.
+   * For a read without a result yet: how long it may wait. It runs again whenever the module's
+   * records change.
    */
   readonly waitMs?: number | undefined;
-  /** The only record whose change it waits for; absent: any. */
+  /** The key of the record to wait for. Default: any record. */
   readonly waitsFor?: string | undefined;
-  /** Whether such a change is worth another run; absent: any is. */
+  /** Whether a change warrants another run. Default: always. */
   readonly isOver?: (() => boolean) | undefined;
-  /** Of a long list: the steps that lead to its real answer. */
+  /** For a long listing: the slices that produce the actual result. */
   readonly scan?: Steps<StatementResult>;
 }
 
 /**
- * An operation, given its arguments: it throws `BAD_REQUEST` for those that make no sense. What it returns runs it, and must
- * come to the same result on every replica.
+ * Validates an operation's arguments, throwing `BAD_REQUEST`, and returns the function that runs
+ * it. That function must give the same result on every replica.
  */
 export type Operate<V> = (
   args: readonly BoundValue[],
 ) => (records: Pick<ModuleRecords<V>, 'get' | 'set' | 'size' | 'list'>, at: Moment) => ModuleAnswer;
 
-/** A module whose operations stand in the log (`src/modules`). */
+/** A module whose state is a `ModuleRecords`. */
 export interface ActingModule<V> extends RecordShape<V> {
-  /** Its records hold secrets: observers do not get them, so they count in no hash, and its operations stand in no transaction. */
+  /**
+   * The records hold secrets. Observers do not receive them, the state hash omits them, and
+   * transactions cannot call the module.
+   */
   readonly isSecret?: boolean | undefined;
-  /** By their names. */
   readonly operations: { readonly [name: string]: Operate<V> };
 }
 
-/** A module that holds so much that records, which are objects in a map, would be too slow. */
+/** A module with its own store, because a map of objects would be too slow for its volume. */
 export interface StoreModule<S extends ModuleState> {
   readonly section: string;
   readonly isSecret?: false;
   open(): S;
-  /** Reads what stands behind the code of an operation; undefined leaves that to `readParams`. */
+  /** Decodes the arguments after the op code. Returns undefined to use `readParams`. */
   readArguments(input: ByteReader, operation: ModuleOperation): BoundValue[] | undefined;
-  /** By their names; like `Operate`. */
+  /** Like `Operate`, over the module's store. */
   readonly operations: {
     readonly [name: string]: (
       args: readonly BoundValue[],
@@ -68,5 +72,4 @@ export interface StoreModule<S extends ModuleState> {
   };
 }
 
-/** A module of either kind, whatever it holds. */
 export type AnyModule = ActingModule<unknown> | StoreModule<ModuleState>;

@@ -1,7 +1,7 @@
 /**
- * Finds the module that runs an operation, and refuses what none has or the cluster is too old for. A module's records
- * are made when an operation or a checkpoint needs them, so that clusters that do not use it have neither its state nor
- * its section.
+ * Dispatches log operations and reads to the feature modules. A module's records are created on
+ * first use, so a cluster that never uses a module has neither its state nor its checkpoint
+ * section.
  */
 
 import { cache } from '../modules/cache/state.ts';
@@ -50,7 +50,7 @@ export { enforceReadScope } from './scope/enforce.ts';
 const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
   isSecret ? [] : section,
 );
-/** Sections of the state that observers have. What else there is, sessions, keys and secrets, is other people's. */
+/** The sections that observers receive. Sessions, idempotency keys and secrets are withheld. */
 export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...ACTING_SECTIONS];
 
 /** Modules by the names of their operations. */
@@ -62,17 +62,22 @@ const OWNERS = new Map(
 
 type Records = Parameters<ReturnType<Operate<unknown>>>[0];
 
-/** An operation whose arguments make sense, and whose it is. */
-interface Asked {
+/** An operation with validated arguments, and its module. */
+interface ResolvedOperation {
   readonly module: AnyModule;
   readonly run: (state: ModuleState | Records, at: Moment) => ModuleAnswer;
 }
 
 /**
- * Finds an operation by its code or its name; `given` is its arguments, or their bytes. Throws `BAD_REQUEST` when there is none or its arguments make no sense,
- * `NOT_SUPPORTED` below the feature level that it needs.
+ * Resolves an operation by code or name. `given` is its arguments or their encoding. Throws
+ * `BAD_REQUEST` for an unknown operation or invalid arguments, and `NOT_SUPPORTED` if it needs a
+ * higher feature level.
  */
-function asked(called: number | string, given: unknown, level: number): Asked {
+function resolveOperation(
+  called: number | string,
+  given: unknown,
+  level: number,
+): ResolvedOperation {
   const operation = moduleOperation(called);
   if (operation === undefined) throw malformed(`operation ${called}`);
   const { name, since } = operation;
@@ -87,37 +92,39 @@ function asked(called: number | string, given: unknown, level: number): Asked {
     given.finish();
   }
   if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
-  // Parts of a transaction are called by their names.
+  // Only transactions call operations by name.
   if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
-  return { module, run: module.operations[name]!(args as readonly BoundValue[]) as Asked['run'] };
+  return {
+    module,
+    run: module.operations[name]!(args as readonly BoundValue[]) as ResolvedOperation['run'],
+  };
 }
 
-/** Throws what would come of the operations of modules in `body`, where that is known before they run. */
+/** Validates the module operations in `body` without running them. */
 export function refuseCalls(body: Uint8Array, level: number): void {
   if (body[0] !== Op.txn) {
-    asked(body[0]!, new ByteReader(body, 1), level);
+    resolveOperation(body[0]!, new ByteReader(body, 1), level);
     return;
   }
   if (isImport(body[1]!) && level < 2)
     throw new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
   callsOf(body).forEach(({ call, sql, params }, position) => {
     try {
-      if (call) asked(sql, params, level);
+      if (call) resolveOperation(sql, params, level);
     } catch (error) {
       throw partError(error, sql, position);
     }
   });
 }
 
-/** The lock that a transaction needs is none of its statements. */
+/** The lock that a transaction requires has no statement position. */
 function partError(error: unknown, called: string, position: number): QuorliteError {
   return publicError(error, called === HOLD.name ? undefined : position);
 }
 
-/** See the file's comment. */
 export class Modules {
   readonly #settings: Pick<Settings, 'current' | 'level'>;
-  /** All modules of the state machine: those that get records join. */
+  /** The state machine's list of sections. A module is appended when its records are created. */
   readonly #all: StateModule[];
   readonly #records = new Map<string, ModuleState>();
   /** Absent until the change feed is turned on. */
@@ -126,13 +133,16 @@ export class Modules {
   #wall = 0;
   #seed = 0;
   #index: LogIndex = 0;
-  /** Imports and interactive transactions have no records, but their code is loaded with this. */
+  /**
+   * Imports, scopes and interactive transactions have no records, but commands reach them through
+   * this class.
+   */
   readonly runImport: typeof runImport = runImport;
   readonly enforceScope: typeof enforceScope = enforceScope;
   readonly runTranscript: typeof runTranscript = runTranscript;
-  /** The moment of what readers see. */
+  /** The replicated time of the state that readers see. */
   seen = 0;
-  /** What operations in transactions answered, by ordinal of the command and position. */
+  /** Results of operations in transactions, by command ordinal and position. */
   readonly #answers = new Map<number, readonly (StatementResult | undefined)[]>();
 
   constructor(settings: Pick<Settings, 'current' | 'level'>, all: StateModule[]) {
@@ -140,13 +150,13 @@ export class Modules {
     this.#all = all;
   }
 
-  /** Records of a section; undefined when no module has it. */
+  /** Undefined if no module owns the section. */
   section(name: string): StateModule | undefined {
     const module = ACTING_MODULES.find(({ section }) => section === name);
     return module && this.#recordsOf(module);
   }
 
-  /** Undefined while nobody has used the module. */
+  /** Undefined if the module has never been used. */
   recordsIfAny<V>(module: ActingModule<V>): ModuleRecords<V> | undefined {
     return this.#records.get(module.section) as ModuleRecords<V> | undefined;
   }
@@ -157,14 +167,14 @@ export class Modules {
   #recordsOf(module: AnyModule): ModuleState {
     const known = this.#records.get(module.section);
     if (known !== undefined) return known;
-    const made = 'open' in module ? module.open() : new ModuleRecords(module);
-    made.begin(this.#elapsed, this.#seed);
-    this.#records.set(module.section, made);
-    this.#all.push(made);
-    return made;
+    const created = 'open' in module ? module.open() : new ModuleRecords(module);
+    created.begin(this.#elapsed, this.#seed);
+    this.#records.set(module.section, created);
+    this.#all.push(created);
+    return created;
   }
 
-  /** Who notes changes for the feed, under the settings that are in force behind the entry `index`; undefined while it is off. */
+  /** The change capture for the entries after `index`; undefined while the feed is off. */
   capture(index: LogIndex): Capture | undefined {
     const { current } = this.#settings;
     if (current.changeMs > 0 || this.#feed !== undefined) {
@@ -173,14 +183,13 @@ export class Modules {
     return this.#feed?.capture;
   }
 
-  // The way of an entry.
+  // The lifecycle of an entry.
 
   /** The tables of a command's scope. Throws `UNAUTHENTICATED`. */
   admitScope(scope: string, elapsed: number): string {
     return admitScope(this.recordsIfAny(tokens), scope, elapsed);
   }
 
-  /** The entry `index` begins at this moment of replicated time. */
   begin(elapsed: number, index: LogIndex, seed: Uint8Array, wall: number = 0): void {
     this.#wall = wall;
     this.#seed = crc32c(seed) | 0;
@@ -189,13 +198,15 @@ export class Modules {
     for (const records of this.#records.values()) records.begin(elapsed, this.#seed);
   }
 
-  /** Its commands run (again). */
+  /** Called before the entry's commands run or rerun. */
   restart(): void {
     this.#answers.clear();
     for (const records of this.#records.values()) records.restart();
   }
 
-  /** Runs a command that is one operation. Throws its error, after which `settle` takes back what it did. */
+  /**
+   * Runs a command that is a single operation. If it throws, the caller must call `settle(false)`.
+   */
   run(body: ByteReader): StatementResult {
     const result = this.#perform(body.u8(), body, false);
     this.settle(true);
@@ -203,8 +214,8 @@ export class Modules {
   }
 
   /**
-   * Runs the operations among the statements of a transaction, which `settle` ends when its SQL has run. Throws the error of the
-   * first one that cannot be.
+   * Runs the module operations of a transaction, and throws the first error. Call `settle` after
+   * its SQL has run.
    */
   prepare(ordinal: number, body: Uint8Array): void {
     const answers = callsOf(body).map(({ call, sql, params }, position) => {
@@ -219,7 +230,7 @@ export class Modules {
 
   #perform(called: number | string, args: unknown, strict: boolean): StatementResult {
     const { current: settings, level } = this.#settings;
-    const { module, run } = asked(called, args, level);
+    const { module, run } = resolveOperation(called, args, level);
     const moment = {
       index: this.#index,
       elapsed: this.#elapsed,
@@ -230,35 +241,37 @@ export class Modules {
     return run(this.#recordsOf(module), moment);
   }
 
-  /** What the operations of a transaction answered, by position. */
   answersOf(ordinal: number): readonly (StatementResult | undefined)[] {
     return this.#answers.get(ordinal) ?? [];
   }
 
-  /** A command ended; what its operations did stays only if it succeeded. */
+  /** Ends a command. Its changes stay only if it succeeded. */
   settle(ok: boolean): void {
     for (const records of this.#records.values()) records.settle(ok);
   }
 
-  /** The restore that is under way, with what the entry has done to it so far. */
+  /** The restore in progress, including this entry's changes to it. */
   get pause(): Pause | undefined {
     return this.recordsIfAny(restore)?.get('');
   }
 
-  /** What the operation with this code is told during a restore; undefined for one that changes nothing that is restored. */
+  /**
+   * The error for an operation during a restore; undefined if it changes nothing that is being
+   * restored.
+   */
   refusal(code: number): QuorliteError | undefined {
     const module = OWNERS.get(moduleOperation(code)?.name ?? '');
     return code <= Op.migrate || isRestored(module?.section) ? writesPause() : undefined;
   }
 
-  /** Does what the commands of the entry, which have run, mean for a restore that is under way. */
+  /** Advances the restore in progress, after the entry's commands have run. */
   *restore(entry: AdmittedEntry, host: StagingHost): Sliced<void> {
     const caches = this.#recordsOf(cache);
     yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
     this.settle(true);
   }
 
-  /** The entry has taken effect; `wall` is its time for the change feed. */
+  /** Commits the entry. `wall` is its timestamp in the change feed. */
   commit(wall: number = 0): void {
     this.#feed?.keep(this.#index, wall, this.#elapsed);
     if (this.#answers.size > 0) this.#answers.clear();
@@ -274,9 +287,9 @@ export class Modules {
     return next;
   }
 
-  // Readers, and who compares.
+  // Reads, digests and metrics.
 
-  /** Reads what the entries up to `index` have left. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */
+  /** Runs a read on the state at `index`. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */
   read(
     name: string,
     args: unknown,
@@ -288,7 +301,7 @@ export class Modules {
   } {
     const { current: settings, level } = this.#settings;
     if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
-    const { module, run } = asked(name, args, level);
+    const { module, run } = resolveOperation(name, args, level);
     const moment = { index, elapsed: this.seen, wall, settings, strict: false };
     if ('open' in module) return run(this.#recordsOf(module), moment);
     const records = this.#recordsOf(module);
@@ -304,7 +317,7 @@ export class Modules {
       },
     };
     const result = run(seen, moment);
-    // An operation lists once at most; it runs again when a long list is there.
+    // An operation lists at most once. It runs again when the long listing is complete.
     if (long)
       return {
         ...result,
@@ -313,7 +326,7 @@ export class Modules {
     return result.waitMs === undefined ? result : waiting(module.section, records, result);
   }
 
-  /** The value below a key of a durable cache, without the detour of rows; null when there is none. */
+  /** Looks up a key of a durable cache without building rows. Null if it is absent. */
   peek(name: string, key: string): string | Uint8Array | null {
     const caches = this.#recordsOf(cache);
     return caches.lookups.peek(caches.seenAt(this.seen), name, key);
@@ -329,7 +342,6 @@ export class Modules {
     return digest;
   }
 
-  /** What metrics say, by their names. */
   stats(): { readonly [name: string]: number } {
     return Object.assign({}, ...Array.from(this.#records.values(), (records) => records.stats()));
   }

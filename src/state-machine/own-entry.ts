@@ -1,26 +1,24 @@
-/**
- * Which writes get a log entry to themselves: VACUUM, migrations, slow ones, and those with `OR ROLLBACK`. Never needed
- * for safety.
- */
+/** Decides which writes get their own log entry. Safety never depends on this decision. */
 import { FLAG_TEXT_ABOVE, Op, operationIsSlow } from '../wire/operation.ts';
 import { isRedoProne, maintenanceOf } from './sql-text.ts';
 
 const UPPER = 0xdf;
 const LETTERS = { A: 0x41, I: 0x49, P: 0x50, R: 0x52, U: 0x55, V: 0x56 } as const;
-/** As much of a text as its first words need. */
+/** Enough bytes of SQL for its first words. */
 const HEAD_BYTES = 256;
 const decoder = new TextDecoder();
 
 /**
- * Whether the node's batcher should propose the operation in `bytes[start, end)` alone: maintenance must be (VACUUM, `PRAGMA optimize`),
- * migrations and slow ones hold others up, and `OR ROLLBACK` or `OR FAIL` would make the commands before it run twice.
+ * Whether the batcher should propose the operation in `bytes[start, end)` alone. VACUUM and `PRAGMA
+ * optimize` must be alone. Migrations and slow writes would delay others. `OR ROLLBACK` and `OR
+ * FAIL` could make the earlier commands run twice.
  */
 export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean {
   const op = bytes[start];
   if (op === Op.migrate) return true;
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return false;
   if (operationIsSlow(bytes, start)) return true;
-  // A text that joined a batch once may do so again.
+  // SQL that refers to an earlier command has already been allowed into a batch.
   if (op !== Op.execute || (bytes[start + 1]! & FLAG_TEXT_ABOVE) !== 0) return false;
   // The SQL follows its length, a varint.
   let at = start + 2;
@@ -36,7 +34,9 @@ export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): bo
   return maintenanceOf(head) !== null || isRedoProne(head);
 }
 
-/** Cheaply, whether a text may begin with one of the words in question, or with a comment. */
+/**
+ * A cheap filter: whether the SQL may begin with one of the relevant keywords, or with a comment.
+ */
 function isSuspicious(bytes: Uint8Array, at: number, end: number): boolean {
   const first = bytes[at]! & UPPER;
   switch (first) {

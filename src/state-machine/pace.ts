@@ -1,50 +1,56 @@
 /**
- * How long applying an entry may hold up others before they have their turn. One may hold texts of many statements: it
- * is applied in slices, between two statements the loop serves sockets and timers. What comes of an entry does not
- * depend on where it was cut.
+ * Time slicing for log entries. A long entry yields to the event loop between statements, so that
+ * sockets and timers are served. Its result does not depend on where it yields.
  */
 import type { StatementWatch } from '../../wasm/engine.ts';
 import type { Steps } from '../wire/long-result.ts';
 
-/** Work that yields where others may have their turn. */
+/** A generator that yields wherever the event loop may run. */
 export type Sliced<T> = Steps<T>;
 
-/** The loop that slices are turns of. */
+/** The clock and scheduler of the event loop. */
 export interface ApplyTurns {
   /** Monotonic milliseconds. */
   now(): number;
-  /** Calls back in a later turn, after pending I/O. */
+  /** Calls `run` in a later event-loop tick, after pending I/O. */
   soon(run: () => void): void;
 }
 
-/** Applying gives way after so many milliseconds. */
 const SLICE_MS = 10;
-/** Where a thread takes over, one statement may have the loop for so many milliseconds, however few its steps are. */
+/**
+ * If a thread is available, one statement may block the event loop for this long, regardless of its
+ * step count.
+ */
 const STATEMENT_MS = 25;
 
-/** See the file's comment. Without turns all work is done at once. */
+/** Without `turns`, work never yields. */
 export class Pace implements StatementWatch {
   readonly #turns: ApplyTurns | null;
   #until = Number.POSITIVE_INFINITY;
-  /** When the running statement took its first step; most end before, and cost no look at the clock. */
+  /**
+   * When the running statement finished its first step. Most finish earlier and never read the
+   * clock.
+   */
   #statementAt: number | null = null;
   #busy = false;
   #stopped = false;
-  /** The work waits for something else than its next turn. */
+  /** Whether the work is waiting in `until`. */
   #waits = false;
-  /** Goes on with it. */
   #resume: () => void = () => {};
 
   constructor(turns: ApplyTurns | null) {
     this.#turns = turns;
   }
 
-  /** Whether work was begun and has not ended. */
+  /** Whether work has started and not finished. */
   get busy(): boolean {
     return this.#busy;
   }
 
-  /** Whether it is time to yield. A look at the clock: worth it between statements, not between rows. */
+  /**
+   * Whether it is time to yield. It reads the clock, so call it between statements, not between
+   * rows.
+   */
   due(): boolean {
     return this.#turns !== null && this.#turns.now() >= this.#until;
   }
@@ -58,21 +64,21 @@ export class Pace implements StatementWatch {
     return now - (this.#statementAt ??= now) >= STATEMENT_MS;
   }
 
-  /** Waits for what comes later. `start` is given what to call with it, once. */
-  *until<T>(start: (come: (value: T) => void) => void): Sliced<T> {
-    let come: { readonly value: T } | null = null as { readonly value: T } | null;
+  /** Suspends the work until `start` calls its callback, and returns that value. */
+  *until<T>(start: (result: (value: T) => void) => void): Sliced<T> {
+    let result: { readonly value: T } | null = null as { readonly value: T } | null;
     start((value) => {
-      come = { value };
+      result = { value };
       if (this.#waits) this.#resume();
     });
-    while (come === null) {
+    while (result === null) {
       this.#waits = true;
       yield;
     }
-    return come.value;
+    return result.value;
   }
 
-  /** Does `work` in as many slices as it takes, the first one now. `done` hears what it threw. */
+  /** Runs the first slice now and schedules the rest. `done` receives the thrown error, or null. */
   run(work: Sliced<void>, done: (error: unknown) => void): void {
     if (this.#stopped) return;
     this.#busy = true;
@@ -93,14 +99,14 @@ export class Pace implements StatementWatch {
     done(error);
   }
 
-  /** What was begun is never ended. */
+  /** Abandons the current work without calling its `done`. */
   stop(): void {
     this.#stopped = true;
     this.#busy = false;
   }
 }
 
-/** Does `work` to its end without a pause. */
+/** Runs `work` to completion without yielding. */
 export function atOnce<T>(work: Sliced<T>): T {
   for (;;) {
     const step = work.next();

@@ -1,4 +1,7 @@
-/** Whether all pages of the database are in memory (`maxPageBytes`), or in a cache over disk (`pageCacheBytes`). */
+/**
+ * Opens the page store: entirely in memory (`maxPageBytes`), or as a cache over disk
+ * (`pageCacheBytes`).
+ */
 import {
   type CachedPageStoreOptions,
   copyIntoCachedPageStore,
@@ -11,7 +14,7 @@ import type { CheckpointContent } from '../storage/contract.ts';
 import { pagesOf } from './checkpoint.ts';
 import type { PagePlaces, StateMachineOptions } from './contract.ts';
 
-/** Opens the store that `options` ask for, with the pages of their checkpoint. Throws `CORRUPT`, `STORAGE_FAILED`. */
+/** Loads the pages of the checkpoint, if any. Throws `CORRUPT`, `STORAGE_FAILED`. */
 export function openPageStore(options: StateMachineOptions): PageStore {
   const { engine, checkpoint, maxPageBytes, pages } = options;
   if (pages !== undefined) {
@@ -26,7 +29,9 @@ export function openPageStore(options: StateMachineOptions): PageStore {
   return restoreMemoryPageStore(pagesOf(checkpoint), bounds);
 }
 
-/** Over the checkpoint's files where they can be read page by page, else with a copy of its pages. */
+/**
+ * Reads from the checkpoint's files if they allow random access, and copies its pages otherwise.
+ */
 function openOver(
   checkpoint: CheckpointContent,
   pages: PagePlaces,

@@ -1,21 +1,24 @@
-/** What a read of a module waits for that has nothing to tell yet. */
+/** Long polling for module reads. */
 import type { StatementResult } from '../wire/result.ts';
 import type { ModuleAnswer } from './module.ts';
 import type { ModuleRecords } from './module-records.ts';
 
-/** A read of a module that has nothing to tell yet. */
+/** A module read that has no result yet. */
 export interface PendingRead {
   /** How long it may wait for a change, milliseconds. */
   readonly waitMs: number;
-  /** What it waits for; many reads may have the same subject. */
+  /** Identifies the awaited record. Many reads may share a subject. */
   readonly subject: string;
-  /** Whether the subject has changed since this was asked last. */
+  /** Whether the subject has changed since the last call. */
   subjectChanged(): boolean;
-  /** Whether it has changed so that this read may be answered otherwise. */
+  /** Whether this read may now have a different result. */
   hasChanged(): boolean;
 }
 
-/** An answer with `waitMs` as one that waits for `records`. Thousands may wait: it holds on to nothing of the read that gave it. */
+/**
+ * Adds a `PendingRead` to a result with `waitMs`. Thousands may wait, so it retains nothing of the
+ * original read.
+ */
 export function waiting(
   section: string,
   records: Pick<ModuleRecords<unknown>, 'watch'>,

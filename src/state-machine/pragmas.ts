@@ -1,59 +1,57 @@
 /**
- * Which PRAGMAs are answered, which are refused, and what to do instead. Drivers, ORMs and migration tools send them
- * out of habit. Settings are the node's own, so none of them is changed: what only asks, or sets what makes no
- * difference here, is answered by a text that runs in its place; what would change results is refused and told how to
- * get them.
+ * Emulates the PRAGMAs that drivers, ORMs and migration tools routinely send. None of them changes
+ * a setting. A query or a harmless assignment runs as a substitute statement. An assignment that
+ * would change results is rejected with a hint.
  */
 import { QuorliteError } from '../wire/error.ts';
 import type { ClusterSettings } from './settings.ts';
 import { endOfStatement, firstTokens, skipBlank } from './sql-text.ts';
 
-/** A PRAGMA statement. */
 export interface Pragma {
   /** Lower-case. */
   readonly name: string;
-  /** What it sets, upper-case; null when it asks. */
+  /** The assigned value in upper case; null for a query. */
   readonly value: string | null;
 }
 
-/** How a PRAGMA is answered. */
-interface Answer {
-  /** The one value that it answers, as SQL; absent: it answers nothing. */
+/** The emulation of one PRAGMA. */
+interface Emulation {
+  /** The returned value, as SQL. If absent, no row is returned. */
   readonly is?: string;
-  /** The column's name where it is not the PRAGMA's. */
+  /** The column name, if it differs from the PRAGMA's name. */
   readonly column?: string;
-  /** It answers when it sets, too: the same, or the number that it was given. */
+  /** An assignment also returns a row: with `is`, or with the assigned number. */
   readonly always?: true | 'number';
-  /** Values that may be set; absent: any, since nothing depends on it. */
+  /** The values that may be assigned. Default: any. */
   readonly only?: ReadonlySet<string>;
-  /** What to do instead of setting another one. */
+  /** The hint for any other value. */
   readonly way?: string;
 }
 
 const FOREIGN_KEYS: ReadonlySet<string> = new Set(['foreign_keys', 'defer_foreign_keys']);
 const OFF: ReadonlySet<string> = new Set(['0', 'OFF', 'NO', 'FALSE']);
-/** SQLite makes nothing of a PRAGMA that it does not know: no rows, no columns. */
+/** SQLite ignores an unknown PRAGMA, and returns no rows or columns. */
 const NOTHING = 'PRAGMA no_answer';
 
-/** A statement that answers nothing. */
+/** A statement that returns nothing. */
 export function noAnswer(): string {
   return NOTHING;
 }
-/** PRAGMAs that take no value and that SQLite answers from the pages. */
-const ASKED: ReadonlySet<string> = new Set([
+/** PRAGMAs without a value that SQLite itself evaluates. */
+const PASSED_THROUGH: ReadonlySet<string> = new Set([
   'page_count',
   'freelist_count',
   'schema_version',
   'pragma_list',
 ]);
-/** Those that take no value and always answer the same. */
+/** PRAGMAs without a value that have a constant result. */
 const FIXED: { readonly [name: string]: string } = {
   database_list: "SELECT 0 AS seq, 'main' AS name, '' AS file",
   collation_list:
     "SELECT column1 AS seq, column2 AS name FROM (VALUES (0, 'RTRIM'), (1, 'NOCASE'), (2, 'BINARY'))",
 };
 
-/** Those that are refused, at least when they set something: why, and what to do instead. */
+/** PRAGMAs that are rejected, at least as assignments, with the reason and a hint. */
 const REFUSED: { readonly [name: string]: readonly [why: string, way: string] } = {
   data_version: [
     'it differs from node to node',
@@ -62,8 +60,8 @@ const REFUSED: { readonly [name: string]: readonly [why: string, way: string] } 
   max_page_count: ['it is a setting of the cluster', 'change the cluster setting maxPageCount'],
 };
 
-const ANSWERS: { readonly [name: string]: Answer } = {
-  // How a node stores and remembers is its own affair.
+const EMULATED: { readonly [name: string]: Emulation } = {
+  // The node manages storage and caching itself.
   journal_mode: { is: "'wal'", always: true },
   locking_mode: { is: "'normal'", always: true },
   busy_timeout: { is: '0', column: 'timeout', always: 'number' },
@@ -85,7 +83,7 @@ const ANSWERS: { readonly [name: string]: Answer } = {
   checkpoint_fullfsync: { is: '0' },
   incremental_vacuum: {},
   shrink_memory: {},
-  // Only builds for debugging answer.
+  // Only debug builds return rows.
   stats: {},
   // These would change what statements do.
   encoding: {
@@ -115,7 +113,7 @@ const ANSWERS: { readonly [name: string]: Answer } = {
   writable_schema: { is: '0', only: OFF, way: 'CREATE, ALTER and DROP change the schema' },
 };
 
-/** The PRAGMA that the statement of `sql` at `from` is, or null. */
+/** Parses the statement at `from`. Null if it is not a PRAGMA. */
 export function pragmaAt(sql: string, from: number = 0): Pragma | null {
   if (beginsOtherwise(sql, from)) return null;
   if (firstTokens(sql, from, 1)[0] !== 'PRAGMA') return null;
@@ -131,7 +129,7 @@ export function pragmaAt(sql: string, from: number = 0): Pragma | null {
   return { name: name.toLowerCase(), value };
 }
 
-/** Throws `SQL_ERROR` when a PRAGMA that is answered has a statement behind it, which would be lost. */
+/** Throws `SQL_ERROR` if another statement follows an emulated one, because it would be ignored. */
 export function refuseMore(sql: string): void {
   const end = skipBlank(sql, endOfStatement(sql, 0), true);
   if (end === sql.length) return;
@@ -141,20 +139,20 @@ export function refuseMore(sql: string): void {
   });
 }
 
-/** Whether the statement begins with a letter that is no P: this is asked of every read. */
+/** A cheap filter: whether the statement begins with a letter other than P. */
 function beginsOtherwise(sql: string, from: number): boolean {
   const letter = sql.charCodeAt(from) | 0x20;
   return letter > 0x60 && letter < 0x7b && letter !== 0x70;
 }
 
-/** Whether a PRAGMA sets a switch on or off; null when it asks. */
+/** The boolean that a PRAGMA assigns; null for a query. */
 export function switchOf({ value }: Pragma): boolean | null {
   return value === null ? null : !OFF.has(value);
 }
 
 /**
- * The text to run in the place of a PRAGMA; null when SQLite is to run it, or to refuse it, as it stands. It asks what
- * users may not always ask, so it is compiled with privilege. Throws `SQL_NOT_ALLOWED`, with a way that works.
+ * The substitute SQL for a PRAGMA, or null to let SQLite run or reject it. The substitute must be
+ * compiled with privilege. Throws `SQL_NOT_ALLOWED` with a hint.
  */
 export function answerTo(
   { name, value }: Pragma,
@@ -162,11 +160,11 @@ export function answerTo(
 ): string | null {
   if (value === null && name === 'max_page_count') return `SELECT ${maxPageCount} AS ${name}`;
   if (name === 'wal_checkpoint') return 'SELECT 0 AS busy, 0 AS log, 0 AS checkpointed';
-  if (value === null && ASKED.has(name)) return `PRAGMA ${name}`;
+  if (value === null && PASSED_THROUGH.has(name)) return `PRAGMA ${name}`;
   if (value === null && Object.hasOwn(FIXED, name)) return FIXED[name]!;
   if (Object.hasOwn(REFUSED, name)) throw refusedPragma({ name, value }, ...REFUSED[name]!);
-  if (!Object.hasOwn(ANSWERS, name)) return null;
-  const { is, column = name, always, only, way } = ANSWERS[name]!;
+  if (!Object.hasOwn(EMULATED, name)) return null;
+  const { is, column = name, always, only, way } = EMULATED[name]!;
   if (value !== null && only !== undefined && !only.has(value)) {
     throw refusedPragma({ name, value }, 'it would change what statements do', way);
   }
@@ -175,7 +173,7 @@ export function answerTo(
   return `SELECT ${given ? Number(value) : is} AS ${column}`;
 }
 
-/** Whether a PRAGMA lets foreign keys be broken for a while. */
+/** Whether a PRAGMA disables or defers foreign keys. */
 export function isLoosening(pragma: Pragma): boolean {
   const { name } = pragma;
   const on = switchOf(pragma);
@@ -184,7 +182,10 @@ export function isLoosening(pragma: Pragma): boolean {
   );
 }
 
-/** The error for one that does so for nothing: a DROP TABLE sent after it would delete what refers to the table. */
+/**
+ * The error for such a PRAGMA that no statement follows. A DROP TABLE in a later command would
+ * still delete child rows.
+ */
 export function refusedAlone(pragma: Pragma): QuorliteError {
   return refusedPragma(
     pragma,
@@ -193,7 +194,7 @@ export function refusedAlone(pragma: Pragma): QuorliteError {
   );
 }
 
-/** As `answerTo`, for a PRAGMA on its own: that of foreign keys, too. */
+/** Like `answerTo`, for a PRAGMA that is a whole command. Also handles those of foreign keys. */
 export function answerAlone(
   pragma: Pragma,
   settings: Pick<ClusterSettings, 'maxPageCount'>,

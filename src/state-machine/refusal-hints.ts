@@ -1,7 +1,6 @@
 /**
- * What an error of SQLite or of the log says to do about it. Hints are found when an error is shown: what a session
- * keeps of an outcome counts towards limits that all replicas must reach at the same command, whatever their release
- * says about it.
+ * Hints for errors of SQLite and of the log. They are added only when an error is shown. Stored
+ * outcomes count towards replicated limits, so their size must not depend on the release.
  */
 import {
   COLUMNS_MAX,
@@ -11,8 +10,8 @@ import {
 } from '../../wasm/limits.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../wire/error.ts';
 
-/** PRAGMAs that are answered though SQLite does not see them. */
-const ANSWERED =
+/** The emulated PRAGMAs. */
+const EMULATED_PRAGMAS =
   'analysis_limit, auto_vacuum, automatic_index, busy_timeout, cache_size, cache_spill, case_sensitive_like, checkpoint_fullfsync, collation_list, database_list, defer_foreign_keys, encoding, foreign_keys, freelist_count, fullfsync, ignore_check_constraints, incremental_vacuum, journal_mode, journal_size_limit, legacy_alter_table, locking_mode, max_page_count, mmap_size, page_count, page_size, pragma_list, query_only, read_uncommitted, recursive_triggers, reverse_unordered_selects, schema_version, secure_delete, shrink_memory, synchronous, temp_store, threads, trusted_schema, wal_autocheckpoint, wal_checkpoint, writable_schema';
 
 const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string])[] = [
@@ -59,7 +58,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_NOT_ALLOWED',
     /PRAGMA \S+ is not allowed: Quorlite makes/,
-    `these PRAGMAs are also accepted, as statements but not as pragma_… tables (in writes, only once all nodes run Quorlite 0.2): ${ANSWERED}; reads also accept module_list`,
+    `these PRAGMAs are also accepted, as statements but not as pragma_… tables (in writes, only once all nodes run Quorlite 0.2): ${EMULATED_PRAGMAS}; reads also accept module_list`,
   ],
   [
     'BAD_REQUEST',
@@ -92,7 +91,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   ],
 ];
 
-/** The error with what to do about it, where it does not say so itself. */
+/** Adds a hint if the error has none. */
 export function withHint(error: QuorliteError): QuorliteError {
   if (error.hint !== undefined) return error;
   const found = HINTS.find(([code, message]) => code === error.code && message.test(error.message));

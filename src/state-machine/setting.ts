@@ -1,16 +1,17 @@
-/** What a cluster setting is: a number with a default, a range and a feature level. */
+/** The definition of a cluster setting: its default, range and feature level. */
 
-/** One setting: its default and the range that is accepted. */
 export interface SettingSpec {
   readonly default: number;
   readonly min: number;
   readonly max: number;
   /** Description for users. Stored errors must not quote it: see `stored-setting-texts.ts`. */
   readonly help: string;
-  /** What clusters begin with that are founded at level 2 or above; absent: the default. */
+  /**
+   * The initial value in clusters that are bootstrapped at level 2 or above, if not the default.
+   */
   readonly founding?: number | undefined;
-  /** Feature level that it needs; absent: 1. */
+  /** The required feature level. Default: 1. */
   readonly since?: number | undefined;
-  /** Stays as the cluster was founded with it. */
+  /** Cannot be changed after bootstrap. */
   readonly fixed?: boolean | undefined;
 }

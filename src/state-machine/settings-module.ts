@@ -1,4 +1,7 @@
-/** Whether a change of the cluster settings is accepted, and when it is in force: from the next entry on. */
+/**
+ * The replicated state of the cluster settings and the feature level. A change is validated when it
+ * is applied, and takes effect from the next entry.
+ */
 import type { EngineLimits } from '../../wasm/engine.ts';
 import { hardStepLimit, memoryMargin } from '../../wasm/limits.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
@@ -15,12 +18,16 @@ import {
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
 import { STORED_SETTING_TEXTS } from './stored-setting-texts.ts';
 
-/** Version of the encoding. */
 const SETTING_VERSION = 1;
-/** Where the feature level stands among the settings of a checkpoint, above 1: releases that know no levels stop there. */
+/**
+ * Checkpoints store a feature level above 1 as a setting, so that releases without levels reject
+ * them.
+ */
 const LEVEL_KEY = 'featureLevel';
 
-/** The module of settings. Only values that differ from the defaults are kept, so a new default reaches old clusters. */
+/**
+ * Only values that differ from the defaults are stored, so a new default also affects old clusters.
+ */
 export class Settings implements StateModule {
   readonly section = 'settings';
   /** In force while an entry is applied. */
@@ -29,9 +36,9 @@ export class Settings implements StateModule {
   level: number = FIRST_LEVELS[1];
   /** The settings for the next entry; the same object as `current` unless a change is pending. */
   next: ClusterSettings = DEFAULT_SETTINGS;
-  /** Counts changes: the mark of a cut. */
+  /** Incremented by each change. It is the mark of a cut. */
   #version = 0;
-  /** Continuous backups ask for it behind every entry. */
+  /** Cached, because continuous backup reads it after every entry. */
   #digest = '';
 
   /** Checks and records a change, and returns the settings of this level. Throws `BAD_REQUEST`, naming the setting and its range. */
@@ -57,16 +64,15 @@ export class Settings implements StateModule {
     if (founding) this.next = { ...this.next, ...foundingSettings(level) };
   }
 
-  /** Puts what the applied entry changed in force; true when something did. */
-  commit(): boolean {
-    if (this.current === this.next) return false;
+  /** Puts pending changes in force. */
+  commit(): void {
+    if (this.current === this.next) return;
     this.current = this.next;
     this.#version++;
     this.#digest = '';
-    return true;
   }
 
-  /** Checksum of all that is in force: equal on replicas that agree. */
+  /** Checksum of the settings and level in force, for comparing replicas. */
   digest(): string {
     if (this.#digest) return this.#digest;
     let sum = 0;
@@ -144,7 +150,7 @@ function namesAt(level: number): SettingName[] {
   return Object.keys(settingsAtLevel(DEFAULT_SETTINGS, level)) as SettingName[];
 }
 
-/** What a cluster that is bootstrapped at `level` begins with, where it is not the default. */
+/** The non-default settings of a cluster that is bootstrapped at `level`. */
 function foundingSettings(level: number): { readonly [name: string]: number } {
   const settings: { [name: string]: number } = {};
   for (const name of namesAt(level)) {
@@ -171,7 +177,10 @@ function checkSetting(name: string, value: number, level: number): void {
   }
 }
 
-/** The hard limits must lie so far above the soft ones that every replica agrees on them (two-limit rule). */
+/**
+ * Each hard limit must be far enough above its soft limit that all replicas agree on the result
+ * (two-limit rule).
+ */
 function checkTogether(settings: ClusterSettings): void {
   const steps = hardStepLimit(settings.softSteps);
   if (settings.hardSteps < steps) {
@@ -189,7 +198,6 @@ function checkTogether(settings: ClusterSettings): void {
   }
 }
 
-/** The settings that the SQL engine takes. */
 export function engineLimits(settings: ClusterSettings): EngineLimits {
   const { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes } = settings;
   return { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };

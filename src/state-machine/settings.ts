@@ -1,8 +1,7 @@
 /**
- * Default and range of each cluster setting: the largest value, LIKE pattern, statement, result, log entry and
- * database. How many steps and how much memory a write may take, also one marked `slow`. How many sessions, idempotency
- * keys and results for retries are kept, and how long; room for counters, caches, locks and topics; the form of dates. They
- * are all that can influence a result, replicated through the log so that it is equal everywhere.
+ * The cluster settings, with their defaults and ranges: size limits, step and memory budgets,
+ * retention of sessions, idempotency keys and results, module capacities, and value formats.
+ * Everything that can influence a result is here, and is replicated through the log.
  */
 
 import { MODULE_SETTINGS, type ModuleSetting } from '../modules/settings.ts';
@@ -10,7 +9,6 @@ import type { SettingSpec } from './setting.ts';
 
 const MIB = 1024 * 1024;
 
-/** Name of a setting. */
 export type SettingName =
   | 'entryBytes'
   | 'valueBytes'
@@ -37,7 +35,6 @@ export type SettingName =
   | 'numberBinding'
   | ModuleSetting;
 
-/** All settings by name. */
 export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
   entryBytes: {
     default: 16 * MIB,
@@ -171,13 +168,14 @@ export function settingsAtLevel(
   return Object.fromEntries(known);
 }
 
-/** `maxPageCount` of a new cluster none of whose founders keeps all pages in memory: 256 GiB. */
+/**
+ * `maxPageCount` of a new cluster in which no initial member holds all pages in memory: 256 GiB.
+ */
 export const LARGE_PAGE_COUNT = 67_108_864;
 
-/** Values of all settings. */
 export type ClusterSettings = { readonly [N in SettingName]: number };
 
-/** What holds where nothing else was set. A changed default would change old clusters: see `founding`. */
+/** Changing a default would change existing clusters; use `founding` instead. */
 export const DEFAULT_SETTINGS: ClusterSettings = Object.fromEntries(
   Object.entries(SETTINGS).map(([name, spec]) => [name, spec.default]),
 ) as ClusterSettings;

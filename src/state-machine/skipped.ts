@@ -1,23 +1,23 @@
 /**
- * Which commands of recent entries did nothing: duplicates, commands of unknown sessions, refusals. Whoever passes entries
- * on to observers must know, and nobody can tell afterwards. Most entries have no such command and cost nothing here.
+ * Records which commands of recent entries had no effect: duplicates, commands of unknown sessions,
+ * and refusals. Replication to observers needs this, and it cannot be reconstructed later. Most
+ * entries have no such command and cost nothing.
  */
 import type { LogIndex } from '../wire/entry.ts';
 import type { SkippedCommands } from './contract.ts';
 
-/** Entries with such commands that are remembered, and the bytes that they may take. */
 const MAX_NOTES = 16_384;
 const MAX_BYTES = 4 * 1024 * 1024;
-/** What a note counts beside its bits. */
+/** Overhead of one note, besides its bits. */
 const NOTE_BYTES = 64;
 
-/** Remembers them, oldest first, as a bit per command. */
+/** One bit per command, oldest entry first. */
 export class SkippedNotes implements SkippedCommands {
   #since: LogIndex;
   readonly #notes = new Map<LogIndex, Uint8Array>();
   #bytes = 0;
 
-  /** `since`: the entries up to it were applied by somebody else. */
+  /** Nothing is known about the entries up to `since`. */
   constructor(since: LogIndex) {
     this.#since = since;
   }
@@ -26,7 +26,7 @@ export class SkippedNotes implements SkippedCommands {
     return this.#since;
   }
 
-  /** The commands of the entry at `index` with a verdict of `from` or above did nothing. */
+  /** Records the commands with a verdict of at least `from` as skipped. */
   note(index: LogIndex, verdicts: readonly number[], count: number, from: number): void {
     const bits = new Uint8Array(Math.ceil(count / 8));
     for (let ordinal = 0; ordinal < count; ordinal++) {

@@ -1,7 +1,12 @@
 /**
- * What happens when an entry of the log is applied, and when a node stops because it cannot go on. The replicated state
- * machine joins the modules, each of which owns one kind of operation and its section of the checkpoint: settings,
- * sessions, idempotency keys, and the SQL database with the marks of its tables.
+ * The replicated state machine. Applying a log entry has four steps, in `#applyEntry`:
+ *
+ * 1. Advance the replicated clock, and expire sessions and idempotency keys.
+ * 2. Admit the commands: separate new ones from retries (`admission.ts`).
+ * 3. Run the new commands in one SQLite transaction (`database/database.ts`).
+ * 4. Retain the outcomes for retries, and put changed settings in force.
+ *
+ * The state is the database's pages plus one checkpoint section per `StateModule`.
  */
 import type { Engine } from '../../wasm/engine.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
@@ -41,8 +46,8 @@ import type { StateModule } from './state-module.ts';
 import { validateOperation } from './validate.ts';
 
 /**
- * Opens a state machine, empty or from a checkpoint. Throws `CORRUPT` when the checkpoint does not hold together,
- * `ENGINE_MISMATCH` when another engine wrote it.
+ * Opens a state machine, empty or from a checkpoint. Throws `CORRUPT` for an inconsistent
+ * checkpoint, and `ENGINE_MISMATCH` if another engine wrote it.
  */
 export function openStateMachine(options: StateMachineOptions): StateMachine {
   const { engine, checkpoint } = options;
@@ -55,19 +60,19 @@ export function openStateMachine(options: StateMachineOptions): StateMachine {
   }
   const store = openPageStore(options);
   try {
-    return new Replica(options, store);
+    return new ReplicatedStateMachine(options, store);
   } catch (error) {
     store.close();
     throw error;
   }
 }
 
-/** How an engine stands in a checkpoint. */
+/** The engine's identity, as checkpoints record it. */
 function engineName({ id }: Engine): string {
   return `${id.name}/${id.version}/${id.hash}`;
 }
 
-class Replica implements StateMachine {
+class ReplicatedStateMachine implements StateMachine {
   readonly #engine: Engine;
   readonly #store: PageStore;
   readonly #settings = new Settings();
@@ -78,26 +83,28 @@ class Replica implements StateMachine {
   readonly #admission: Admission;
   readonly #checkpoints: Checkpoints;
   readonly #reads: Reads;
-  /** The modules that have records join. */
+  /** The owners of checkpoint sections. Feature modules are appended on first use. */
   readonly #all: StateModule[];
   acting: Modules | null = null;
   readonly schema: SchemaSource = {
-    // The schema in force and the one that reads see are the same between two entries only.
+    // The writer and the readers see the same schema only between entries.
     ask: (sql, params) => (this.#pace.busy ? null : this.#reads.askSchema(sql, params)),
     changedAt: () => this.#tables.schemaChangedAt,
     whenStill: (run) => this.whenStill(() => run()),
   };
   readonly #pace: Pace;
   readonly skipped: SkippedNotes;
-  /** The newest durable checkpoint: the log reaches back to the one before it. */
+  /** The newest durable checkpoint. The log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
   #index: LogIndex = 0;
   #term: Term = 0;
   #wall = 0;
   #elapsed = 0;
-  /** Why this node cannot go on. */
+  /** No session or key expires before this replicated time. */
+  #expiryAt = -Infinity;
   #failure: Error | null = null;
-  #waiters: ((open: boolean) => void)[] = [];
+  /** Callbacks of `whenStill`. */
+  readonly #waiters: ((open: boolean) => void)[] = [];
 
   constructor(options: StateMachineOptions, store: PageStore) {
     const { engine, checkpoint, pages, turns, thread } = options;
@@ -106,8 +113,8 @@ class Replica implements StateMachine {
     this.#store = store;
     const settings = () => this.#settings.current;
     const kept = new KeptBytes();
-    this.#sessions = new Sessions(kept, settings);
-    this.#keys = new Keys(kept, settings);
+    this.#sessions = new Sessions(kept, this.#settings);
+    this.#keys = new Keys(kept, this.#settings);
     const [sessions, keys] = [this.#sessions, this.#keys];
     const acting = (): Modules => this.#modules;
     this.#admission = new Admission({ sessions, keys, settings: this.#settings, acting });
@@ -138,11 +145,9 @@ class Replica implements StateMachine {
     this.#checkpoints.restored(index);
   }
 
-  /** Made when an operation of theirs comes, or a checkpoint has their records. */
+  /** Created for the first module operation, or for a checkpoint with module records. */
   get #modules(): Modules {
-    if (this.acting !== null) return this.acting;
-    this.acting = new Modules(this.#settings, this.#all);
-    return this.acting;
+    return (this.acting ??= new Modules(this.#settings, this.#all));
   }
 
   get applied(): { readonly index: LogIndex; readonly term: Term } {
@@ -177,65 +182,41 @@ class Replica implements StateMachine {
 
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void {
     this.#pace.run(this.#applyEntry(entry), (error) => {
-      if (error !== null) {
-        // Nothing that a client sent leads here: the instance died twice, or we made a mistake (rule C7).
+      if (error === null) {
+        this.#index = entry.index;
+        this.#term = entry.term;
+        this.#admission.deliver(listener);
+      } else {
+        // No client can cause this: the engine crashed twice, or there is a bug (rule C7).
         this.#failure = error instanceof Error ? error : new Error(String(error));
-        this.#still(false);
-        done(this.#failure);
-        return;
       }
-      this.#index = entry.index;
-      this.#term = entry.term;
-      this.#deliver(listener);
-      this.#still(true);
-      done(null);
+      if (this.#waiters.length > 0) this.#notifyWaiters(error === null);
+      done(this.#failure);
     });
-  }
-
-  whenStill(run: (open: boolean) => void): void {
-    if (this.#pace.busy) this.#waiters.push(run);
-    else run(true);
-  }
-
-  #still(open: boolean): void {
-    if (this.#waiters.length === 0) return;
-    const waiters = this.#waiters;
-    this.#waiters = [];
-    for (const run of waiters) run(open);
   }
 
   *#applyEntry(entry: Entry): Sliced<void> {
     if (this.#failure !== null) throw this.#failure;
-    assert(entry.index === this.#index + 1, () => `${entry.index} is applied after ${this.#index}`);
-    if (entry.kind === EntryKind.level) this.#raise(entry);
-    else if (entry.kind === EntryKind.commands && this.#admit(entry)) {
-      yield* this.#runCommands(entry.index);
-    }
-  }
-
-  /** False when the entry holds nothing that can be applied. */
-  #admit(entry: Entry): boolean {
+    const { index } = entry;
+    assert(index === this.#index + 1, () => `${index} is applied after ${this.#index}`);
+    if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
     const admission = this.#admission;
-    if (!admission.open(entry)) return false;
-    const { wall, elapsed } = admission.header;
+    if (entry.kind !== EntryKind.commands || !admission.open(entry)) return;
+
+    const { wall, elapsed, seed } = admission.header;
     this.#wall = wall;
     this.#elapsed = Math.max(this.#elapsed, elapsed);
-    this.#sessions.expire(this.#elapsed);
-    this.#keys.expire(this.#elapsed);
+    if (this.#elapsed >= this.#expiryAt) this.#expire(this.#elapsed);
+
     admission.pause = this.acting?.pause ? this.acting : null;
     admission.admitAll(this.#elapsed);
     if (this.acting !== null || admission.calls > 0) {
-      this.#modules.begin(this.#elapsed, entry.index, admission.header.seed, wall);
+      this.#modules.begin(this.#elapsed, index, seed, wall);
     }
     if (admission.skips > 0) {
-      this.skipped.note(entry.index, admission.verdicts, admission.count, Verdict.refused);
+      this.skipped.note(index, admission.verdicts, admission.count, Verdict.refused);
     }
-    return true;
-  }
 
-  /** Runs what was admitted. */
-  *#runCommands(index: LogIndex): Sliced<void> {
-    const admission = this.#admission;
     const schemaChanged = yield* this.#database.apply(admission, index);
     if (this.acting?.pause) {
       yield* this.acting.restore(admission, {
@@ -247,37 +228,47 @@ class Replica implements StateMachine {
         store: this.#store,
       });
     }
-    this.acting?.commit(this.#wall);
+    this.acting?.commit(wall);
+
     admission.settle();
-    const settingsChanged = this.#settings.commit();
+    const settingsChanged = this.#settings.next !== this.#settings.current;
     if (settingsChanged) this.#useSettings(index);
-    // Readers then start anew: with the limits in force, and with the statistics.
+    // New readers pick up the new limits and statistics.
     if (settingsChanged || schemaChanged) this.#reads.pool.retire();
   }
 
-  /** The settings are in force behind the entry `index`. */
+  #expire(now: number): void {
+    this.#sessions.expire(now);
+    this.#keys.expire(now);
+    const { sessionMs, keyMs } = this.#settings.current;
+    const ofExisting = Math.min(this.#sessions.nextExpiry(), this.#keys.nextExpiry());
+    const ofNew = now + Math.min(sessionMs, keyMs);
+    // Checking early is harmless, and the margin absorbs rounding.
+    this.#expiryAt = Math.min(ofExisting, ofNew) - 1;
+  }
+
+  #raiseLevel(entry: Entry): void {
+    this.#settings.raise(decodeLevelChange(entryPayload(entry)));
+    this.#useSettings(entry.index);
+    this.#reads.pool.retire();
+  }
+
+  /** Puts pending settings in force for the entries after `index`. */
   #useSettings(index: LogIndex): void {
+    this.#settings.commit();
+    this.#expiryAt = -Infinity;
     const { current, level } = this.#settings;
     const modules = current.changeMs ? this.#modules : this.acting;
     this.#database.setSettings(current, level, modules?.capture(index));
   }
 
-  #raise(entry: Entry): void {
-    this.#settings.raise(decodeLevelChange(entryPayload(entry)));
-    this.#settings.commit();
-    this.#useSettings(entry.index);
-    this.#reads.pool.retire();
+  whenStill(run: (open: boolean) => void): void {
+    if (this.#pace.busy) this.#waiters.push(run);
+    else run(true);
   }
 
-  #deliver(listener: OutcomeListener | null): void {
-    const admission = this.#admission;
-    if (listener !== null) {
-      for (let ordinal = 0; ordinal < admission.count; ordinal++) {
-        const duplicate = admission.verdicts[ordinal]! >= Verdict.duplicate;
-        listener(ordinal, admission.outcomes[ordinal]!, duplicate);
-      }
-    }
-    admission.clear();
+  #notifyWaiters(open: boolean): void {
+    for (const run of this.#waiters.splice(0)) run(open);
   }
 
   validate(body: Uint8Array): void {
@@ -328,13 +319,13 @@ class Replica implements StateMachine {
   }
 
   cut(since: LogIndex, membership: Membership): CheckpointCut {
-    assert(this.#failure === null, 'a node that cannot go on takes no checkpoint');
-    this.#assertWhole();
+    assert(this.#failure === null, 'a failed state machine cannot take a checkpoint');
+    this.#assertBetweenEntries();
     return this.#checkpoints.cut({ ...this.#meta(), membership }, since);
   }
 
-  #assertWhole(): void {
-    assert(!this.#pace.busy, 'a state is taken between two entries');
+  #assertBetweenEntries(): void {
+    assert(!this.#pace.busy, 'the state can be captured only between entries');
   }
 
   #meta(): FrozenState['meta'] {
@@ -350,8 +341,8 @@ class Replica implements StateMachine {
   }
 
   freeze(sections: readonly string[]): FrozenState {
-    assert(this.#failure === null, 'the state of a node that cannot go on is given to nobody');
-    this.#assertWhole();
+    assert(this.#failure === null, 'a failed state machine cannot be frozen');
+    this.#assertBetweenEntries();
     return this.#checkpoints.freeze(this.#meta(), sections);
   }
 
@@ -387,6 +378,6 @@ class Replica implements StateMachine {
     this.#reads.close();
     this.#database.close();
     this.#store.close();
-    this.#still(false);
+    this.#notifyWaiters(false);
   }
 }

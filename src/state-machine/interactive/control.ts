@@ -1,9 +1,9 @@
-/** Which statements control a transaction: BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT and RELEASE, in SQLite's grammar. */
+/** Parses transaction control statements: BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT and RELEASE. */
 import { unquoted } from '../../wire/sql-tokenizer.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import { endOfToken, skipBlank } from '../sql-text.ts';
 
-/** Such a statement. Names are without quotes. */
+/** Savepoint names are unquoted. */
 export type Control =
   | { readonly verb: 'begin'; readonly mode: TransactionMode }
   | { readonly verb: 'commit' | 'rollback' }
@@ -16,7 +16,7 @@ const NAME = /^(?:[a-z_\u0080-\uffff]|(["'`]).*\1$|\[.*\]$)/is;
 /** The longest is ROLLBACK TRANSACTION name TO SAVEPOINT name. */
 const TOKENS_MAX = 6;
 
-/** Over keywords, with `n` for a name. READONLY is libSQL's. */
+/** Patterns over keywords, with `n` for a name. READONLY comes from libSQL. */
 const GRAMMAR: readonly (readonly [Control['verb'], RegExp])[] = [
   ['begin', /^BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE| READONLY)?( TRANSACTION( \w+)?)?$/],
   ['commit', /^(COMMIT|END)( TRANSACTION( n)?)?$/],
@@ -26,7 +26,7 @@ const GRAMMAR: readonly (readonly [Control['verb'], RegExp])[] = [
   ['release', /^RELEASE( SAVEPOINT)? \w+$/],
 ];
 
-/** What the statement of `sql` at `from` controls; null for all others, and for those that are malformed. */
+/** Parses the statement at `from`. Null for any other or a malformed statement. */
 export function controlOf(sql: string, from: number = 0): Control | null {
   const start = skipBlank(sql, from, true);
   VERB.lastIndex = start;

@@ -1,4 +1,7 @@
-/** How every replica commits an interactive transaction: runs its transcript, and undoes all of it if one answer differs. */
+/**
+ * Commits an interactive transaction on every replica: replays its transcript, and rolls back if
+ * any result differs.
+ */
 import { ByteReader } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
 import type { OperationResult } from '../../wire/result.ts';
@@ -11,7 +14,7 @@ import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf } from './transcript.ts';
 
-/** Runs a `txn` that is a transcript; `input` stands behind its flags. */
+/** Runs a `txn` that is a transcript. `context.input` is positioned after its flags. */
 export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
   const { host, input } = context;
   const notes = new ByteReader(input.blob());
@@ -40,7 +43,7 @@ function* replay(context: CommandContext, notes: ByteReader, seed: Uint8Array): 
   const count = input.uint();
   const statements = new Statements(context, yield* planOf(context, notes, count));
   for (let position = 0; position < count; position++) {
-    // One that fails has not read all of its parameters.
+    // A failing statement does not read all its parameters, so find its end first.
     const end = endOfEncoded(input.bytes, input.at, context.end);
     const answer = yield* statements.run({ position, flags: notes.u8(), wall: notes.uint() });
     if ((yield* digestOf(answer, seed, context.pace)) !== notes.uint()) {

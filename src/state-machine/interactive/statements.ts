@@ -1,6 +1,7 @@
 /**
- * Runs the statements of an interactive transaction, alike in the leader's view and on every replica: what a failed one leaves, and
- * what SAVEPOINT, RELEASE and ROLLBACK TO do.
+ * Runs the statements of an interactive transaction, identically in the leader's view and on every
+ * replica. A failed statement is undone without ending the transaction. SAVEPOINT, RELEASE and
+ * ROLLBACK TO are handled here.
  */
 import { forgetHistory } from '../../../wasm/sqlite/trusted.ts';
 import { malformed } from '../../wire/bytes.ts';
@@ -20,26 +21,26 @@ import { type Control, controlOf } from './control.ts';
 import { type DropPlan, placeOf } from './drop-plan.ts';
 import { type Answer, type Circumstances, FLAG_SCRIPT } from './transcript.ts';
 
-/** Savepoints that may be open: SQLite looks at each for every page that it changes. */
+/** Limit on open savepoints. SQLite visits each one for every page that it changes. */
 const SAVEPOINTS_MAX = 10_000;
 const NOTHING: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
 const SELECT = /\s*select\b/iy;
 
 interface Savepoint {
   readonly name: string;
-  /** Items of the change feed before it. */
+  /** Number of captured change items before the savepoint. */
   readonly noted: number;
 }
 
-/** See the file's comment. One for each run of a transaction. */
+/** One instance per run of a transaction. */
 export class Statements {
-  /** Counts what later statements depend on though it writes nothing: savepoints and PRAGMAs. */
+  /** Counts savepoints and PRAGMAs, which affect later statements without writing. */
   settings = 0;
   readonly #context: CommandContext;
   readonly #plan: DropPlan;
-  /** SQLite knows them by their depth, so that no name of a user meets one of ours. */
+  /** In SQLite they are named by depth, so that user names cannot collide with internal ones. */
   readonly #savepoints: Savepoint[] = [];
-  /** Items of the change feed before the running statement; null unless it has a savepoint to undo it. */
+  /** Number of captured change items before the running statement; null if it has no savepoint. */
   #undoTo: number | null = null;
 
   constructor(context: CommandContext, plan: DropPlan) {
@@ -47,7 +48,10 @@ export class Statements {
     this.#plan = plan;
   }
 
-  /** Runs what stands at the context's `input`. An error is an answer if the transaction outlives it, else it is thrown. */
+  /**
+   * Runs the statement at `context.input`. Returns its error if the transaction survives it, and
+   * throws it otherwise.
+   */
   *run({ position, flags, wall }: Circumstances): Sliced<Answer> {
     const context = this.#context;
     const { host, input, writer } = context;
@@ -155,7 +159,7 @@ export class Statements {
     return step;
   }
 
-  /** SQLite would leave the rows of `OR FAIL`, and those of a statement whose result is refused. */
+  /** Opens a savepoint. Without it, `OR FAIL` or a rejected result would leave rows. */
   #before(sql: string, from: number): void {
     SELECT.lastIndex = from;
     if (SELECT.test(sql)) return;
@@ -213,7 +217,7 @@ function notInside(verb: string): QuorliteError {
   return sqlError(`${verb.toUpperCase()} is no statement here`, `call the transaction's ${verb}`);
 }
 
-/** A statement would not answer any more what it has answered. */
+/** The error for a statement whose replay gives a different result. */
 export function staleRead(position: number): QuorliteError {
   return new QuorliteError('CONFLICT', 'what this transaction has read has changed meanwhile', {
     sqliteCode: 'SQLITE_BUSY_SNAPSHOT',

@@ -1,8 +1,10 @@
 /**
- * What the log holds of an interactive transaction: a `txn` of all its statements, reads and failed ones too, with the time that each
- * saw and a digest of what it answered. Whoever runs them again and comes to the same digests has run the same transaction.
+ * The log format of an interactive transaction. It is a `txn` of all statements, including reads
+ * and failed ones, each with its timestamp and a digest of its result. A replay that produces the
+ * same digests has run the same transaction.
  *
- *     field `transcript`: 32 B seed, then for each statement u8 flags, uint wall, uint digest; empty when it was lost
+ *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest
+ *     (empty if the transaction was lost)
  */
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -11,24 +13,23 @@ import type { StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Pace, Sliced } from '../pace.ts';
 
-/** Beside `FLAG_DISTINCT`: the text may hold many statements. */
+/** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
 export const FLAG_SCRIPT = 1;
-/** What a transcript notes of a statement, at most. */
+/** Maximum transcript bytes per statement. */
 export const NOTE_BYTES = 17;
-/** Values and characters between two looks at the clock. */
-const LOOK_WORDS = 100_000;
+/** Words digested between two clock checks. */
+const WORDS_PER_CLOCK_CHECK = 100_000;
 
-/** How a statement is run. */
+/** The inputs of a statement besides its SQL and parameters. */
 export interface Circumstances {
-  /** Its place in the transaction, which decides its random numbers. */
+  /** Position in the transaction, which seeds its random numbers. */
   readonly position: number;
   readonly flags: number;
   readonly wall: number;
 }
 
-/** A statement of a transaction. */
 export interface Recorded extends Circumstances {
-  /** Text and parameters, as in a `txn`. */
+  /** SQL and parameters, encoded as in a `txn`. */
   readonly bytes: Uint8Array;
   /** Set when it begins to run. */
   wall: number;
@@ -36,10 +37,13 @@ export interface Recorded extends Circumstances {
   digest: number;
 }
 
-/** What a statement or a script answered. */
+/** The results of a statement or script, or its error. */
 export type Answer = readonly StatementResult[] | QuorliteError;
 
-/** Stands for a transaction that the leader does not have. It fails, unless its session or key shows that it is committed already. */
+/**
+ * Proposed for a transaction that the leader has lost. It fails, unless its session or key shows
+ * that it has already committed.
+ */
 export const LOST_TRANSCRIPT: Uint8Array = /* @__PURE__ */ Uint8Array.of(
   Op.txn,
   FLAG_TRANSCRIPT,
@@ -47,7 +51,6 @@ export const LOST_TRANSCRIPT: Uint8Array = /* @__PURE__ */ Uint8Array.of(
   0,
 );
 
-/** The operation. */
 export function encodeTranscript(
   seed: Uint8Array,
   statements: readonly Recorded[],
@@ -71,7 +74,10 @@ export function encodeTranscript(
   return out.view();
 }
 
-/** 53 bits of all that a caller can learn from an answer, keyed by the transaction's seed. */
+/**
+ * A 53-bit digest of everything that a caller can observe in a result, keyed by the transaction's
+ * seed.
+ */
 export function* digestOf(answer: Answer, seed: Uint8Array, pace: Pace): Sliced<number> {
   const digest = new Digest(seed);
   if ('code' in answer) {
@@ -84,7 +90,7 @@ export function* digestOf(answer: Answer, seed: Uint8Array, pace: Pace): Sliced<
     digest.add(columns.map(({ name }) => name));
     for (const row of rows) {
       digest.add(row);
-      if (digest.words < LOOK_WORDS) continue;
+      if (digest.words < WORDS_PER_CLOCK_CHECK) continue;
       digest.words = 0;
       if (pace.due()) yield;
     }
@@ -94,7 +100,7 @@ export function* digestOf(answer: Answer, seed: Uint8Array, pace: Pace): Sliced<
 
 const BITS = /* @__PURE__ */ new DataView(new ArrayBuffer(8));
 
-/** Two lanes that multiply and shift, each feeding the other. */
+/** A multiply-shift hash with two lanes that feed each other. */
 class Digest {
   words = 0;
   #low = 1;

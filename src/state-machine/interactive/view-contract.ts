@@ -1,9 +1,9 @@
-/** What a view of an interactive transaction is asked and answers, as it is carried to a thread and back. */
+/** Requests and results of a transaction view. They can be sent to and from a thread. */
 import type { QuorliteError } from '../../wire/error.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { Answer, Recorded } from './transcript.ts';
 
-/** How a view takes up a transaction. */
+/** The state that a view needs to start or resume a transaction. */
 export interface Opening {
   readonly seed: Uint8Array;
   /** The tables that it may touch; '' for all. */
@@ -12,38 +12,40 @@ export interface Opening {
   readonly level: number;
   /** Equal for pages that have the same schema. */
   readonly schemaAt: number;
-  /** It holds the write lock. */
+  /** Whether the transaction holds the write lock. */
   readonly mayWrite: boolean;
-  /** Of all its statements together. */
+  /** Step budget for all statements together. */
   readonly steps: number;
-  /** A thread takes over what would take long. */
+  /** Whether a long statement may move to a thread. */
   readonly mayLeave: boolean;
-  /** Else a statement may take all `steps` if this is set, and `hardSteps` if not. */
+  /**
+   * Without a thread, a statement may use all `steps` if this is set, and `hardSteps` otherwise.
+   */
   readonly slow: boolean;
-  /** What it has run so far, which has to answer the same again. */
+  /** The earlier statements, which must give the same results when they are rerun. */
   readonly past: readonly Recorded[];
 }
 
-/** A statement to run; without `opening`, in the transaction of the one before. */
+/** A statement to run. Without `opening`, it continues the current transaction. */
 export interface ViewWork {
   readonly opening: Opening | null;
   readonly statement: Recorded;
 }
 
-/** What came of it. After all but `answered` the view has left the transaction. */
+/** After any result other than `answered`, the view has left the transaction. */
 export type ViewResult =
   | {
       readonly type: 'answered';
       readonly answer: Answer;
       readonly digest: number;
       readonly hasWritten: boolean;
-      /** It set a savepoint or a PRAGMA. */
+      /** Whether the statement was a savepoint operation or a PRAGMA. */
       readonly isSetting: boolean;
     }
   | { readonly type: 'ended'; readonly answer: QuorliteError }
   | { readonly type: 'writes' | 'takesLong'; readonly answer?: undefined };
 
-/** The same from a thread, with the answer as the bytes of an outcome. */
+/** A `ViewResult` from a thread, with `answer` encoded as an outcome. */
 export interface ThreadResult {
   readonly rest: Omit<ViewResult, 'answer'>;
   readonly outcomes: Uint8Array;

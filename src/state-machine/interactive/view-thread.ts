@@ -1,4 +1,7 @@
-/** The view of a transaction whose statements take long, in a thread: it reads the node's pages and keeps what it writes. */
+/**
+ * The thread side of a transaction view, for long statements. It reads the node's pages and buffers
+ * its writes.
+ */
 import type { Engine } from '../../../wasm/engine.ts';
 import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
@@ -7,7 +10,10 @@ import { atOnce, Pace } from '../pace.ts';
 import { View } from './view.ts';
 import type { ThreadResult, ViewWork } from './view-contract.ts';
 
-/** Gives what runs a statement. That throws when it is to go on with a transaction that this thread never had. */
+/**
+ * Returns a function that runs one statement. It throws if asked to continue a transaction that
+ * this thread never opened.
+ */
 export function openThreadView(engine: Engine, store: PageStore): (work: ViewWork) => ThreadResult {
   const view = new View(engine, new Pace(null));
   let pages: ScratchPages | null = null;

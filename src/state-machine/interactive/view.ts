@@ -1,6 +1,7 @@
 /**
- * Where the statements of an interactive transaction run before its commit: an instance of the engine over pages that are thrown away.
- * It serves one transaction at a time, and takes up any other by running again what that has run.
+ * The leader's view of an interactive transaction: an engine instance over scratch pages, where
+ * statements run before the commit. It serves one transaction at a time, and switches to another by
+ * rerunning its earlier statements.
  */
 import { type Engine, SqlError, type Writer } from '../../../wasm/engine.ts';
 import { PREPARE_BYTES } from '../../../wasm/limits.ts';
@@ -24,29 +25,29 @@ import { Statements, staleRead } from './statements.ts';
 import { digestOf, type Recorded } from './transcript.ts';
 import type { Opening, ViewResult, ViewWork } from './view-contract.ts';
 
-/** An instance that has grown beyond this is not kept for the next transaction. */
-const KEPT_BYTES = 32 * 1024 * 1024;
+/** An instance with more memory is not reused for the next transaction. */
+const REUSED_BYTES = 32 * 1024 * 1024;
 /** Thrown before a statement writes without the lock. */
 const WRITES = Symbol('writes');
 
-/** All that SQL alone needs of them. */
+/** Plain SQL needs only scope enforcement. */
 const MODULES = { enforceScope } as unknown as CommandModules;
 
 class ViewContext extends CommandContext {
   mayWrite = false;
   hasWritten = false;
 
-  override run(...asked: Parameters<CommandContext['run']>): StatementResult {
-    const [{ readonly, explain }] = asked;
+  override run(...args: Parameters<CommandContext['run']>): StatementResult {
+    const [{ readonly, explain }] = args;
     if (!readonly && !explain) {
       if (!this.mayWrite) throw WRITES;
       this.hasWritten = true;
     }
-    return super.run(...asked);
+    return super.run(...args);
   }
 }
 
-/** The transaction that a view is in. */
+/** The view's current transaction. */
 interface Open {
   readonly opening: Opening;
   readonly statements: Statements;
@@ -55,21 +56,20 @@ interface Open {
   readonly past: Recorded[];
 }
 
-/** What is known of a transaction that a view has left. */
+/** The result of leaving a transaction. */
 export interface Left {
-  /** Its pages stayed, for the next one to build on. */
+  /** Whether its writes stayed in the pages, for the next transaction to build on. */
   readonly isKept: boolean;
-  /** Replicas may need more than `softSteps` for it. */
+  /** Whether replicas may need more than `softSteps` for it. */
   readonly isSlow: boolean;
 }
 
-/** See the file's comment. */
 export class View {
   readonly #engine: Engine;
   readonly #pace: Pace;
   #instance: { readonly context: ViewContext; readonly pages: SwitchedPages } | null = null;
   #open: Open | null = null;
-  /** Of the schema that the instance has loaded; null when that may be one that was rolled back. */
+  /** The `schemaAt` of the loaded schema; null if that schema may have been rolled back. */
   #schemaAt: number | null = null;
 
   constructor(engine: Engine, pace: Pace) {
@@ -77,14 +77,14 @@ export class View {
     this.#pace = pace;
   }
 
-  /** Never throws. `pages` must stay until the view has left the transaction. */
+  /** Never throws. `pages` must stay open until the view has left the transaction. */
   *run({ opening, statement }: ViewWork, pages: ScratchPages): Sliced<ViewResult> {
     try {
-      if (opening !== null) yield* this.#takeUp(opening, pages, null);
+      if (opening !== null) yield* this.#resume(opening, pages, null);
       const { plan, past, opening: current } = must(this.#open);
       if (yield* plan.add(must(this.#instance).context, statement, statement.bytes))
-        yield* this.#takeUp({ ...current, past }, pages, plan);
-      return yield* this.#answer(statement);
+        yield* this.#resume({ ...current, past }, pages, plan);
+      return yield* this.#runStatement(statement);
     } catch (error) {
       const mayLeave = this.#open?.opening.mayLeave;
       if (isCrash(error)) this.close();
@@ -96,13 +96,13 @@ export class View {
   }
 
   /** Runs the transaction's past statements again. `revised` is its plan if a decision about a DROP TABLE has changed. */
-  *#takeUp(opening: Opening, pages: ScratchPages, revised: DropPlan | null): Sliced<void> {
+  *#resume(opening: Opening, pages: ScratchPages, revised: DropPlan | null): Sliced<void> {
     const { settings, mayLeave, slow } = opening;
     this.leave();
     const context = this.#contextOver(opening, pages);
     context.start();
     context.scope = opening.scope;
-    // What was found out about scopes holds for one index.
+    // Invalidates cached scope checks.
     context.index++;
     context.level = opening.level;
     context.mayLeave = mayLeave;
@@ -125,7 +125,7 @@ export class View {
       if (this.#pace.due()) yield;
     }
     for (const past of opening.past) {
-      if ((yield* this.#answer(past)).digest !== past.digest)
+      if ((yield* this.#runStatement(past)).digest !== past.digest)
         throw revised === null ? staleRead(past.position) : dependsOnDrop(past.position);
       if (this.#pace.due()) yield;
     }
@@ -138,7 +138,7 @@ export class View {
       const context = new ViewContext(new TableMarks(), this.#pace, () => MODULES);
       context.settings = settings;
       context.writer = this.#engine.openWriter(pages, context.host, engineLimits(settings));
-      // SQLite lets go of its lock with the next read.
+      // SQLite releases its lock with the next read.
       context.writer.exec('PRAGMA locking_mode = NORMAL; SELECT 1 FROM sqlite_schema LIMIT 1');
       this.#instance = { context, pages };
       this.#schemaAt = schemaAt;
@@ -153,7 +153,7 @@ export class View {
     return context;
   }
 
-  *#answer(statement: Recorded): Sliced<ViewResult & { readonly type: 'answered' }> {
+  *#runStatement(statement: Recorded): Sliced<ViewResult & { readonly type: 'answered' }> {
     const { context } = must(this.#instance);
     const { opening, statements, past } = must(this.#open);
     const before = statements.settings;
@@ -165,7 +165,10 @@ export class View {
     return { type: 'answered', answer, digest, hasWritten: context.hasWritten, isSetting };
   }
 
-  /** Leaves its transaction, if it has one. `keep`: what it wrote stays in the pages, provided that replicas will commit it too. */
+  /**
+   * Leaves the current transaction, if any. With `keep`, its writes stay in the pages, provided
+   * that replicas will commit it too.
+   */
   leave(keep: boolean = false): Left {
     if (this.#open === null) return { isKept: false, isSlow: true };
     this.#open = null;
@@ -177,7 +180,7 @@ export class View {
         keep && !isSlow && this.#schemaAt !== null && !writer.deferredForeignKeysPending();
       keys.end();
       if (!writer.autocommit()) writer.exec(isKept ? 'COMMIT' : 'ROLLBACK');
-      if (writer.memoryBytes() > KEPT_BYTES) this.close();
+      if (writer.memoryBytes() > REUSED_BYTES) this.close();
       return { isKept, isSlow };
     } catch {
       this.close();
@@ -185,7 +188,7 @@ export class View {
     }
   }
 
-  /** Frees the instance; the next transaction gets a new one. */
+  /** Frees the instance. The next transaction opens a new one. */
   close(): void {
     const instance = this.#instance;
     this.#instance = null;
@@ -193,13 +196,13 @@ export class View {
     try {
       instance?.context.writer.close();
     } catch {
-      // One that has crashed is dropped as a whole.
+      // A crashed instance cannot be closed; it is dropped as a whole.
     }
     instance?.pages.abort();
   }
 }
 
-/** After SQLite has rolled back by itself, the schema's version does not tell. */
+/** After an automatic rollback, the schema version is unreliable. */
 function mayHaveOtherSchema(writer: Writer): boolean {
   return writer.autocommit() || writer.schemaOrStatisticsChanged();
 }

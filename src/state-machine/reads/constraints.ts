@@ -1,6 +1,7 @@
 /**
- * Finds the table and columns of a broken constraint that SQLite's message leaves open. Such are names with dots or
- * commas, keys of several columns, indexes over expressions. What the schema does not tell for certain stays out.
+ * Looks up the table and columns of a violated constraint when SQLite's message is ambiguous: names
+ * with dots or commas, composite keys, and expression indexes. Anything that the schema leaves
+ * uncertain is omitted.
  */
 import { brokenIndex, brokenNames, type Constraint } from '../../wire/constraint.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -8,38 +9,37 @@ import type { QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { SchemaSource } from '../contract.ts';
 
-/** What a message may mean. */
+/** One interpretation of a message. */
 type Meaning = Omit<Constraint, 'kind'>;
 
-/** Answers kept: applications break few constraints, and those often. */
-const KEPT = 256;
+/** Cache size. Applications violate few constraints, but repeatedly. */
+const CACHE_SIZE = 256;
 
 /** Columns that `table.column` may be; with ?2 only those of a primary key. */
 const COLUMNS = `SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_xinfo(t.name) AS c
   WHERE t.type = 'table' AND substr(?1, 1, length(t.name) + 1) = t.name || '.'
     AND c.name = substr(?1, length(t.name) + 2) AND (c.pk OR NOT ?2)
   UNION SELECT name, 'rowid' FROM sqlite_schema WHERE type = 'table' AND name || '.rowid' = ?1`;
-/** Columns of the unique keys of all tables that the text may begin with. */
+/** Columns of the unique keys of every table whose name is a prefix of ?1. */
 const KEYS = `SELECT t.name, i.name, c.name
   FROM sqlite_schema AS t, pragma_index_list(t.name) AS i, pragma_index_info(i.name) AS c
   WHERE t.type = 'table' AND substr(?1, 1, length(t.name) + 1) = t.name || '.' AND i."unique"
   ORDER BY t.name, i.name, c.seqno`;
 const INDEX = "SELECT tbl_name FROM sqlite_schema WHERE type = 'index' AND name = ?1";
 
-/** Knows the constraints of one database. */
 export class Constraints {
   readonly #schema: SchemaSource;
   readonly #known = new Map<string, Constraint>();
   #knownAt: LogIndex = 0;
 
-  /** Whether the schema has answered all that it was asked about the last error. */
-  #answered = true;
+  /** Whether all schema queries for the current error succeeded. */
+  #isComplete = true;
 
   constructor(schema: SchemaSource) {
     this.#schema = schema;
   }
 
-  /** The constraint that `error` is about, as far as it is certain; undefined when it is about none. */
+  /** The violated constraint, as far as it is certain; undefined for other errors. */
   of({ constraint, message }: QuorliteError): Constraint | undefined {
     if (constraint === undefined || constraint.table !== undefined) return constraint;
     const names = constraint.kind === 'check' ? null : brokenNames(message);
@@ -48,9 +48,9 @@ export class Constraints {
     const key = `${constraint.kind} ${names}`;
     let known = this.#known.get(key);
     if (known === undefined) {
-      this.#answered = true;
+      this.#isComplete = true;
       known = this.#find(constraint, names);
-      if (!this.#answered) return constraint;
+      if (!this.#isComplete) return constraint;
       this.#known.set(key, known);
     }
     return known;
@@ -58,7 +58,7 @@ export class Constraints {
 
   #forgetOldSchema(): void {
     const at = this.#schema.changedAt();
-    if (at === this.#knownAt && this.#known.size < KEPT) return;
+    if (at === this.#knownAt && this.#known.size < CACHE_SIZE) return;
     this.#known.clear();
     this.#knownAt = at;
   }
@@ -83,7 +83,7 @@ export class Constraints {
     return meanings.size === 1 ? { kind, ...meaning } : constraint;
   }
 
-  /** Keys over columns alone. */
+  /** Unique keys, without their expression terms. */
   #keys(names: string): Meaning[] {
     const keys = new Map<string, { table: string; columns: string[] }>();
     for (const [table, index, column] of this.#rows(KEYS, [names])) {
@@ -94,16 +94,16 @@ export class Constraints {
     return [...keys.values()];
   }
 
-  /** All columns asked for are names. */
+  /** All selected columns are names. */
   #rows(sql: string, params: readonly SqlValue[]): readonly (readonly (string | null)[])[] {
-    // The first look loads a schema that changed, and may have no time left where others use the machine.
+    // The first query loads a changed schema, and may time out on a busy machine.
     const rows = this.#schema.ask(sql, params) ?? this.#schema.ask(sql, params);
-    this.#answered &&= rows !== null;
+    this.#isComplete &&= rows !== null;
     return (rows ?? []) as readonly (readonly (string | null)[])[];
   }
 }
 
-/** How SQLite names a key. */
+/** The key as SQLite's messages name it. */
 function textOf({ table, columns = [] }: Meaning): string {
   return columns.map((column) => `${table}.${column}`).join(', ');
 }

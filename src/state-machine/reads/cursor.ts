@@ -1,4 +1,4 @@
-/** A cursor: rows of one read in slices, all from one snapshot. */
+/** A cursor that returns the rows of one read in slices, all from one snapshot. */
 
 import type { EngineHost, Statement } from '../../../wasm/engine.ts';
 import { SqlError } from '../../../wasm/engine.ts';
@@ -13,7 +13,7 @@ import { columnsOf } from '../database/texts.ts';
 import type { TakenReader } from './pool.ts';
 import { lost, readError, tooLarge } from './read-errors.ts';
 
-/** See `ReadCursor`. `retained`: the parameters are small and may stay bound. */
+/** `retained` means that the parameters are small enough to stay bound. */
 export class Cursor implements ReadCursor {
   readonly columns: readonly Column[];
   readonly index: LogIndex;
@@ -68,7 +68,7 @@ export class Cursor implements ReadCursor {
     }
   }
 
-  /** Appends rows until there are enough, the slice is over or the end is reached (true). */
+  /** Appends rows until `maxRows` or the end of the slice. Returns true after the last row. */
   #fill(into: SqlValue[][], maxRows: number, until: number): boolean {
     const statement = this.#statement;
     const { maxRows: limit, maxBytes } = this.#request;
@@ -88,7 +88,7 @@ export class Cursor implements ReadCursor {
     this.#state = 'closed';
   }
 
-  /** Gives the connection back, once. */
+  /** Returns the connection to the pool. Idempotent. */
   #end(broken: boolean): void {
     if (this.#state !== 'open') return;
     this.#state = 'ended';
@@ -98,7 +98,7 @@ export class Cursor implements ReadCursor {
         if (!this.#retained) this.#statement.clearBindings();
         this.#taken.reader.exec('ROLLBACK');
       } catch (error) {
-        // Another read has ended the instance that this one shared.
+        // Another read has crashed the shared instance.
         if (!(error instanceof SqlError)) throw error;
         broken = true;
       }

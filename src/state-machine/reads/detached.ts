@@ -1,4 +1,4 @@
-/** Reads that run in another thread: what goes there with them, and what comes back when they fail. */
+/** Parameters and errors of reads that run in another thread. */
 import { SqlError } from '../../../wasm/engine.ts';
 import type { ThreadError } from '../../../wasm/reader-thread/protocol.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -17,12 +17,12 @@ export function valuesOf(shape: ParamShape, params: Params<BoundValue> | undefin
   return values;
 }
 
-/** A view would be sent with all that is around it. */
+/** Copies a view, because posting it would clone its whole buffer. */
 export function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
 }
 
-/** A thread's error in public terms; null when the owner itself has ended the read. */
+/** Converts a thread's error to a public one. Null if the owner cancelled the read. */
 export function threadReadError(error: ThreadError, request: ReadRequest): QuorliteError | null {
   const { kind, code, codeName, message, offset } = error;
   if (kind === 'gone') return null;
@@ -32,7 +32,9 @@ export function threadReadError(error: ThreadError, request: ReadRequest): Quorl
   return readError(failed) as QuorliteError;
 }
 
-/** The error of a read whose thread ended; `overtime`: because it had to be ended. */
+/**
+ * The error of a read whose thread exited. `overtime` means that it was terminated at the deadline.
+ */
 export function threadLost(cause: Error, overtime: boolean): QuorliteError {
   if (cause instanceof QuorliteError) return cause;
   if (overtime) return ranTooLong('the statement ran too long: its deadline has passed');

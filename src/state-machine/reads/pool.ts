@@ -1,24 +1,21 @@
 /**
- * Reader connections: one for reads that finish at once, one for each open cursor, and how many idle ones are kept.
- * They share an instance, apart from the writer's; when it dies, or it or its limits are out of date, the next read gets a
- * new one.
+ * The pool of reader connections: one for immediate reads, and one per open cursor. They share an
+ * engine instance, separate from the writer's. If that instance crashes or becomes outdated, the
+ * next read gets a new one.
  */
 import type { Engine, EngineHost, EngineLimits, Reader, ReaderHost } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 
-/** Connections kept for the next cursor. */
 const IDLE_READERS = 8;
 
-/** What the readers of a node are told. */
 export interface ReaderOptions {
   readonly host: EngineHost;
-  /** As of now. */
   readonly limits: () => EngineLimits;
-  /** Engine heap that all of them may take together. */
+  /** Engine heap limit for all readers together. */
   readonly memoryBytes: number;
 }
 
-/** An instance and how many cursors use it. */
+/** An instance and its connections. */
 interface Lease {
   readonly host: ReaderHost;
   readonly idle: Reader[];
@@ -30,17 +27,15 @@ interface Lease {
 /** A connection that a cursor holds. */
 export interface TakenReader {
   readonly reader: Reader;
-  /** Gives it back; `broken` when its instance died. */
+  /** Returns it to the pool. `broken` means that its instance crashed. */
   give(broken: boolean): void;
 }
 
-/** See the file's comment. */
 export class ReaderPool {
   readonly #engine: Engine;
   readonly #store: PageStore;
   readonly #options: ReaderOptions;
   #lease: Lease | null = null;
-  /** Instances that died. */
   crashes = 0;
 
   constructor(engine: Engine, store: PageStore, options: ReaderOptions) {
@@ -49,13 +44,13 @@ export class ReaderPool {
     this.#options = options;
   }
 
-  /** The connection for reads that end before anything else happens. */
+  /** The shared connection for reads that finish synchronously. */
   instant(): Reader {
     const lease = this.#current();
     return (lease.instant ??= this.#openReader(lease.host));
   }
 
-  /** A connection of its own for a cursor. */
+  /** A dedicated connection for a cursor. */
   take(): TakenReader {
     const lease = this.#current();
     const reader = lease.idle.pop() ?? this.#openReader(lease.host);
@@ -72,13 +67,12 @@ export class ReaderPool {
     };
   }
 
-  /** The instance died: the next read gets another. */
   crashed(): void {
     this.crashes++;
     this.retire();
   }
 
-  /** Lets the next read start on a new instance; cursors keep theirs until they are closed. */
+  /** Makes the next read start a new instance. Open cursors retain theirs until they close. */
   retire(lease: Lease | null = this.#lease): void {
     if (lease === null || lease.retired) return;
     lease.retired = true;

@@ -1,17 +1,14 @@
-/**
- * Which error a read gets that takes too long, returns too much or needs too much memory; `config/limits.ts` has the
- * numbers.
- */
+/** Errors of reads that exceed their time, result size or memory limits (`config/limits.ts`). */
 import { SqlError } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { publicError } from '../database/errors.ts';
 
-/** A read's error in public terms; a crash is thrown on. */
+/** Converts a read's error to a public one. A crash is returned unchanged. */
 export function readError(error: unknown): unknown {
   if (error instanceof QuorliteError) return error;
   if (!(error instanceof SqlError) || error.kind === 'crash') return error;
   if (error.kind === 'memory') {
-    // The engine stopped before it ran: nothing was sorted or grouped.
+    // The limit was reached while compiling, so the hint about sorting does not apply.
     if (/too large/.test(error.message)) {
       return new QuorliteError('RESULT_TOO_LARGE', error.message);
     }
@@ -22,7 +19,6 @@ export function readError(error: unknown): unknown {
   return error.kind === 'timeout' ? ranTooLong(error.message) : publicError(error);
 }
 
-/** The error of a read that had as much time as it may have. */
 export function ranTooLong(message: string): QuorliteError {
   return new QuorliteError('SQL_TIMEOUT', message, {
     sqliteCode: 'SQLITE_INTERRUPT',
@@ -31,13 +27,12 @@ export function ranTooLong(message: string): QuorliteError {
   });
 }
 
-/** Storage that failed under a read, as the store told it, or null: the node is about to stop. */
+/** The storage error that caused an engine error, or null. After a storage error the node stops. */
 export function storageFailure(error: unknown): QuorliteError | null {
   const cause = error instanceof SqlError ? error.cause : null;
   return cause instanceof QuorliteError ? cause : null;
 }
 
-/** The error of a read that ended the engine, and did so again. */
 export function endedTwice(error: unknown): QuorliteError {
   const failure = storageFailure(error);
   if (failure !== null) return failure;
@@ -47,7 +42,6 @@ export function endedTwice(error: unknown): QuorliteError {
   });
 }
 
-/** The error for a result beyond its bounds. */
 export function tooLarge({
   maxRows,
   maxBytes,
@@ -64,7 +58,7 @@ export function tooLarge({
   );
 }
 
-/** The error of a read whose instance ended. */
+/** The error of a read whose instance crashed. */
 export function lost(error: unknown): QuorliteError {
   const failure = storageFailure(error);
   if (failure !== null) return failure;

@@ -1,6 +1,6 @@
 /**
- * How long a read may run before others have their turn, and how much memory the reads of a node may take together.
- * A read runs on a snapshot, at once where it fits into a slice, else by a cursor.
+ * Runs queries on a snapshot of the database. `now` runs a query to completion if it fits in one
+ * time slice. A longer one restarts as a cursor (`open`) or in a thread (`detach`).
  */
 import {
   type EngineHost,
@@ -23,46 +23,44 @@ import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../databas
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 import { columnsOf } from '../database/texts.ts';
 import { answerAlone, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
+import { enforceReadScope } from '../scope/enforce.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
 import { endedTwice, readError, tooLarge } from './read-errors.ts';
-import { readTables } from './reads.ts';
 
-/** Engine time that a read may take before others have their turn, milliseconds. */
+/** Engine time that a read may use before it yields to the event loop. */
 export const READ_SLICE_MS = 20;
 
 /**
- * What does not fit into its slice starts anew, so the slice is lost. A text that missed twice in a row gets only this, milliseconds,
- * until it fits again; every `RETRY_EVERY` misses it gets the whole slice.
+ * A read that exceeds its slice restarts, which wastes the slice. After two consecutive misses, a
+ * query gets only this much time until it fits again, except for a full slice every `RETRY_EVERY`
+ * misses.
  */
-const GLANCE_MS = 0.5;
+const SHORT_SLICE_MS = 0.5;
 const RETRY_EVERY = 32;
 
-/** A finished read. */
 export interface ReadResult {
   readonly columns: readonly Column[];
   readonly rows: SqlValue[][];
   readonly index: LogIndex;
 }
 
-/** Engine heap that the reads of a node may take together when it does not say. */
+/** Default engine heap limit for all reads together. */
 const READ_MEMORY_BYTES = 256 * 1024 * 1024;
 
-/** What reads need of what the state machine was opened with. */
 export type ReadsOptions = Pick<StateMachineOptions, 'engine' | 'readHost' | 'readMemoryBytes'>;
 
-/** See the file's comment. */
 export class Reads {
   readonly pool: ReaderPool;
   readonly #host: EngineHost;
   readonly #database: Database;
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
-  readonly #texts = new Map<string, ReadText>();
-  /** By what the engine says of a statement, which is another object under another schema. */
+  readonly #queries = new Map<string, QueryInfo>();
+  /** Keyed by the result of `Statement.tables`, which is a new object after each schema change. */
   readonly #tables = new WeakMap<object, string[]>();
 
   constructor(
@@ -95,16 +93,16 @@ export class Reads {
 
   #run(reader: Reader, request: ReadRequest): ReadResult | null {
     const { sql, params, deadlineMs, maxRows, maxBytes } = request;
-    const mayGoOn = deadlineMs > READ_SLICE_MS;
-    let text: ReadText | undefined;
+    const canContinue = deadlineMs > READ_SLICE_MS;
+    let text: QueryInfo | undefined;
     let statement: Statement | undefined;
     let bound = 0;
     try {
-      text = this.#texts.get(sql);
+      text = this.#queries.get(sql);
       statement = this.#prepare(reader, request, text);
-      text ??= this.#textOf(statement, sql);
+      text ??= this.#infoOf(statement, sql);
       bound = bindValues(statement, text.shape, params);
-      reader.setDeadline(mayGoOn ? patienceWith(text) : deadlineMs);
+      reader.setDeadline(canContinue ? sliceFor(text) : deadlineMs);
       const rows: SqlValue[][] = [];
       let bytes = 0;
       while (statement.step()) {
@@ -116,7 +114,7 @@ export class Reads {
       const columns = text.columns(statement, this.#database.context.schema);
       return { columns, rows, index: this.#applied() };
     } catch (error) {
-      if (error instanceof SqlError && error.kind === 'timeout' && mayGoOn) {
+      if (error instanceof SqlError && error.kind === 'timeout' && canContinue) {
         if (text) text.misses++;
         return null;
       }
@@ -127,20 +125,20 @@ export class Reads {
     }
   }
 
-  #prepare(reader: Reader, { sql, scope }: ReadRequest, text?: ReadText): Statement {
+  #prepare(reader: Reader, { sql, scope }: ReadRequest, text?: QueryInfo): Statement {
     const statement = prepareRead(reader, sql, text ? text.pragma : pragmaAt(sql), this.#limits);
-    if (scope) this.#modules().enforceReadScope(reader, statement, scope);
+    if (scope) enforceReadScope(reader, statement, scope);
     return statement;
   }
 
   /** Returns the cached facts about a query. The cache is emptied when it is full. */
-  #textOf(statement: Statement, sql: string): ReadText {
-    const known = this.#texts.get(sql);
+  #infoOf(statement: Statement, sql: string): QueryInfo {
+    const known = this.#queries.get(sql);
     if (known !== undefined) return known;
-    const text = new ReadText(statement, sql);
-    if (sql.length > KEPT_UNITS) return text;
-    if (this.#texts.size >= KEPT_TEXTS) this.#texts.clear();
-    this.#texts.set(sql, text);
+    const text = new QueryInfo(statement, sql);
+    if (sql.length > CACHED_SQL_LENGTH) return text;
+    if (this.#queries.size >= CACHED_QUERIES) this.#queries.clear();
+    this.#queries.set(sql, text);
     return text;
   }
 
@@ -160,11 +158,11 @@ export class Reads {
     const { reader } = taken;
     let broken = false;
     try {
-      // The read transaction keeps the snapshot of this moment, whose index is known.
+      // The read transaction pins the current snapshot, whose index is known.
       reader.exec('BEGIN');
       reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
       const statement = this.#prepare(reader, request);
-      const { shape } = this.#textOf(statement, request.sql);
+      const { shape } = this.#infoOf(statement, request.sql);
       const bound = bindValues(statement, shape, request.params);
       const retained = bound <= RETAINED_BYTES;
       return new Cursor(taken, statement, retained, request, this.#host, this.#applied());
@@ -187,18 +185,21 @@ export class Reads {
     }
   }
 
-  /** Compiled and bound here, what is wrong with a read is told here; the newest commit is what both see. */
+  /**
+   * Compiles and binds locally, so that an invalid read fails here. The thread sees the same
+   * commit.
+   */
   #detach(request: ReadRequest): DetachedRead {
     const { sql, params } = request;
     const statement = this.#prepare(this.pool.instant(), request);
-    const { shape } = this.#textOf(statement, sql);
+    const { shape } = this.#infoOf(statement, sql);
     const values = valuesOf(shape, params);
     const pin = this.#database.store.pin();
     return {
       index: this.#applied(),
       pin,
       source: this.#database.store,
-      // Not always the text that was sent.
+      // For a PRAGMA, this may be its substitute.
       sql: statement.sql,
       values,
       limits: this.#limits(),
@@ -206,7 +207,7 @@ export class Reads {
     };
   }
 
-  /** Asks the schema; null when that takes long or fails. */
+  /** Runs an internal schema query. Null if it takes too long or fails. */
   askSchema(sql: string, params: readonly SqlValue[]): readonly SqlValue[][] | null {
     const limits = { deadlineMs: READ_SLICE_MS, maxRows: Infinity, maxBytes: Infinity };
     try {
@@ -217,7 +218,7 @@ export class Reads {
     }
   }
 
-  /** Tables that a read of `sql` touches; for an EXPLAIN '' and the tables that the statement would change. */
+  /** See `StateMachine.tablesRead`. */
   tablesRead(sql: string): string[] {
     try {
       const reader = this.pool.instant();
@@ -233,13 +234,15 @@ export class Reads {
     }
   }
 
-  /** A read that ran out of memory may have left others without; the next ones get a fresh instance. */
+  /**
+   * A read that ran out of memory may have starved the instance, so later reads get a fresh one.
+   */
   #publicError(error: unknown): unknown {
     if (error instanceof SqlError && error.kind === 'memory') this.pool.retire();
     return readError(error);
   }
 
-  /** A second try on a new instance; what crashes that, too, is an answer. */
+  /** Retries once on a new instance. A second crash becomes the read's error. */
   #retry<T>(read: () => T): T {
     try {
       return read();
@@ -255,21 +258,20 @@ export class Reads {
   }
 }
 
-function patienceWith({ misses }: ReadText): number {
-  return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : GLANCE_MS;
+function sliceFor({ misses }: QueryInfo): number {
+  return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : SHORT_SLICE_MS;
 }
 
-/** Texts kept. */
-const KEPT_TEXTS = 1024;
-/** Longer texts are not kept. */
-const KEPT_UNITS = 4096;
+const CACHED_QUERIES = 1024;
+/** Longer queries are not cached. */
+const CACHED_SQL_LENGTH = 4096;
 const NO_COLUMNS: readonly Column[] = [];
 
-/** A text that was read with. */
-class ReadText {
+/** Cached facts about a query. */
+class QueryInfo {
   readonly shape: ParamShape;
   readonly pragma: Pragma | null;
-  /** Reads in a row that were not answered at once. */
+  /** Consecutive runs that did not fit in their slice. */
   misses = 0;
   #columns: readonly Column[] = NO_COLUMNS;
   #schema = -1;
@@ -279,7 +281,7 @@ class ReadText {
     this.pragma = pragmaAt(sql);
   }
 
-  /** Columns, as of the schema with the number `schema`. Asked after the first step. */
+  /** The result columns, cached per `schema` version. Call it after the first step. */
   columns(statement: Statement, schema: number): readonly Column[] {
     if (this.#schema !== schema) {
       this.#schema = schema;
@@ -289,23 +291,23 @@ class ReadText {
   }
 }
 
-/** Compiles a text that must be one statement that only reads; for many a PRAGMA a text that answers it. */
+/** Compiles exactly one read-only statement, or the substitute for an emulated PRAGMA. */
 function prepareRead(
   reader: Reader,
   sql: string,
   pragma: Pragma | null,
   limits: () => EngineLimits,
 ): Statement {
-  if (pragma?.name === 'optimize') throw writes();
+  if (pragma?.name === 'optimize') throw readOnlyError();
   const answer = pragma === null ? null : answerToRead(pragma, limits);
   if (answer !== null) refuseMore(sql);
   const statement = reader.prepare(answer ?? sql);
   if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the SQL contains no statement');
   if (statement.readonly || statement.explain) return statement;
-  throw writes();
+  throw readOnlyError();
 }
 
-/** Which modules a connection lists depends on what it did before: only reads may know. */
+/** `module_list` depends on the connection's history, so only reads may use it. */
 function answerToRead(pragma: Pragma, limits: () => EngineLimits): string | null {
   const { name, value } = pragma;
   return name === 'module_list' && value === null
@@ -313,16 +315,19 @@ function answerToRead(pragma: Pragma, limits: () => EngineLimits): string | null
     : answerAlone(pragma, limits());
 }
 
-function writes(): QuorliteError {
+function readOnlyError(): QuorliteError {
   return new QuorliteError('SQL_READ_ONLY', 'this statement writes: send it with execute', {
     sqliteCode: 'SQLITE_READONLY',
   });
 }
 
-/** Lower case; the authorizer has `named` some of them. */
+/**
+ * The lower-case tables that a guard must watch for `sql`. `named` are those that the authorizer
+ * reported.
+ */
 function readTables(reader: Reader, sql: string, named: readonly string[]): string[] {
   reader.setDeadline(Infinity);
-  // SQLite names common table expressions, too, when a statement reads no column of them.
+  // SQLite also reports common table expressions whose columns are unused.
   return new TableSources(reader, FEATURE_LEVELS[1])
     .of(sql, named)
     .filter((name) => exists(reader, name));

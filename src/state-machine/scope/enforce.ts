@@ -1,6 +1,6 @@
 /**
- * Refuses a statement that touches a table beyond its token's. It is asked just before the statement runs, of the connection that runs
- * it, so that no change of the schema can come between.
+ * Enforces a token's table scope. The check runs just before the statement, on the same connection,
+ * so no schema change can intervene.
  */
 import type { Connection, Reader, SqlValue, Statement } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
@@ -9,7 +9,7 @@ import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { mayTouch, type TableScope } from '../../wire/scope.ts';
 import { type Footprint, Footprints } from './footprint.ts';
 
-/** What is known of a compiled statement. */
+/** The cached check of a compiled statement. */
 interface Checked {
   readonly under: Footprints;
   readonly footprint: Footprint;
@@ -17,7 +17,7 @@ interface Checked {
   passed: string;
 }
 
-/** What is known of the statements of one connection. */
+/** The cached checks of one connection. */
 class Checks {
   readonly #inspector: Inspector;
   readonly #checked = new WeakMap<Statement, Checked>();
@@ -34,7 +34,7 @@ class Checks {
     if (this.#footprints?.level !== level) this.#generation = -1;
     let checked = this.#checked.get(statement);
     const isSame = moment === this.#moment && this.#inspector.generation === this.#generation;
-    // A writer that takes a change of the schema back drops its statements.
+    // A writer drops its statements when it rolls back a schema change.
     const under = checked && isSame ? this.#footprints! : this.#current(moment, level);
     if (checked?.under === under) return checked;
     checked = { under, footprint: under.of(statement), passed: '' };
@@ -57,7 +57,10 @@ class Checks {
 
 const known = new WeakMap<Connection, Checks>();
 
-/** Throws `FORBIDDEN`. `tables` is a `TableScope` as JSON; `moment` is another one whenever others may have changed the pages. */
+/**
+ * Throws `FORBIDDEN`. `tables` is a `TableScope` as JSON. `moment` must change whenever another
+ * connection may have changed the pages.
+ */
 export function enforceScope(
   connection: Connection,
   statement: Statement,
@@ -77,7 +80,10 @@ export function enforceScope(
   checked.passed = tables;
 }
 
-/** The same for a reader, which has no deadline afterwards. Reads are not replicated, so the newest rules apply. */
+/**
+ * `enforceScope` for a reader. It clears the reader's deadline. Reads are not replicated, so the
+ * newest rules apply.
+ */
 export function enforceReadScope(reader: Reader, statement: Statement, tables: string): void {
   reader.setDeadline(Infinity);
   enforceScope(reader, statement, tables, reader.epoch(), FEATURE_LEVELS[1]);
@@ -93,7 +99,7 @@ function refusalOf({ read, written, beyond }: Footprint, scope: TableScope): Quo
       },
     );
   }
-  // Sorted: every replica keeps the same words.
+  // Sorted, so that every replica stores the same message.
   const unwritten = [...written].sort().find((table) => !mayTouch(scope, table, true));
   const table = unwritten ?? [...read].sort().find((one) => !mayTouch(scope, one, false));
   if (table === undefined) return null;

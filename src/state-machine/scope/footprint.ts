@@ -1,7 +1,8 @@
 /**
- * Which tables a statement reads and writes, through views, triggers, foreign keys and virtual tables; and which statements cannot be
- * narrowed to tables. SQLite's authorizer tells most. It is silent about joins by USING and about `INSERT … SELECT *`, so the compiled
- * program is read, too: nothing is read or written that it does not open.
+ * Finds the tables that a statement reads and writes, through views, triggers, foreign keys and
+ * virtual tables. SQLite's authorizer reports most of them, but misses joins with USING and `INSERT
+ * … SELECT *`. The compiled program is therefore inspected too, since it must open every table that
+ * it uses.
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
@@ -10,16 +11,15 @@ import { selectAllOf } from '../database/names.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { firstTokens, skipBlank } from '../sql-text.ts';
 
-/** What a statement touches. */
 export interface Footprint {
   readonly read: Set<string>;
   readonly written: Set<string>;
-  /** What of it cannot be narrowed; null when all can. */
+  /** The part of the statement that cannot be restricted to tables, or null. */
   beyond: string | null;
 }
 
 const ABOUT_ROWS = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
-/** PRAGMAs that tell of the schema alone, and the one that stands for those that do nothing. */
+/** PRAGMAs that only describe the schema, and the substitute for those without a result. */
 const OF_SCHEMA =
   /^(table_(x?info|list)|index_(x?info|list)|foreign_key_list|(user|schema)_version|application_id|no_answer)$/;
 const OF_JSON = /^jsonb?_(each|tree)$/;
@@ -28,14 +28,17 @@ const INDEX_SHADOW = /^(.*)_(?:data|idx|docsize)$/s;
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
 
-/** Finds footprints under one schema. */
+/** Valid for one schema version. */
 export class Footprints {
   readonly #inspector: Inspector;
   /** Tables by their root pages and those of their indexes. */
   readonly #byPage = new Map<unknown, string>([[1, 'sqlite_schema']]);
-  /** Tables by the lower-case names that the authorizer gives; none for a view, whose tables it names as well. */
+  /**
+   * Tables by the lower-case names that the authorizer reports. Empty for a view, whose tables it
+   * reports too.
+   */
   readonly #byName = new Map<string, string[]>();
-  /** How virtual tables were created. */
+  /** The CREATE statement of each virtual table. */
   readonly #virtual = new Map<string, string>();
   readonly #keysAreOff: boolean;
   /** The feature level whose rules apply. */
@@ -77,7 +80,8 @@ export class Footprints {
     const { read, written } = this.#inspector.authorized(sql);
     for (const name of read) for (const table of this.#tablesOf(name)) found.read.add(table);
     for (const name of written) for (const table of this.#tablesOf(name)) found.written.add(table);
-    // A program names virtual tables by their addresses: each must be that of one that the authorizer named.
+    // A program refers to virtual tables by address. Each must belong to a table that the
+    // authorizer reported.
     const addresses = this.#readProgram(sql, found);
     for (const table of this.level < 3 ? [] : [...found.read]) {
       const owner = INDEX_SHADOW.exec(table)?.[1]?.toLowerCase() ?? '';
@@ -93,7 +97,7 @@ export class Footprints {
     if (addresses.size > 0) found.beyond = 'a virtual table of this statement';
   }
 
-  /** Adds the table whose rows a virtual table shows. */
+  /** Adds the content table of a virtual table. */
   #collectSource(table: string, found: Footprint, followed: Set<string>): void {
     const source = sourceOf(this.#virtual.get(table) ?? '', this.level);
     if (source === null || followed.has(source)) return;
@@ -110,10 +114,14 @@ export class Footprints {
     return isOfSchema || OF_JSON.test(name) ? [name] : [];
   }
 
-  /** Adds what the program opens, its triggers included; returns the addresses of its virtual tables. */
+  /**
+   * Adds the tables that the program and its triggers open. Returns the addresses of its virtual
+   * tables.
+   */
   #readProgram(sql: string, found: Footprint): Set<unknown> {
     const addresses = new Set<unknown>();
-    // AUTOINCREMENT opens the counters once to read and once to write: any other read is the statement's own.
+    // AUTOINCREMENT opens `sqlite_sequence` once to read and once to write. Any further read is the
+    // statement's own.
     let counterReads = 0;
     const open = (page: unknown, into: Set<string>): void => {
       const table = this.#byPage.get(page);
@@ -127,7 +135,7 @@ export class Footprints {
       else if (opcode === 'OpenWrite') open(at.column(3), found.written);
       else if (opcode === 'Clear') open(at.column(2), found.written);
       else if (opcode === 'VOpen' || opcode === 'VUpdate') addresses.add(at.column(5));
-      // It runs statements of its own, on a table that its argument names.
+      // This function runs its own statements on the table that its argument names.
       else if (opcode === 'Function' && /^rtreecheck\(/.test(`${at.column(5)}`)) {
         found.beyond = 'rtreecheck()';
       }

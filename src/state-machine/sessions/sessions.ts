@@ -1,7 +1,8 @@
 /**
- * Why a write that is sent again takes effect once, and which sessions end unused (after `sessionMs` of `settings.ts`;
- * rule C1). Every session remembers what became of its commands, so that a retry gets the first outcome. Opened and
- * closed through the log, expired by replicated time, part of every checkpoint.
+ * Client sessions, which make a retried write take effect once (rule C1). A session retains the
+ * outcomes of its unacknowledged commands, and a retry gets the first outcome. Sessions are opened
+ * and closed through the log, expire after `sessionMs` of replicated time, and are part of every
+ * checkpoint.
  */
 import { VersionedMap } from '../../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -13,19 +14,18 @@ import type { ClusterSettings } from '../settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 import { Session } from './sessions.ts';
 
-/** The module of sessions. */
 export class Sessions implements StateModule {
   readonly section = 'sessions';
   readonly #map = new VersionedMap<number, Session>();
-  readonly #kept: KeptBytes;
+  readonly #retained: KeptBytes;
   readonly #settings: { readonly current: ClusterSettings };
   readonly #idle = new IdleQueue((id) => this.#map.get(id)?.used ?? -Infinity);
   #generation = 1;
-  /** The session of the command before: batches often come from one client. */
+  /** The session of the previous command. A batch often comes from one client. */
   #last: Session | undefined;
 
   constructor(kept: KeptBytes, settings: { readonly current: ClusterSettings }) {
-    this.#kept = kept;
+    this.#retained = kept;
     this.#settings = settings;
   }
 
@@ -37,7 +37,7 @@ export class Sessions implements StateModule {
     return this.#map.get(id) !== undefined;
   }
 
-  /** Opens a session, or finds it open already (the request was sent twice). Throws `OVERLOADED` when the table is full. */
+  /** Idempotent. Throws `OVERLOADED` at the session limit. */
   open(id: number, now: number): void {
     if (id === 0) throw new QuorliteError('BAD_REQUEST', 'a session needs an id other than 0');
     const found = this.#writable(id);
@@ -56,7 +56,7 @@ export class Sessions implements StateModule {
     this.#idle.add(id, now);
   }
 
-  /** Ends a session and forgets its outcomes. A session that is not there is closed already. */
+  /** Idempotent. */
   close(id: number): void {
     if (this.#forget(id)) this.#idle.removed();
   }
@@ -67,15 +67,15 @@ export class Sessions implements StateModule {
     session.open = false;
     if (this.#last === session) this.#last = undefined;
     session.forEach((_, outcome) => {
-      this.#kept.drop(outcome);
+      this.#retained.drop(outcome);
     });
     this.#map.delete(id);
     return true;
   }
 
   /**
-   * Admits a command: returns its session, whose slot for `sequence` tells whether the command is new. Throws
-   * `SESSION_EXPIRED`, `OVERLOADED` beyond the window, `RESULT_NOT_KEPT` below it.
+   * Returns the command's session, whose slot for `sequence` shows whether the command is new.
+   * Throws `SESSION_EXPIRED`, `OVERLOADED` above the window, and `RESULT_NOT_KEPT` below it.
    */
   admit(id: number, sequence: number, acknowledged: number, now: number): Session {
     const session = this.#last?.id === id ? this.#last : this.#writable(id);
@@ -86,7 +86,7 @@ export class Sessions implements StateModule {
       );
     }
     session.used = now;
-    if (acknowledged > session.base) session.acknowledge(acknowledged, this.#kept);
+    if (acknowledged > session.base) session.acknowledge(acknowledged, this.#retained);
     if (sequence < session.base) {
       throw new QuorliteError(
         'RESULT_NOT_KEPT',
@@ -104,13 +104,15 @@ export class Sessions implements StateModule {
     return session;
   }
 
-  /** Keeps what became of a command, unless its session ended meanwhile. */
+  /**
+   * Retains a command's outcome, unless its session was closed or the command acknowledged
+   * meanwhile.
+   */
   settle(session: Session, sequence: number, outcome: CommandOutcome): void {
     if (!session.open || sequence < session.base) return;
-    session.set(sequence, this.#kept.keep(outcome, this.#settings.current));
+    session.set(sequence, this.#retained.keep(outcome, this.#settings.current));
   }
 
-  /** Ends every session that has been idle for `sessionMs`. */
   expire(now: number): void {
     const limit = now - this.#settings.current.sessionMs;
     for (;;) {
@@ -120,12 +122,11 @@ export class Sessions implements StateModule {
     }
   }
 
-  /** When the next session may expire. */
   nextExpiry(): number {
     return this.#idle.oldest() + this.#settings.current.sessionMs;
   }
 
-  /** The session as an object that no checkpoint shares. */
+  /** Copy on write: returns the session as an object that no checkpoint shares. */
   #writable(id: number): Session | undefined {
     let session = this.#map.get(id);
     if (session === undefined) return undefined;
@@ -142,7 +143,7 @@ export class Sessions implements StateModule {
       const session = Session.decode(new ByteReader(key).u53(), value, this.#generation);
       this.#map.set(session.id, session);
       session.forEach((_, outcome) => {
-        this.#kept.restored(outcome);
+        this.#retained.restored(outcome);
       });
       this.#idle.add(session.id, session.used);
     }
@@ -182,23 +183,28 @@ function sessionKey(id: number): Uint8Array {
   return out.take();
 }
 
-/** Version of the encoding. */
 const SESSION_VERSION = 1;
 const FIRST_CAPACITY = 16;
 
-/** What a ring slot holds: an outcome, the ordinal of the command of the open entry that will give it, or nothing. */
+/** An outcome, the ordinal of a command in the current entry that is still running, or nothing. */
 export type Slot = CommandOutcome | number | undefined;
 
-/** Sequences from `base` to `base + window − 1` have a slot; those below are acknowledged. */
+/**
+ * One client's outcomes, in a ring indexed by sequence number. Sequences below `base` are
+ * acknowledged.
+ */
 export class Session {
   readonly id: number;
   /** The first sequence that is not acknowledged. */
   base = 1;
-  /** When it was last used, replicated milliseconds. */
+  /** Time of last use, in replicated milliseconds. */
   used: number;
   /** False once closed or expired. */
   open = true;
-  /** Which stretch between two cuts this object belongs to: an older one is frozen in a checkpoint. */
+  /**
+   * The interval between cuts that this object belongs to. An object of an older one is frozen in a
+   * checkpoint.
+   */
   readonly generation: number;
   /** Power-of-two length; the slot of a sequence is `sequence & (length − 1)`. */
   #ring: Slot[] = [];
@@ -209,7 +215,7 @@ export class Session {
     this.generation = generation;
   }
 
-  /** A copy to change while this one stays as a checkpoint has it. Outcomes never change and are shared. */
+  /** Outcomes are immutable, so the copy shares them. */
   clone(generation: number): Session {
     const copy = new Session(this.id, this.used, generation);
     copy.base = this.base;
@@ -217,25 +223,27 @@ export class Session {
     return copy;
   }
 
-  /** Behind the last sequence with a slot. A client chooses them, and counting stands still at 2^53. */
+  /**
+   * One past the last sequence with a slot. Clients choose sequences, and incrementing has no
+   * effect from 2^53 on.
+   */
   #end(): number {
     return Math.min(this.base + this.#ring.length, 2 ** 53);
   }
 
-  /** What is known of `sequence`, which must lie in the window. */
+  /** `sequence` must be in the window. */
   at(sequence: number): Slot {
     const ring = this.#ring;
     if (sequence - this.base >= ring.length) return undefined;
     return ring[sequence & (ring.length - 1)];
   }
 
-  /** Sets the slot of a sequence in the window. */
   set(sequence: number, slot: Slot): void {
     if (sequence - this.base >= this.#ring.length) this.#grow(sequence - this.base + 1);
     this.#ring[sequence & (this.#ring.length - 1)] = slot;
   }
 
-  /** The client has every answer below `acknowledged`; `drop` is called for each outcome that goes. */
+  /** Discards the outcomes below `acknowledged`, and passes each to `drop`. */
   acknowledge(acknowledged: number, drop: { drop(outcome: CommandOutcome): void }): void {
     const ring = this.#ring;
     const end = Math.min(acknowledged, this.#end());
@@ -248,7 +256,7 @@ export class Session {
     this.base = acknowledged;
   }
 
-  /** Calls `visit` with each kept outcome, ascending by sequence. */
+  /** Visits the retained outcomes in sequence order. */
   forEach(visit: (sequence: number, outcome: CommandOutcome) => void): void {
     for (let sequence = this.base; sequence < this.#end(); sequence++) {
       const slot = this.at(sequence);
@@ -267,7 +275,6 @@ export class Session {
     this.#ring = ring;
   }
 
-  /** Bytes for a checkpoint. */
   encode(): Uint8Array {
     const out = new ByteWriter(64);
     out.u8(SESSION_VERSION);
@@ -281,7 +288,7 @@ export class Session {
     return out.take();
   }
 
-  /** The opposite of `encode`. Throws `CORRUPT`. */
+  /** Throws `CORRUPT`. */
   static decode(id: number, bytes: Uint8Array, generation: number): Session {
     const input = new ByteReader(bytes);
     const version = input.u8();
