@@ -6,7 +6,7 @@ import { APPLY_DIALECT } from '../wire/sql-dialects.ts';
 import * as statements from '../wire/sql-statements.ts';
 import * as tokenizer from '../wire/sql-tokenizer.ts';
 
-/** Maintenance that SQLite's authorizer refuses to users and that is run with privilege. */
+/** Maintenance statements. The authorizer rejects them, so they run with privilege. */
 export type Maintenance = 'analyze' | 'optimize' | 'reindex' | 'vacuum';
 
 /** Skips white space, comments and, with `semicolons`, empty statements. Stops at or soon after `until`. */
@@ -38,7 +38,6 @@ export function findEndOfStatement(
   return statements.findEndOfStatement(sql, from, slice, APPLY_DIALECT);
 }
 
-/** Which maintenance the statement at `from` is, or null. */
 export function maintenanceOf(sql: string, from: number = 0): Maintenance | null {
   switch (firstTokens(sql, from, 1)[0]) {
     case 'ANALYZE':
@@ -56,7 +55,10 @@ export function maintenanceOf(sql: string, from: number = 0): Maintenance | null
   }
 }
 
-/** Whether the statement names a conflict clause that ends the transaction or leaves rows: `OR ROLLBACK`, `OR FAIL`. */
+/**
+ * Whether the statement has `OR ROLLBACK` or `OR FAIL`, whose failure forces a redo of the
+ * transaction.
+ */
 export function isRedoProne(sql: string, from: number = 0): boolean {
   const [first, or, clause] = firstTokens(sql, from, 3);
   if (first !== 'INSERT' && first !== 'UPDATE') return false;
@@ -64,8 +66,8 @@ export function isRedoProne(sql: string, from: number = 0): boolean {
 }
 
 /**
- * The statement with `OR ABORT` in the place of `OR ROLLBACK`, at the same length; null when it has none. Where each statement
- * stands for itself, both undo it alone, but the first leaves the transaction open.
+ * Replaces `OR ROLLBACK` with `OR ABORT`, preserving offsets; null if there is none. For an
+ * independent statement both have the same effect, but ABORT leaves the transaction open.
  */
 export function withoutRollback(sql: string): string | null {
   if (!isRedoProne(sql)) return null;
@@ -75,7 +77,7 @@ export function withoutRollback(sql: string): string | null {
   return `${sql.slice(0, at)}ABORT   ${sql.slice(at + 8)}`;
 }
 
-/** A statement `PRAGMA foreign_keys = …`: where it ends and what it sets; null when the one at `from` is another. */
+/** Parses `PRAGMA foreign_keys = …` at `from`. Null for any other statement. */
 export function foreignKeysPragma(
   sql: string,
   from: number,
@@ -98,7 +100,7 @@ export function isLongerThan(sql: string, from: number, most: number): boolean {
   return until <= sql.length && endOfStatement(sql, from, until) >= until;
 }
 
-/** Whether a plain `?` stands in the text, outside strings and comments. */
+/** Whether the SQL has a plain `?` outside strings and comments. */
 export function hasPlainParameter(sql: string): boolean {
   if (!sql.includes('?')) return false;
   for (let at = skipBlank(sql, 0); at < sql.length; at = skipBlank(sql, at)) {

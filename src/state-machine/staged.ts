@@ -1,30 +1,32 @@
-/** What the commands of an entry have done to the records of a module, in their order; the last command's part can be taken back. */
+/**
+ * The uncommitted changes of one entry to a module's records, in order. Those of the current
+ * command can be undone.
+ */
 
 interface Change<V> {
   readonly key: string;
   /** Null deletes. */
   readonly value: V | null;
-  /** The one before it to the same key. */
+  /** The previous change to the same key. */
   readonly before: Change<V> | undefined;
   isLast: boolean;
-  /** How many records more there are behind it than before the entry; worked out when somebody asks. */
+  /** Net number of records added by the entry up to this change. Computed on demand. */
   growth: number;
 }
 
-/** See the file's comment. */
 export class Staged<V> {
   #changes: Change<V>[] = [];
   readonly #last = new Map<string, Change<V>>();
-  /** So many belong to commands that succeeded. */
+  /** Number of changes by commands that succeeded. */
   #settled = 0;
-  /** So many know their `growth`. */
+  /** Number of changes whose `growth` is computed. */
   #counted = 0;
 
   get length(): number {
     return this.#changes.length;
   }
 
-  /** Undefined when nobody has changed it. */
+  /** Undefined if the entry has not changed the key. */
   get(key: string): V | null | undefined {
     return this.#last.get(key)?.value;
   }
@@ -37,7 +39,7 @@ export class Staged<V> {
     this.#last.set(key, change);
   }
 
-  /** How many records more there are; `was` tells whether one was there before the entry. */
+  /** Net number of records added. `was` reports whether a key existed before the entry. */
   growth(was: (key: string) => boolean): number {
     let growth = this.#changes[this.#counted - 1]?.growth ?? 0;
     while (this.#counted < this.length) {
@@ -49,7 +51,7 @@ export class Staged<V> {
     return growth;
   }
 
-  /** A command ended; what it did stays only if it succeeded. */
+  /** Ends a command. Its changes stay only if it succeeded. */
   settle(ok: boolean): void {
     if (ok) this.#settled = this.length;
     while (this.length > this.#settled) {
@@ -63,7 +65,7 @@ export class Staged<V> {
     this.#counted = Math.min(this.#counted, this.#settled);
   }
 
-  /** Tells what became of each key; what was changed last comes last. */
+  /** Visits the final value of each key, in the order of the last changes. */
   tell(put: (key: string, value: V | null) => void): void {
     for (const { key, value, isLast } of this.#changes) if (isLast) put(key, value);
   }

@@ -1,7 +1,6 @@
-/** What a module of the state machine is: the owner of one section of the checkpoint. */
+/** The interface of replicated state that owns one section of the checkpoint. */
 import type { ClusterSettings } from './settings.ts';
 
-/** A pair of a checkpoint section. */
 export type SectionPair = readonly [key: Uint8Array, value: Uint8Array];
 /** A changed pair; null deletes. */
 export type SectionChange = readonly [key: Uint8Array, value: Uint8Array | null];
@@ -13,41 +12,42 @@ export type ModuleMark = number;
 export interface FrozenModule {
   /** Where the next delta starts. */
   readonly mark: ModuleMark;
-  /** There never was anything in it, so that it has no section. */
+  /** True if the module has always been empty. Its section is then omitted. */
   readonly isBare?: boolean | undefined;
   /** Pairs changed since `mark`, or all pairs for null. */
   changes(since: ModuleMark | null): Iterable<SectionChange>;
   release(): void;
 }
 
-/** A module. */
 export interface StateModule {
   /** Name of its section, unique and stable. */
   readonly section: string;
-  /** Takes over what a checkpoint holds; called once, on an empty module. Throws `CORRUPT` when it cannot be read. */
+  /** Loads a checkpoint's section. Called once, on an empty module. Throws `CORRUPT`. */
   restore(pairs: Iterable<SectionPair>): void;
   freeze(): FrozenModule;
-  /** Changed pairs since `mark`, about. */
+  /** Approximate number of pairs changed since `mark`. */
   dirtySince(mark: ModuleMark | null): number;
-  /** Promises that changes since marks before `mark` are not asked for any more. */
+  /** Promises that no later delta starts before `mark`. */
   forget(mark: ModuleMark): void;
 }
 
-/** What a module holds, as the way of an entry sees it: `ModuleRecords`, unless the module has a store of its own. */
+/**
+ * The state of a feature module, with the lifecycle of an entry: `ModuleRecords` or the module's
+ * own store.
+ */
 export interface ModuleState extends StateModule {
-  /** Equal on replicas that hold the same. */
+  /** Checksum for comparing replicas. */
   readonly digest: number;
   readonly isEmpty: boolean;
-  /** An entry begins at this moment of replicated time; `seed` is 32 bits of its randomness. */
+  /** Begins an entry at replicated time `now`. `seed` is 32 bits of its randomness. */
   begin(now: number, seed: number): void;
-  /** Its commands run (again): none has done anything. */
+  /** Discards the entry's changes before its commands run or rerun. */
   restart(): void;
-  /** A command ended; what it did stays only if it succeeded. */
+  /** Ends a command. Its changes stay only if it succeeded. */
   settle(ok: boolean): void;
-  /** The entry has taken effect: readers see it from now on. */
+  /** Makes the entry's changes visible to readers. */
   commit(settings: ClusterSettings): void;
-  /** When it needs the next entry to let something go. */
+  /** The replicated time of the next expiry or eviction. */
   nextExpiry(settings: ClusterSettings): number;
-  /** What metrics say, by their names. */
   stats(): { readonly [name: string]: number };
 }

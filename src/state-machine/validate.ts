@@ -1,6 +1,6 @@
 /**
- * What is refused before it gets into the log: malformed operations, those larger than `entryBytes`, and those that
- * some node cannot apply yet. So its sender learns at once; never needed for safety.
+ * Validates an operation before it is proposed, so that its sender gets an early error. Safety
+ * never depends on this check.
  */
 import { QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
@@ -12,8 +12,9 @@ import { endOfStatement } from './sql-text.ts';
 import { refuseMalformed } from './well-formed.ts';
 
 /**
- * Throws `BAD_REQUEST` for what is malformed, `ENTRY_TOO_LARGE` for what no entry can hold, `SQL_NOT_ALLOWED` for a script
- * that would lose rows at feature level `level`, `NOT_SUPPORTED` for operations of modules that need a higher one.
+ * Throws `BAD_REQUEST` for a malformed operation, `ENTRY_TOO_LARGE` above `entryBytes`,
+ * `SQL_NOT_ALLOWED` for a script that would lose rows at feature level `level`, and `NOT_SUPPORTED`
+ * if it needs a higher level.
  */
 export function validateOperation(
   body: Uint8Array,
@@ -36,8 +37,8 @@ export function validateOperation(
 }
 
 /**
- * Below feature level 2 a statement of its own that loosens foreign keys fails, and those behind it run: a DROP TABLE among
- * them would delete what refers to the table.
+ * Below feature level 2, a PRAGMA that loosens foreign keys fails in a non-atomic batch, but later
+ * statements still run. A DROP TABLE among them would delete child rows.
  */
 function refuseLoosened(operation: DecodedOperation): void {
   if (operation.op !== 'batch' || operation.atomic) return;

@@ -1,4 +1,7 @@
-/** Whether the bytes of an operation are one. It may have a hundred thousand texts, of which nobody needs a string. */
+/**
+ * Checks that an operation is well-formed without creating its strings, of which it may have a
+ * hundred thousand.
+ */
 import { ByteReader, refuseNoUtf8 } from '../wire/bytes.ts';
 import {
   type DecodedStatement,
@@ -9,36 +12,39 @@ import {
 } from '../wire/operation.ts';
 import { readParams } from '../wire/value.ts';
 
-/** Texts of so many bytes are looked at faster by others. */
+/** From this size on, the platform's decoder is faster than a loop. */
 const LONG_TEXT = 1024;
 
 /** Throws `BAD_REQUEST` where `decodeOperation` would. */
 export function refuseMalformed(body: Uint8Array): void {
   if (body[0] === Op.txn) callsOf(body);
-  else readOperation(new Look(body));
+  else readOperation(new ValidatingReader(body));
 }
 
-/** The statements of a transaction, of which only operations of modules have their texts and values. Throws `BAD_REQUEST`. */
+/**
+ * The statements of a transaction. Only module operations have their strings and values decoded.
+ * Throws `BAD_REQUEST`.
+ */
 export function callsOf(body: Uint8Array): readonly DecodedStatement[] {
-  const look = new Look(body, 1);
-  const { statements } = readTransaction(look, () => {
-    const { at } = look;
-    const statement = readStatement(look, () => void readParams(look));
+  const reader = new ValidatingReader(body, 1);
+  const { statements } = readTransaction(reader, () => {
+    const { at } = reader;
+    const statement = readStatement(reader, () => void readParams(reader));
     return statement.call ? readStatement(new ByteReader(body, at)) : statement;
   });
-  look.finish();
+  reader.finish();
   return statements;
 }
 
-/** Where the statement of a transaction ends that begins at `at`. Throws `BAD_REQUEST`. */
+/** The end of the encoded transaction statement that begins at `at`. Throws `BAD_REQUEST`. */
 export function endOfEncoded(bytes: Uint8Array, at: number, end: number): number {
-  const look = new Look(bytes, at, end);
-  readStatement(look);
-  return look.at;
+  const reader = new ValidatingReader(bytes, at, end);
+  readStatement(reader);
+  return reader.at;
 }
 
-/** Takes texts for empty that can be decoded. */
-class Look extends ByteReader {
+/** A reader that validates strings and returns them as empty. */
+class ValidatingReader extends ByteReader {
   override text(): string {
     const length = this.uint();
     const from = this.at;

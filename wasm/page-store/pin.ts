@@ -1,4 +1,4 @@
-/** Keeps an old state of the pages (a snapshot) for those who still read it. */
+/** Pins: snapshots of a page store for readers and checkpoints. */
 import { assert } from '../../src/wire/assert.ts';
 import type { HashHalves, PageNumber, Pin } from '../page-store.ts';
 import type { SlotTable } from './slots.ts';
@@ -10,11 +10,11 @@ export interface PinnedEpoch {
   readonly hashLo: number;
   readonly hashHi: number;
   references: number;
-  /** Page and slot, page and slot … of versions that only this and older pins can still see. */
+  /** Flat (page, slot) pairs of the versions that only this and older pins can see. */
   readonly superseded: number[];
 }
 
-/** What a pin asks of its store. */
+/** A pin's access to its store. */
 export interface PinHost {
   readonly slots: SlotTable;
   slotAt(page: PageNumber, epoch: number): number;
@@ -26,14 +26,14 @@ export class StorePin implements Pin {
   readonly epoch: number;
   readonly pageCount: number;
   readonly #pinned: PinnedEpoch;
-  readonly #host: PinHost;
+  readonly #store: PinHost;
   #released = false;
 
-  constructor(pinned: PinnedEpoch, host: PinHost) {
+  constructor(pinned: PinnedEpoch, store: PinHost) {
     this.epoch = pinned.epoch;
     this.pageCount = pinned.pageCount;
     this.#pinned = pinned;
-    this.#host = host;
+    this.#store = store;
   }
 
   get hash(): string {
@@ -42,12 +42,12 @@ export class StorePin implements Pin {
 
   page(page: PageNumber): Uint8Array | null {
     const slot = this.#slot(page);
-    return slot === 0 ? null : this.#host.slots.peek(slot);
+    return slot === 0 ? null : this.#store.slots.peek(slot);
   }
 
   pageHash(page: PageNumber): HashHalves {
     const slot = this.#slot(page);
-    return { lo: this.#host.slots.lo[slot]!, hi: this.#host.slots.hi[slot]! };
+    return { lo: this.#store.slots.lo[slot]!, hi: this.#store.slots.hi[slot]! };
   }
 
   changedSince(epoch: number): Int32Array {
@@ -55,9 +55,10 @@ export class StorePin implements Pin {
     const pages = new Int32Array(this.pageCount);
     let count = 0;
     for (let page = 1; page <= this.pageCount; page++) {
-      const slot = this.#host.slotAt(page, this.epoch);
-      // A hole may be what is left of a page that was cut off and came back unwritten: it reads as zeros now.
-      if (epoch < 1 || slot === 0 || this.#host.slots.epoch[slot]! > epoch) pages[count++] = page;
+      const slot = this.#store.slotAt(page, this.epoch);
+      // A hole may be a page that was truncated and then re-extended without a write. It now reads
+      // as zeros.
+      if (epoch < 1 || slot === 0 || this.#store.slots.epoch[slot]! > epoch) pages[count++] = page;
     }
     return pages.slice(0, count);
   }
@@ -65,13 +66,13 @@ export class StorePin implements Pin {
   release(): void {
     if (this.#released) return;
     this.#released = true;
-    this.#host.release(this.#pinned);
+    this.#store.release(this.#pinned);
   }
 
   #slot(page: PageNumber): number {
     assert(!this.#released, 'a released pin was used');
     if (page < 1 || page > this.pageCount) return 0;
-    return this.#host.slotAt(page, this.epoch);
+    return this.#store.slotAt(page, this.epoch);
   }
 }
 

@@ -1,18 +1,19 @@
-/** Pages that are changed and thrown away: what is written stays here, the rest is read from a pin of another store. */
+/**
+ * A disposable page store: writes stay in an overlay, and other pages are read from a pin of
+ * another store.
+ */
 import { PAGE_SIZE, type PageNumber, type PageStore, type Pin } from '../page-store.ts';
 
-/** What a transaction sees. */
 interface Version {
   readonly written: Map<PageNumber, Uint8Array>;
   pageCount: number;
-  /** Pages beyond these were cut off, whatever the pin has there. */
+  /** The pin's pages beyond this count were truncated. */
   kept: number;
 }
 
-/** What is needed of the pin. */
 export type BasePages = Pick<Pin, 'epoch' | 'pageCount' | 'page' | 'release'>;
 
-/** For one writer and no readers. The pin goes with `close`. */
+/** For one writer and no readers. `close` releases the pin. */
 export class ScratchPages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
   epoch: number;
@@ -39,7 +40,7 @@ export class ScratchPages implements PageStore {
     return (this.#open ?? this.#committed).written.size * PAGE_SIZE;
   }
 
-  /** Nobody compares what is thrown away. */
+  /** Scratch pages are never compared. */
   hash(): string {
     return '';
   }

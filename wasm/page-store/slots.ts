@@ -1,25 +1,21 @@
-/**
- * Numbers the versions of pages, and refuses more when the page store is full. What is noted of them is the same in all
- * page stores; the memory store keeps them here.
- */
+/** Slot tables. A slot is one version of a page, with its epoch, predecessor and hash. */
 import { PAGE_SIZE, type PageNumber, PageStoreFull } from '../page-store.ts';
 
 const PAGES_PER_SLAB = 256;
 const FIRST_SLOTS = 1024;
 
 /**
- * Bookkeeping of slots, numbered from 1; slot 0 means "no version" and hashes to 0. Where the bytes are is up to the
- * kind of table; views of them are valid until its next call.
+ * Slots are numbered from 1; slot 0 means "no version" and hashes to 0. Subclasses store the bytes.
+ * A view of them is valid until the next call on the table.
  */
 export abstract class SlotTable {
   /** Epoch that wrote the slot. */
   epoch: Float64Array = new Float64Array(FIRST_SLOTS);
-  /** The version of the same page before it, or 0. */
+  /** The previous version of the same page, or 0. */
   prev: Int32Array = new Int32Array(FIRST_SLOTS);
   /** The two halves of the page's hash. */
   lo: Int32Array = new Int32Array(FIRST_SLOTS);
   hi: Int32Array = new Int32Array(FIRST_SLOTS);
-  /** Slots in use. */
   used = 0;
   readonly #maxSlots: number;
   readonly #maxBytes: number;
@@ -31,7 +27,7 @@ export abstract class SlotTable {
     this.#maxSlots = Math.floor(maxBytes / PAGE_SIZE);
   }
 
-  /** A free slot for a version of `page`, with old content. Throws `PageStoreFull`. */
+  /** A free slot for a version of `page`. Its content is undefined. Throws `PageStoreFull`. */
   allocate(_page: PageNumber): number {
     if (this.used >= this.#maxSlots) {
       throw new PageStoreFull(
@@ -47,7 +43,7 @@ export abstract class SlotTable {
     return slot;
   }
 
-  /** Makes room for `slots` at once: tables that grow step by step are copied again and again. */
+  /** Allocates capacity up front, to avoid repeated copying. */
   reserve(slots: number): void {
     if (slots >= this.epoch.length) this.grow(slots + 1);
   }
@@ -57,16 +53,14 @@ export abstract class SlotTable {
     this.#free.push(slot);
   }
 
-  /** The bytes of a slot, to be read. */
+  /** A view for reading. */
   abstract bytes(slot: number): Uint8Array;
-  /** The same for who reads everything once: a cache stays as it is. */
+  /** Like `bytes`, but without affecting the cache. For one-time scans. */
   abstract peek(slot: number): Uint8Array;
-  /** Where the slot's bytes go: all of them, before anything else is asked of the table. */
+  /** A view for writing. The caller must fill it completely before the next call on the table. */
   abstract room(slot: number): Uint8Array;
-  /** Makes the slot all zero. */
   abstract zero(slot: number): void;
 
-  /** Makes room in the tables for `size` slots. */
   protected grow(size: number): void {
     const epoch = new Float64Array(size);
     epoch.set(this.epoch);
@@ -113,7 +107,6 @@ export class MemorySlots extends SlotTable {
   }
 }
 
-/** A copy of `old` with room for `size` words. */
 export function grown(old: Int32Array, size: number): Int32Array {
   const bigger = new Int32Array(size);
   bigger.set(old);

@@ -1,8 +1,14 @@
-/** Lets one writer work on one set of scratch pages after the other, and bounds what it writes there. */
+/**
+ * A page store that forwards to exchangeable scratch pages, so that one writer can serve many
+ * transactions. It also limits how much each may write.
+ */
 import { PAGE_SIZE, type PageNumber, PageStoreFull } from '../page-store.ts';
 import { type BasePages, ScratchPages } from './scratch.ts';
 
-/** What SQLite reads at the start of a transaction, unless it locks exclusively, to see whether its cache still holds. */
+/**
+ * The header bytes that SQLite reads at the start of a transaction to validate its cache, unless it
+ * locks exclusively.
+ */
 const VERSION = { offset: 24, bytes: 16 } as const;
 
 const NO_PAGES: BasePages = {
@@ -12,9 +18,8 @@ const NO_PAGES: BasePages = {
   release() {},
 };
 
-/** See the file's comment. It has no pages of its own. */
 export class SwitchedPages extends ScratchPages {
-  /** May be exchanged between two transactions. */
+  /** May be replaced between transactions. */
   target: ScratchPages;
   readonly #maxBytes: number;
 
@@ -31,7 +36,7 @@ export class SwitchedPages extends ScratchPages {
   override read(epoch: number, offset: number, out: Uint8Array): boolean {
     if (offset !== VERSION.offset || out.length !== VERSION.bytes)
       return this.target.read(epoch, offset, out);
-    // No database has this version.
+    // No database has this version, so SQLite always discards its cache.
     out.fill(0xff);
     return true;
   }

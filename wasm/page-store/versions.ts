@@ -1,11 +1,11 @@
 /**
- * Keeps pages in copy-on-write versions, so that readers and checkpoints see those of their moment. Each version of a
- * page is a slot that knows the epoch that wrote it, the version before it and its hash; where its bytes are is up to
- * the table of slots. A write makes a new version tagged epoch + 1; a commit frees the old one unless a pin needs it,
- * an abort puts it back.
+ * The copy-on-write core of both page stores. Each version of a page is a slot, in a chain from
+ * newest to oldest. A write creates a version tagged epoch + 1. A commit frees the previous version
+ * unless a pin needs it, and an abort restores it.
  *
- * A superseded version goes on the list of the newest pin that can see it; releasing that pin hands it to the next
- * older one or frees it. Chains are therefore at most (number of pins + 1) long.
+ * A superseded version is listed on the newest pin that can see it. Releasing that pin passes it to
+ * the next older pin or frees it. A chain therefore has at most (number of pins + 1) committed
+ * versions.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
@@ -19,7 +19,6 @@ import {
 import { hashText, type PinnedEpoch, StorePin } from './pin.ts';
 import { grown, type SlotTable } from './slots.ts';
 
-/** See the file's comment. `Slots` is where the bytes are. */
 export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
   epoch = 0;
@@ -33,7 +32,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   #pendingPages = 0;
   /** Pages with a version in the open transaction. */
   #pending: PageNumber[] = [];
-  /** Largest page that ever had a slot: what a shrink left behind lies between `pageCount` and this. */
+  /** The largest page with a slot. Truncated pages lie between `pageCount` and this. */
   #highest = 0;
   /** Pinned epochs, ascending. */
   #pins: PinnedEpoch[] = [];
@@ -209,14 +208,14 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   }
 
   /**
-   * Copies the pages of `source` into this store, which is new. Throws `CORRUPT` when the recorded hashes of the pages
-   * do not add up to the hash of the whole, `PageStoreFull` when they do not fit.
+   * Copies the pages of `source` into this new store. Throws `CORRUPT` if their hashes do not
+   * combine to the recorded total, and `PageStoreFull` if they do not fit.
    */
   fill(source: PageSource): void {
     const aside = new Uint8Array(PAGE_SIZE);
     for (let page = 1; page <= source.pageCount; page++) {
       const { lo, hi } = source.pageHash(page);
-      // A hash of 0 alone does not make a page all zero.
+      // A hash of 0 does not prove that a page is all zero.
       if (lo === 0 && hi === 0 && !source.readPage(page, aside)) continue;
       const slot = this.#recorded(page, lo, hi);
       const present = source.readPage(page, this.slots.room(slot));
@@ -225,7 +224,6 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     this.filled(source.pageCount, source.hash);
   }
 
-  /** Makes room for `pages` pages that are about to be recorded. */
   protected reserve(pages: number): void {
     if (pages >= this.#newest.length) this.#newest = grown(this.#newest, pages + 1);
     this.slots.reserve(pages);
@@ -241,8 +239,8 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   }
 
   /**
-   * A slot for `page`, which has none, with its hash; who calls it knows where the bytes are. Only while a new store is filled:
-   * nobody has seen it, so no transaction is kept.
+   * Allocates the first slot of `page` with its hash; the caller sets the location of its bytes.
+   * Only for filling a new store, which has no readers and needs no transaction.
    */
   protected placed(page: PageNumber, lo: number, hi: number): number {
     const slot = this.slots.allocate(page);
@@ -256,7 +254,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     return slot;
   }
 
-  /** Ends the filling of a new store. Throws `CORRUPT`. */
+  /** Finishes filling a new store. Throws `CORRUPT`. */
   protected filled(pageCount: number, hash: string | undefined): void {
     if (pageCount > 0) this.#begin();
     this.#pendingPages = pageCount;
@@ -272,7 +270,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     this.#pendingPages = this.pageCount;
   }
 
-  /** The slot that holds `page` in the open transaction, made when it has none yet. */
+  /** The slot of `page` in the open transaction, created if needed. */
   #newVersion(page: PageNumber): number {
     if (page >= this.#newest.length) {
       this.#newest = grown(this.#newest, Math.max(this.#newest.length * 2, page + 1));
@@ -296,7 +294,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     return slot;
   }
 
-  /** Gives back the zero pages that stand for what a shrink cut off; nobody can see them any more. */
+  /** Frees the zero pages that mark a truncation, once no pin can see them. */
   #sweep(): void {
     for (let page = this.pageCount + 1; page <= this.#highest; page++) {
       const slot = this.#newest[page]!;
@@ -308,7 +306,6 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   }
 }
 
-/** The error for pages that do not hold together. */
 function corrupt(message: string): QuorliteError {
   return new QuorliteError('CORRUPT', message, { outcome: 'not-applied' });
 }

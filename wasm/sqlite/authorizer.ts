@@ -1,7 +1,7 @@
 /**
- * What SQL from outside may do: which statements, PRAGMAs, virtual tables and names are refused. SQLite asks the
- * authorizer while it compiles; a few things that it does not ask about are seen in the text. Every refusal says what
- * was refused and what to do instead.
+ * The rules for user SQL: forbidden statements, PRAGMAs, virtual tables and names. SQLite calls the
+ * authorizer while it compiles. The few cases that it does not report are detected in the SQL.
+ * Every refusal names what was refused and an alternative.
  */
 import { leadingWords, statementEnd } from './sql-text.ts';
 
@@ -29,11 +29,16 @@ export const ACTION = {
 } as const;
 
 /** Actions that are always allowed and therefore never leave WebAssembly: 64 bits, low half first. */
-const UNASKED: readonly number[] = [ACTION.READ, ACTION.SELECT, ACTION.FUNCTION, ACTION.RECURSIVE];
+const ALWAYS_ALLOWED: readonly number[] = [
+  ACTION.READ,
+  ACTION.SELECT,
+  ACTION.FUNCTION,
+  ACTION.RECURSIVE,
+];
 
-/** The mask of actions that JavaScript is asked about, as two 32-bit halves. */
+/** The mask of actions that are passed to JavaScript, as two 32-bit halves. */
 export const AUTHORIZER_MASK: readonly [number, number] = [0, 1].map((half) =>
-  UNASKED.filter((action) => action >> 5 === half).reduce(
+  ALWAYS_ALLOWED.filter((action) => action >> 5 === half).reduce(
     (mask, action) => mask & ~(1 << action),
     -1,
   ),
@@ -41,10 +46,10 @@ export const AUTHORIZER_MASK: readonly [number, number] = [0, 1].map((half) =>
 
 /** Whether an action may be refused. */
 export function isAsked(action: number): boolean {
-  return !UNASKED.includes(action);
+  return !ALWAYS_ALLOWED.includes(action);
 }
 
-/** PRAGMAs that SQL from outside may use; all others are Quorlite's own business. */
+/** PRAGMAs that user SQL may use. */
 export const ALLOWED_PRAGMAS: readonly string[] = [
   'table_info',
   'table_xinfo',
@@ -65,11 +70,17 @@ export const ALLOWED_PRAGMAS: readonly string[] = [
 /** Modules that CREATE VIRTUAL TABLE may name. */
 export const ALLOWED_MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree'];
 
-/** FTS5 and R-Tree ask these from inside; what they are told depends on the connection's life, so nobody else may. */
+/**
+ * FTS5 and R-Tree run these internally. Their results depend on the connection's history, so user
+ * SQL may not.
+ */
 const MODULE_PRAGMAS: readonly string[] = ['data_version', 'page_size'];
 
-/** Texts of PRAGMAs that only ask, and of one that does nothing: whoever may ask compiles them as they stand here. */
-const ASKING: ReadonlySet<string> = new Set([
+/**
+ * Read-only PRAGMAs and the no-op substitute. A connection with `mayAsk` compiles exactly these
+ * strings without checks.
+ */
+const READ_ONLY_PRAGMAS: ReadonlySet<string> = new Set([
   'PRAGMA page_count',
   'PRAGMA freelist_count',
   'PRAGMA schema_version',
@@ -91,11 +102,11 @@ const TRANSACTION_WORDS: ReadonlySet<string> = new Set([
   'RELEASE',
 ]);
 
-/** What a statement is allowed beyond the ordinary, decided from its first words. */
+/** A statement's extra rights, decided from its first words. */
 export interface StatementRights {
   /** CREATE, DROP, ALTER: SQLite itself writes to `sqlite_*` tables for it. */
   readonly schema: boolean;
-  /** Runs without any check: our own SQL, or maintenance under `privileged`. */
+  /** Runs without any check: internal SQL, or maintenance under `privileged`. */
   readonly unchecked: boolean;
   /** ANALYZE and PRAGMA optimize: they write statistics. */
   readonly statistics: boolean;
@@ -107,7 +118,7 @@ const TRUSTED: StatementRights = { schema: false, unchecked: true, statistics: f
 const TRUSTED_SCHEMA: StatementRights = { schema: true, unchecked: true, statistics: false };
 const TRUSTED_STATISTICS: StatementRights = { schema: true, unchecked: true, statistics: true };
 
-/** Rights of our own SQL, which is never refused. */
+/** Rights of internal SQL, which is never refused. */
 export function trustedRights(sql: string, from: number): StatementRights {
   const words = leadingWords(sql, from, 2);
   const word = words[0] ?? '';
@@ -115,14 +126,13 @@ export function trustedRights(sql: string, from: number): StatementRights {
   return SCHEMA_WORDS.has(word) || word === 'VACUUM' ? TRUSTED_SCHEMA : TRUSTED;
 }
 
-/** A statement that may not run, and why. */
 export interface Refusal {
   readonly refused: string;
 }
 
 /**
- * Looks at the words a statement begins with. Returns its rights, or a refusal for what the authorizer is not asked
- * about. `privileged` lets maintenance pass, `asking` the PRAGMAs that ask what differs with the pages.
+ * Returns a statement's rights from its first words, or a refusal for a case that the authorizer
+ * would not see. `privileged` allows maintenance, and `asking` allows the read-only PRAGMAs.
  */
 export function statementRights(
   sql: string,
@@ -130,7 +140,7 @@ export function statementRights(
   privileged: boolean,
   asking: boolean = privileged,
 ): StatementRights | Refusal {
-  if (asking && ASKING.has(sql)) return TRUSTED;
+  if (asking && READ_ONLY_PRAGMAS.has(sql)) return TRUSTED;
   const words = leadingWords(sql, from, 4);
   const word = words[0] ?? '';
   if (word === 'VACUUM' && words.includes('INTO')) {
@@ -159,7 +169,7 @@ function isOptimize(words: readonly string[]): boolean {
   return words[0] === 'PRAGMA' && words[1] === 'OPTIMIZE';
 }
 
-/** The pragma meant for modules that a text uses, as a statement or as a table. */
+/** The name from `MODULE_PRAGMAS` that the SQL uses as a statement or as a table, if any. */
 function modulePragma(sql: string, from: number, statement: boolean): string | null {
   const found = statement
     ? /\b(data_version|page_size)\b/i
@@ -172,7 +182,7 @@ function transactionRefusal(word: string): string {
   return `${word} is not allowed: every command is a transaction of its own; send several statements as one transaction`;
 }
 
-/** Decides about one action; null allows it, else the text says what was refused. Names are as SQLite gave them. */
+/** Authorizes one action. Returns null to allow it, or the message of the refusal. */
 export function refuse(
   rights: StatementRights,
   action: number,
@@ -234,7 +244,7 @@ function refuseName(name: string): string | null {
   return `${name} is not allowed: names that begin with quorlite_ are reserved; choose another name`;
 }
 
-/** Rows of SQLite's own tables are written by SQLite alone, those of ours by us alone. */
+/** Only SQLite may write `sqlite_*` tables, and only Quorlite `quorlite_*` tables. */
 function refuseWrite(rights: StatementRights, table: string, database: string): string | null {
   const name = table.toLowerCase();
   if (name.startsWith('quorlite_')) {
@@ -247,7 +257,7 @@ function refuseWrite(rights: StatementRights, table: string, database: string): 
   return refuseTemp(database);
 }
 
-/** CREATE and DROP of tables, indexes, triggers and views: their names, and those of the tables they belong to. */
+/** Checks the object and table names in CREATE and DROP of tables, indexes, triggers and views. */
 function refuseSchemaChange(
   action: number,
   first: string,

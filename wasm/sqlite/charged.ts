@@ -1,24 +1,27 @@
 /**
- * Charges LIKE and other functions of SQLite for the large values that they look at, as steps of their statement.
- * `v LIKE '%aaa…b'` on 2 MB takes more than a second without allocating anything, and a thousand of them would be one
- * step. A trampoline takes the place of each: it charges the bytes to the budget and calls the original, so that
- * results and optimizations stay SQLite's.
+ * Charges the bytes that LIKE and other built-in functions scan to the statement's step budget.
+ * Otherwise `v LIKE '%aaa…b'` on 2 MB would take over a second without allocating, and a thousand
+ * of them would count as one step. A trampoline wraps each function and calls the original, so
+ * results and optimizations do not change.
  *
- * SQLite has no call for this; its definitions of functions are changed in memory, where `find-definitions.ts` finds them.
+ * SQLite has no API for this, so its function definitions are patched in memory, at the addresses
+ * from `find-definitions.ts`.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 
-/** Where the definitions behind a trampoline say what they call, and the place of the original in the function table. */
+/**
+ * `original` is the function's index in the function table. `calls` are the addresses of the
+ * pointers to patch.
+ */
 export interface WrappedFunction {
   readonly trampoline: string;
   readonly original: number;
   readonly calls: readonly Pointer[];
 }
 
-/** Puts the trampolines in place. */
 export function installWrapped(instance: Instance, wrapped: readonly WrappedFunction[]): void {
   wrapped.forEach(({ trampoline, original, calls }, i) => {
     instance.setWord(WORD.wrapped + i, original);

@@ -1,4 +1,4 @@
-/** Result codes that the host itself looks at. */
+/** The result codes that the host inspects. */
 export const SQLITE = {
   OK: 0,
   ERROR: 1,

@@ -1,4 +1,4 @@
-/** Sets the limits of `../limits.ts` on a connection, and lower ones where the text of a statement asks for them. */
+/** Applies the limits of `../limits.ts` to a connection, and lowers them for certain statements. */
 import type { EngineLimits } from '../engine.ts';
 import {
   COLUMNS_MAX,
@@ -24,13 +24,11 @@ const LIMIT = {
   VARIABLE_NUMBER: 9,
 } as const;
 
-/** Parameters of one statement: SQLite's own bound. */
+/** SQLite's own limit on the parameters of one statement. */
 const VARIABLES_MAX = 32_766;
 
-/** Why a table may not have more generated columns. */
 export const GENERATED_REFUSAL: string = `more than ${GENERATED_COLUMNS_MAX} generated columns in one table are not allowed: compute the others in a view`;
 
-/** Sets all limits of the connection `db`. */
 export function applyLimits(instance: Instance, db: Pointer, limits: EngineLimits): void {
   const { x } = instance;
   x.sqlite3_limit(db, LIMIT.LENGTH, limits.valueBytes);
@@ -43,8 +41,8 @@ export function applyLimits(instance: Instance, db: Pointer, limits: EngineLimit
 }
 
 /**
- * Lowers limits for a text with `generated` generated columns or very many named parameters. Returns what restores
- * them, or null when nothing was lowered.
+ * Lowers limits for a statement with generated columns or very many named parameters. Returns a
+ * function that restores them, or null if nothing changed.
  */
 export function lowerLimits(
   instance: Instance,

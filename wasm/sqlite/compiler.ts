@@ -1,4 +1,7 @@
-/** Compiles the statements of one connection: within limits, with the rights that their words give, and hearing of their tables. */
+/**
+ * The base class of connections: compiles statements under limits and access rules, and collects
+ * the tables that they use.
+ */
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
 import {
   AUTHORIZER_MASK,
@@ -20,13 +23,12 @@ import { type StatementTables, TableCollector } from './tables.ts';
 
 const PREPARE_PERSISTENT = 1;
 
-/** The first statement of a text, null when there is none, and the offset behind it. */
+/** The first statement of a script (null if there is none), and the offset after it. */
 export interface Compiled {
   readonly statement: CompiledStatement | null;
   readonly next: number;
 }
 
-/** See the file's comment. */
 export abstract class Compiler implements Authorized, StatementOwner {
   readonly instance: Instance;
   readonly db: Pointer;
@@ -37,7 +39,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
   altered: string | null = null;
   isCompiling = false;
   wroteOptions = false;
-  /** Grows with everything that may change the schema. */
+  /** Incremented by everything that may change the schema. */
   schemaGeneration = 0;
   abstract readonly interruptKind: 'steps' | 'timeout';
   readonly #programs = new Set<number>();
@@ -47,17 +49,17 @@ export abstract class Compiler implements Authorized, StatementOwner {
     this.db = db;
   }
 
-  /** Whether maintenance statements pass. */
+  /** Whether maintenance statements are allowed. */
   protected get isPrivileged(): boolean {
     return false;
   }
 
-  /** Whether PRAGMAs pass that ask for counts of pages and the like. */
+  /** Whether read-only PRAGMAs such as `page_count` are allowed. */
   protected get mayAsk(): boolean {
     return this.isPrivileged;
   }
 
-  /** Whether most statements are asked for their tables. */
+  /** Whether to collect tables on every compilation, because most statements will need them. */
   protected get hearsTables(): boolean {
     return false;
   }
@@ -88,7 +90,9 @@ export abstract class Compiler implements Authorized, StatementOwner {
     try {
       const compile = () => this.#compileAny(script, from, rights, trusted, persistent);
       const compiled =
-        this.hearsTables && !rights.schema && !trusted ? this.#compileHearing(compile) : compile();
+        this.hearsTables && !rights.schema && !trusted
+          ? this.#compileCollecting(compile)
+          : compile();
       if (generated > 0) this.#checkAltered(compiled.statement);
       return compiled;
     } finally {
@@ -96,10 +100,13 @@ export abstract class Compiler implements Authorized, StatementOwner {
     }
   }
 
-  /** What is heard of tables while a statement is compiled saves `collectTables`, unless that might hear something else. */
-  #compileHearing(compile: () => Compiled): Compiled {
+  /**
+   * Collects tables during the compilation, which saves a later `collectTables` unless its result
+   * might differ.
+   */
+  #compileCollecting(compile: () => Compiled): Compiled {
     const collector = new TableCollector(true);
-    const compiled = this.#tell(collector, compile);
+    const compiled = this.#withCollector(collector, compile);
     if (collector.isCertain) compiled.statement?.touches(collector.result(this.schemaGeneration));
     return compiled;
   }
@@ -119,7 +126,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     throw refusedError(GENERATED_REFUSAL);
   }
 
-  /** Compiles the first statement that is more than a comment. */
+  /** Compiles the first statement, skipping comments and empty statements. */
   #compileAny(
     script: Script,
     from: number,
@@ -163,8 +170,8 @@ export abstract class Compiler implements Authorized, StatementOwner {
   }
 
   /**
-   * `sqlite3_prepare_v3`; statement and tail are left in the scratch space. For statements from outside the progress
-   * handler counts the planner's work, and memory has a bound; our own are not limited.
+   * Calls `sqlite3_prepare_v3`, which leaves the statement and tail in the scratch space. User SQL
+   * has limits on planner steps and memory. Internal SQL has none.
    */
   #prepare(sql: Pointer, persistent: boolean, unlimited: boolean): number {
     const { instance, db } = this;
@@ -203,13 +210,13 @@ export abstract class Compiler implements Authorized, StatementOwner {
     }
   }
 
-  /** The heap limit (a word) while a statement is compiled, when `used` bytes are in use and `limit` is in force. */
+  /** The heap limit during compilation, given the bytes in use and the current limit. */
   protected abstract compileLimit(used: number, limit: number): number;
 
   /**
-   * Compiles a statement twice more and listens the second time to what the authorizer is asked: the first time connects
-   * virtual tables, which compile statements of their own, so that what is heard does not depend on what this connection
-   * has run. Without a memory limit, for the same reason.
+   * Compiles a statement twice and records the authorizer calls of the second time. The first time
+   * connects virtual tables, which compile their own statements. This, and the absence of a memory
+   * limit, make the result independent of the connection's history.
    */
   collectTables(sql: string, rights: StatementRights): StatementTables {
     const { instance } = this;
@@ -220,7 +227,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     this.rights = rights;
     try {
       this.#compileOnly(script.seek(0));
-      this.#tell(collector, () => this.#compileOnly(script.seek(0)));
+      this.#withCollector(collector, () => this.#compileOnly(script.seek(0)));
     } finally {
       instance.setWord(WORD.heapLimit, limit);
       script.free();
@@ -228,8 +235,8 @@ export abstract class Compiler implements Authorized, StatementOwner {
     return collector.result(this.schemaGeneration);
   }
 
-  /** Tells `collector` all that the authorizer is asked while `compile` runs. */
-  #tell<T>(collector: TableCollector, compile: () => T): T {
+  /** Passes every authorizer action to `collector` while `compile` runs. */
+  #withCollector<T>(collector: TableCollector, compile: () => T): T {
     const { instance } = this;
     instance.setWord(WORD.authMask, -1);
     instance.setWord(WORD.authMask + 1, -1);
@@ -250,7 +257,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     this.instance.x.sqlite3_finalize(this.instance.i32[this.instance.scratch >> 2]!);
   }
 
-  /** The first column of the first row of a statement of ours, as a number. */
+  /** Runs an internal query and returns its first value as a number. */
   protected ownInteger(sql: string): number {
     const script = new Script(this.instance, sql);
     try {

@@ -1,4 +1,7 @@
-/** What a writer and a reader connection share: opening, compiling, our own SQL. */
+/**
+ * The base of writer and reader connections: opens the database, caches compiled statements, and
+ * runs internal SQL.
+ */
 
 import { assert } from '../../src/wire/assert.ts';
 import {
@@ -30,19 +33,21 @@ import { isBlank } from './sql-text.ts';
 import type { CompiledStatement } from './statement.ts';
 import { DATABASE_NAME } from './vfs.ts';
 
-/** From so many named parameters on they are compiled as numbers. */
-const NUMBERED_LEAST = 500;
+/** From this many named parameters on, they are compiled as numbered ones. */
+const NUMBERED_MIN = 500;
 
-/** See the file's comment. */
 export abstract class Connection extends Compiler implements Contract {
   readonly linked: LinkedInstance;
-  /** Whether a statement of ours is running, which no limit may stop. */
+  /** Set while internal SQL runs, which no limit may stop. */
   protected unlimited = false;
   readonly #id: number;
   readonly #cache = new StatementCache(STATEMENT_CACHE);
-  /** Our own short statements (BEGIN, COMMIT, savepoints …). */
-  readonly #own = new StatementCache(STATEMENT_CACHE);
-  /** Maintenance statements, which nobody may get without asking for privileges again. */
+  /** Internal statements such as BEGIN, COMMIT and savepoints. */
+  readonly #internal = new StatementCache(STATEMENT_CACHE);
+  /**
+   * Owns privileged statements until they are finalized. `prepare` never reuses them, so privileges
+   * are checked again.
+   */
   readonly #privileged = new StatementCache(STATEMENT_CACHE);
   #script: Script | null = null;
   #closed = false;
@@ -51,10 +56,10 @@ export abstract class Connection extends Compiler implements Contract {
     super(linked.instance, openDatabase(linked.instance, role));
     this.linked = linked;
     this.#id = linked.register(this);
-    this.#listen();
+    this.#registerCallbacks();
   }
 
-  #listen(): void {
+  #registerCallbacks(): void {
     const { instance, db, linked } = this;
     const { x } = instance;
     x.sqlite3_progress_handler(db, STEP_UNIT, instance.callback('progress'), 0);
@@ -66,22 +71,25 @@ export abstract class Connection extends Compiler implements Contract {
     registerFunctions(instance, db);
   }
 
-  /** What `total_changes()` answers in SQL. */
+  /** The result of SQL's `total_changes()`. */
   protected changedInCommand(): number {
     return 0;
   }
 
-  /** What `last_insert_rowid()` answers in SQL. */
+  /** The result of SQL's `last_insert_rowid()`. */
   protected insertedInCommand(): bigint {
     return 0n;
   }
 
-  /** Whether very many named parameters may be compiled as numbers, which takes less time and not exactly the same memory. */
+  /**
+   * Whether many named parameters may be compiled as numbered ones. That is faster, but uses
+   * slightly different memory.
+   */
   protected get numbersNames(): boolean {
     return true;
   }
 
-  /** Sets what `EngineLimits` says about values and texts. */
+  /** Applies the size limits for values and statements. */
   protected applyTextLimits(limits: EngineLimits): void {
     applyLimits(this.instance, this.db, limits);
   }
@@ -89,13 +97,14 @@ export abstract class Connection extends Compiler implements Contract {
   prepare(sql: string): Statement | null {
     this.instance.alive();
     const cached = this.#cache.take(sql);
-    // What the schema's change would refuse must be refused here, not when SQLite compiles it again in a step.
+    // After a schema change, compile again here. A refusal must not come from SQLite's automatic
+    // recompilation during a step.
     if (cached !== undefined && cached.generation === this.schemaGeneration) return cached;
     const script = new Script(this.instance, sql);
     let compiled: Compiled | null = null;
     try {
       const { named } = script;
-      if (named >= NUMBERED_LEAST && named <= NAMED_PARAMETERS_MAX && this.numbersNames) {
+      if (named >= NUMBERED_MIN && named <= NAMED_PARAMETERS_MAX && this.numbersNames) {
         compiled = this.#compileNumbered(sql);
       }
       compiled ??= this.compile(script, 0, false, true);
@@ -116,17 +125,20 @@ export abstract class Connection extends Compiler implements Contract {
     return statement;
   }
 
-  /** Null when the numbers would be seen, in the name of a column or in an error: the text is then compiled as it is. */
+  /**
+   * Returns null if the numbers would be visible in a column name or an error. The caller then
+   * compiles the original.
+   */
   #compileNumbered(sql: string): Compiled | null {
     const numbered = numberNames(sql);
     if (numbered === null) return null;
     const script = new Script(this.instance, numbered.sql, numbered);
     try {
       const compiled = this.compile(script, 0, false, true);
-      if (!compiled.statement?.columnNames().some(isSeen)) return compiled;
+      if (!compiled.statement?.columnNames().some(showsNumbers)) return compiled;
       compiled.statement.finalize();
     } catch (error) {
-      if (!(error instanceof SqlError) || !isSeen(error.message)) throw error;
+      if (!(error instanceof SqlError) || !showsNumbers(error.message)) throw error;
     } finally {
       script.free();
     }
@@ -155,9 +167,9 @@ export abstract class Connection extends Compiler implements Contract {
   }
 
   exec(sql: string): void {
-    const own = this.#own.take(sql);
-    if (own !== undefined) {
-      this.#runOwn(own, true);
+    const cached = this.#internal.take(sql);
+    if (cached !== undefined) {
+      this.#runInternal(cached, true);
       return;
     }
     const script = new Script(this.instance, sql);
@@ -165,7 +177,7 @@ export abstract class Connection extends Compiler implements Contract {
       for (let from = 0; ; ) {
         const { statement, next } = this.compile(script, from, true, false);
         if (statement === null) return;
-        this.#runOwn(statement, from === 0 && isBlank(sql, next));
+        this.#runInternal(statement, from === 0 && isBlank(sql, next));
         from = next;
       }
     } finally {
@@ -173,8 +185,11 @@ export abstract class Connection extends Compiler implements Contract {
     }
   }
 
-  /** Runs a statement of ours to its end, with progress handler and memory limit off, and keeps it or not. */
-  #runOwn(statement: CompiledStatement, keep: boolean): void {
+  /**
+   * Runs an internal statement without the progress handler or memory limit, and caches it if
+   * `keep` is set.
+   */
+  #runInternal(statement: CompiledStatement, keep: boolean): void {
     const { instance } = this;
     const armed = instance.word(WORD.armed);
     const limit = instance.word(WORD.heapLimit);
@@ -187,14 +202,14 @@ export abstract class Connection extends Compiler implements Contract {
       this.unlimited = false;
       instance.setWord(WORD.armed, armed);
       instance.setWord(WORD.heapLimit, limit);
-      if (keep) this.#own.put(statement);
+      if (keep) this.#internal.put(statement);
       else statement.finalize();
     }
   }
 
   clearStatements(): void {
     this.#cache.clear();
-    this.#own.clear();
+    this.#internal.clear();
     this.#privileged.clear();
     this.#dropScript();
   }
@@ -208,27 +223,29 @@ export abstract class Connection extends Compiler implements Contract {
     this.linked.unregister(this.#id);
   }
 
-  /** Lets go of statements whose memory would tell a warm connection from a fresh one. */
+  /**
+   * Drops cached statements whose memory would make a warm connection behave differently from a
+   * fresh one.
+   */
   protected dropLargeStatements(): void {
     this.#cache.dropLarge(LARGE_STATEMENT_BYTES);
     this.#privileged.clear();
   }
 }
 
-function isSeen(text: string): boolean {
+function showsNumbers(text: string): boolean {
   return text.includes('?');
 }
 
-/** Bounds of a cache. */
 interface CacheBounds {
   readonly statements: number;
-  /** Bytes of heap that compiling them took, together. */
+  /** Total heap used to compile them. */
   readonly bytes: number;
 }
 
 /**
- * An LRU over a Map's insertion order, bounded by number and by the memory that compiling took. What leaves it is
- * finalized, at once or when its run has ended.
+ * An LRU cache over a Map's insertion order, bounded by count and by compilation memory. An evicted
+ * statement is finalized as soon as it is not running.
  */
 class StatementCache {
   readonly #bounds: CacheBounds;
@@ -252,7 +269,7 @@ class StatementCache {
     return statement;
   }
 
-  /** Keeps `statement`; the one that had its text leaves, and the oldest beyond the bounds. */
+  /** Replaces any statement with the same SQL, and evicts the oldest ones beyond the bounds. */
   put(statement: CompiledStatement): void {
     const before = this.#statements.get(statement.sql);
     if (before === statement) return;
@@ -266,7 +283,7 @@ class StatementCache {
     }
   }
 
-  /** Lets go of statements that took more than `bytes` to compile. */
+  /** Evicts statements that took more than `bytes` to compile. */
   dropLarge(bytes: number): void {
     if (this.#bytes <= bytes) return;
     for (const statement of this.#statements.values()) {
@@ -274,7 +291,6 @@ class StatementCache {
     }
   }
 
-  /** Empties the cache. */
   clear(): void {
     if (this.#statements.size === 0) return;
     for (const statement of this.#statements.values()) statement.retire();
@@ -295,7 +311,7 @@ class StatementCache {
   }
 }
 
-/** `sqlite3_db_config` switches with the value they get. */
+/** Options of `sqlite3_db_config` and their values. */
 const SWITCHES: readonly (readonly [option: number, value: number])[] = [
   [1002, 1], // ENABLE_FKEY
   [1007, 1], // ENABLE_QPSG: plans do not depend on bound values
@@ -304,17 +320,22 @@ const SWITCHES: readonly (readonly [option: number, value: number])[] = [
   [1014, 0], // DQS_DDL
   [1017, 0], // TRUSTED_SCHEMA
 ];
-/** Modules that stay; all others (dbstat, sqlite_dbpage …) show pages or the process. */
+/**
+ * The virtual table modules that stay registered. Others, such as dbstat and sqlite_dbpage, expose
+ * pages or the process.
+ */
 const MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree', 'json_each', 'json_tree'];
 /** `SQLITE_OPEN_READONLY`; `SQLITE_OPEN_READWRITE` with `SQLITE_OPEN_CREATE`. */
 const FLAGS = { reader: 1, writer: 6 } as const;
 
-/** The handle. Callbacks are the connection's to register. */
+/**
+ * Opens the database with options that are safe for untrusted SQL. The caller registers callbacks.
+ */
 function openDatabase(instance: Instance, role: keyof typeof FLAGS): Pointer {
   const { x } = instance;
   const name = instance.allocateText(DATABASE_NAME).pointer;
   const open = (): number => x.sqlite3_open_v2(name, instance.scratch, FLAGS[role], 0);
-  // FTS5 draws the bytes that every value of `fts5_locale()` begins with, and a write may store one.
+  // FTS5 draws a random prefix for all values of `fts5_locale()`, and a write may store one.
   const rc = role === 'writer' ? instance.withFixedSeed(open) : open();
   x.free(name);
   const db = instance.i32[instance.scratch >> 2]!;

@@ -29,12 +29,14 @@ export const WORD = {
 /** Value of `armed` while a statement is compiled: the planner's ticks count, memory does not. */
 export const TICKS_ONLY = 2;
 
-/** Values of `ask`: ticks count towards the budget, ask for the time, or do both. */
+/**
+ * Values of `ask`: a progress tick counts towards the budget, checks the deadline, or does both.
+ */
 export const ASK = { count: 0, time: 1, both: 2 } as const;
 
 /** No heap limit: the largest unsigned word. */
 export const NO_HEAP_LIMIT = -1;
 
-/** Why a statement is refused that takes too much of SQLite's stack. */
+/** The refusal for a statement that needs too much of SQLite's stack. */
 export const TOO_DEEP =
   'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries';

@@ -1,14 +1,15 @@
 /**
- * Keeps FTS5's cursors from telling what a connection did before. The hidden column that has its table's name shows the cursor's
- * number, which counts all searches, and after `MATCH '*reads'` the pages that the index has read, which depends on its cache.
- * No call resets either, so FTS5 is found through the connection's list of modules.
+ * Makes FTS5 cursors independent of the connection's history. The hidden column named after the
+ * table shows the cursor's id, which counts all searches. After `MATCH '*reads'` it shows the pages
+ * read, which depend on the cache. SQLite has no API to reset either, so FTS5's state is located
+ * through the connection's module list.
  */
 import type { Connection } from './connection.ts';
 import { WORD } from './control.ts';
 
-/** Of the connection object, in which the list begins. */
+/** Words of the connection object that are searched for the head of the list. */
 const SEARCHED_WORDS = 256;
-/** More than there are: each PRAGMA that was read as a table adds one. */
+/** Upper bound on the list's length. Each PRAGMA that is read as a table adds a module. */
 const MODULES_MAX = 100;
 /** Positions of words in SQLite's `HashElem`, `Module`, `sqlite3_module` and `Fts5Global`. */
 const FIELD = {
@@ -24,8 +25,8 @@ const FIELD = {
 const NAME = 'fts5\0';
 
 /**
- * From now on `'*reads'` answers as `'*id'` does, with the cursor's number. Returns the position of their counter among the words
- * of the memory; 0 in an engine without FTS5. Once for an instance.
+ * Makes `'*reads'` return the cursor's id, like `'*id'`. Returns the word index of the id counter,
+ * or 0 without FTS5. Call it once per instance.
  */
 export function takeOverCursors({ instance, db }: Connection): number {
   const word = (pointer: number, field: number): number =>

@@ -1,5 +1,6 @@
 /**
- * What a result code of SQLite means (out of steps, of memory, of time, not allowed, a crash), and how it is worded.
+ * Converts SQLite's result codes to `SqlError`s, and classifies them: step, memory or time limit,
+ * refusal, or crash.
  */
 import { codeName } from '../../src/wire/sqlite-codes.ts';
 import { SqlError, type SqlErrorKind } from '../engine.ts';
@@ -8,7 +9,7 @@ import { TOO_DEEP, WORD } from './control.ts';
 import type { Instance } from './instance.ts';
 import { unitsOfBytes } from './text.ts';
 
-/** Codes after which an instance cannot be trusted: they do not happen over a sound page store. */
+/** Codes that cannot occur over a sound page store. After one, the instance cannot be trusted. */
 const FATAL: ReadonlySet<number> = new Set([
   SQLITE.INTERNAL,
   SQLITE.IOERR,
@@ -17,9 +18,8 @@ const FATAL: ReadonlySet<number> = new Set([
   SQLITE.NOTADB,
 ]);
 
-/** Where an error came from, beyond the code. */
 export interface ErrorContext {
-  /** What the authorizer or the text rules refused, if they did. */
+  /** The message of a refusal by the authorizer or the SQL checks, if any. */
   readonly refusal: string | null;
   /** What an interrupt means on this connection. */
   readonly interrupt: 'steps' | 'timeout';
@@ -30,7 +30,7 @@ export interface ErrorContext {
   readonly compiling?: boolean | undefined;
 }
 
-/** Reads the error that a call on `db` has just reported. An error that is fatal ends the instance. */
+/** Reads the error that a call on `db` has just reported. A fatal error crashes the instance. */
 export function readError(
   instance: Instance,
   db: number,
@@ -54,14 +54,17 @@ export function readError(
   return new SqlError(kind, code, codeName(code), message, { offset });
 }
 
-/** What the authorizer's trampoline refused without asking; forgotten by asking. */
+/** Reads and clears the depth refusal of the authorizer's trampoline. */
 function refusalByDepth(instance: Instance): string | null {
   if (instance.word(WORD.tooDeep) === 0) return null;
   instance.setWord(WORD.tooDeep, 0);
   return TOO_DEEP;
 }
 
-/** What SQLite refuses by itself before the authorizer is asked, in our words; null for any other message. */
+/**
+ * Rewords the refusals that SQLite makes before it calls the authorizer. Null for any other
+ * message.
+ */
 function refusalBySqlite(text: string): string | null {
   const table = /^table (sqlite_\w+) may not be modified$/.exec(text)?.[1];
   if (table !== undefined) {
@@ -104,7 +107,8 @@ function messageOf(kind: SqlErrorKind, text: string, compiling: boolean): string
     case 'memory':
       return 'the statement needs more memory than its limit allows';
     default:
-      // SQLite calls the table of a PRAGMA as the first statement of the connection spelled it.
+      // SQLite spells a PRAGMA table's name as the connection's first statement did, so normalize
+      // it.
       return compiling ? text.replace(/\bpragma_\w+/gi, (name) => name.toLowerCase()) : text;
   }
 }

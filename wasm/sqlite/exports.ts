@@ -115,7 +115,7 @@ export interface SqliteExports {
   sqlite3_value_double(value: Pointer): number;
 }
 
-/** What the trampolines offer to JavaScript beside the functions that go into SQLite's table. */
+/** The trampolines' exports that JavaScript calls directly. */
 export interface TrampolineExports {
   pageHash(from: Pointer, bytes: number, offset: number, out: Pointer): void;
   bindInteger(statement: Pointer, index: number, value: number): number;

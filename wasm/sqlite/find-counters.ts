@@ -1,4 +1,4 @@
-/** Where SQLite's counters stand in its connection object: found by watching them move. */
+/** Locates SQLite's counters in its connection object, by watching which words change. */
 import { assert } from '../../src/wire/assert.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
@@ -8,19 +8,19 @@ export interface CounterOffsets {
   readonly lastInsertRowid: number;
   readonly changes: number;
   readonly totalChanges: number;
-  /** Broken deferred foreign keys. */
+  /** Violations of deferred foreign keys. */
   readonly deferred: number;
-  /** Broken immediate ones that `PRAGMA defer_foreign_keys` defers. */
+  /** Violations of immediate foreign keys under `PRAGMA defer_foreign_keys`. */
   readonly deferredImmediate: number;
 }
 
 const OPEN_MEMORY = 6 | 0x80;
 const SEARCHED_BYTES = 1024;
 const DBSTATUS_DEFERRED_FKS = 10;
-/** Rows that are written one after the other, all different so that each counter has a trace of its own. */
+/** Row counts of the probe statements. They differ, so that each counter has a distinct trace. */
 const STEPS = [7, 5, 3];
 
-/** Opens a scratch database and finds the counters: words that move as they should, and that SQLite itself answers. */
+/** Probes a scratch database. Each match is confirmed through SQLite's own API. */
 export function findCounters(instance: Instance): CounterOffsets {
   const { x, scratch } = instance;
   const name = instance.allocateText(':memory:').pointer;
@@ -109,8 +109,8 @@ class Search {
   }
 
   /**
-   * The offset of the word that is `expected` after each statement, and that makes SQLite answer `written` when that is
-   * put there.
+   * The offset of the word that equals `expected` after each statement, and that `shown` reports
+   * after `written` is stored there.
    */
   find(
     name: string,
@@ -130,7 +130,7 @@ class Search {
     return found[0]!;
   }
 
-  /** Whether SQLite answers `value` once it stands at `offset`. */
+  /** Whether `shown` reports `value` after it is stored at `offset`. */
   #shows(offset: number, value: number, shown: () => number): boolean {
     const words = this.#instance.i32;
     const at = (this.#db + offset) >> 2;

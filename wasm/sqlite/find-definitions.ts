@@ -1,11 +1,14 @@
-/** Where SQLite defines functions that others stand in for: its static data is searched for their names. */
+/**
+ * Locates the definitions of built-in SQL functions, by searching SQLite's static data for their
+ * names.
+ */
 import { assert } from '../../src/wire/assert.ts';
 import type { WrappedFunction } from './charged.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import type { RowidFunction } from './rowid.ts';
 
-/** Trampolines in the order of the words from `WORD.wrapped`, with the functions that they stand for. */
+/** Trampolines in the order of the words from `WORD.wrapped`, with the functions that they wrap. */
 const WRAPPED: readonly (readonly [trampoline: string, names: readonly string[]])[] = [
   ['like', ['like', 'glob']],
   ['wrapped0', ['length']],
@@ -49,7 +52,10 @@ export function findRowidFunction(instance: Instance): RowidFunction {
   return { data: found[0]! + DEFINITION.data, call, original: instance.i32[call >> 2]! };
 }
 
-/** Addresses of all definitions with this name: a pointer to the name where it belongs, and a sane rest. */
+/**
+ * Addresses of all definitions with this name: structs with a pointer to the name and plausible
+ * other fields.
+ */
 function findDefinitions(instance: Instance, name: string, text: string): Pointer[] {
   const words = instance.i32.subarray(0, text.length >> 2);
   const found: Pointer[] = [];
@@ -68,7 +74,7 @@ function findDefinitions(instance: Instance, name: string, text: string): Pointe
   return found;
 }
 
-/** Every place that `find`, which looks from a place on, comes to. */
+/** All matches of `find`, which searches from a given position. */
 function findAll(find: (from: number) => number): number[] {
   const found: number[] = [];
   for (let at = find(0); at >= 0; at = find(at + 1)) found.push(at);

@@ -1,4 +1,4 @@
-/** Which built-in SQL functions are replaced by ours, by name and number of arguments. */
+/** Registers Quorlite's replacements for built-in SQL functions. */
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import { createLinearFunctions } from './linear.ts';
@@ -19,12 +19,12 @@ const SIGNATURES: readonly (readonly [name: string, args: number, flags: number]
   ['unhex', 2, DETERMINISTIC | INNOCUOUS],
 ];
 
-/** The number of `last_insert_rowid()`, which is put where SQLite defines its own. */
+/** The function number of `last_insert_rowid()`, which is patched into SQLite's own definition. */
 export const ROWID_FUNCTION: number = SIGNATURES.length;
 
 /**
- * The implementations for one instance. `total_changes()` counts the rows that the command changed: the connection's
- * own count would tell how long this replica has been running (C6).
+ * The implementations for one instance. `total_changes()` counts only the current command's rows,
+ * because the connection's own count differs between replicas (C6).
  */
 export function createFunctions(
   linked: LinkedInstance,
@@ -39,7 +39,6 @@ export function createFunctions(
   ];
 }
 
-/** Makes the functions known to a connection. */
 export function registerFunctions(instance: Instance, db: Pointer): void {
   SIGNATURES.forEach(([name, args, flags], number) => {
     const { pointer } = instance.allocateText(name);

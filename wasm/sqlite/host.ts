@@ -1,7 +1,7 @@
 /**
- * What SQLite's module imports: a clock, local time that is UTC, and memory that grows up to a bound. There are no
- * files, no environment and no entropy here (`xRandomness` of our VFS is the only source); all other imports answer
- * "not implemented".
+ * The imports of SQLite's WebAssembly module: a clock, UTC as local time, and bounded memory
+ * growth. There are no files, environment or entropy; the VFS's `xRandomness` is the only random
+ * source. All other imports return `ENOSYS`.
  */
 import type { EngineHost } from '../engine.ts';
 
@@ -11,17 +11,20 @@ const GROWTH_PAGES = 64;
 const ENOSYS = -52;
 const ENOENT = -44;
 
-/** A started module: its memory, and what it exports under the names of `SqliteExports`. */
+/** An instantiated module. Its exports have the names of `SqliteExports`. */
 export interface Started {
   readonly memory: WebAssembly.Memory;
   readonly exported: WebAssembly.Exports;
-  /** Bytes from address 0 that hold SQLite's static data; without it all below the stack's beginning may. */
+  /**
+   * Bytes from address 0 that hold SQLite's static data. Default: everything below the top of the
+   * stack.
+   */
   readonly staticBytes?: number | undefined;
 }
 
 /**
- * Instantiates SQLite's module under `host`. `maxPages` counts WebAssembly pages of 64 KiB. `used` is the memory of an instance
- * that has ended, for modules that take theirs from outside.
+ * Instantiates SQLite's module under `host`. `maxPages` counts WebAssembly pages of 64 KiB. `used`
+ * is the memory of a closed instance, which a module that imports its memory may reuse.
  */
 export type StartModule = (
   module: WebAssembly.Module,
@@ -43,7 +46,6 @@ export function startSqlite(
   return { memory, exported: new WebAssembly.Instance(module, imports).exports };
 }
 
-/** All functions that `module` asks for, and its memory. */
 export function hostImports(
   module: WebAssembly.Module,
   host: EngineHost,
@@ -59,18 +61,18 @@ export function hostImports(
   return imports;
 }
 
-/** The answers to imports that have one, by name. `memory` is asked late: some modules bring their own. */
+/** The implemented imports, by name. */
 export type HostAnswers = Readonly<Record<string, (...args: never[]) => number>>;
 
 /**
- * What answers the import `name`. A system call without an answer here fails as on a system that lacks it (`ENOSYS`): of files,
- * sockets and processes SQLite is to find none.
+ * The implementation of the import `name`. An unimplemented system call fails with `ENOSYS`, so
+ * SQLite finds no files, sockets or processes.
  */
 export function hostAnswer(answers: HostAnswers, name: string): (...args: never[]) => number {
   return answers[name] ?? (() => ENOSYS);
 }
 
-/** See the file's comment. */
+/** `memory` is a function, because some modules create their own. */
 export function hostAnswers(
   host: EngineHost,
   memory: () => WebAssembly.Memory,

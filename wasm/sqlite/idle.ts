@@ -1,4 +1,4 @@
-/** An instance that only looks at itself: databases in memory, and nobody around it. */
+/** An instance without files or a host, for inspecting the SQLite build itself. */
 import type { EngineHost } from '../engine.ts';
 import { type Callbacks, type EngineModules, Instance } from './instance.ts';
 
@@ -24,12 +24,11 @@ export const IDLE_CALLBACKS: Callbacks = {
   call: () => {},
 };
 
-/** A fresh instance. */
 export function idleInstance(modules: EngineModules): Instance {
   return new Instance(modules, IDLE_HOST, IDLE_CALLBACKS);
 }
 
-/** What SQLite was compiled with, see `EngineId`. */
+/** SQLite's compile options; see `EngineId`. */
 export function compileOptions(modules: EngineModules): string {
   const instance = idleInstance(modules);
   const options: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Asks a connection what a statement would do, without running it. Nothing here counts towards the limits of a command, so that
- * replicas agree whether or not they remember an answer.
+ * Inspects the schema and compiled statements of a connection. Nothing here counts towards a
+ * command's limits, so replicas agree whether or not they have cached a result.
  */
 import type { Connection, SqlValue, Statement } from '../engine.ts';
 import { trustedRights } from './authorizer.ts';
@@ -10,7 +10,6 @@ import { Script } from './script.ts';
 import type { CompiledStatement } from './statement.ts';
 import type { StatementTables } from './tables.ts';
 
-/** See the file's comment. */
 export class Inspector {
   readonly #connection: Compiler;
 
@@ -18,7 +17,7 @@ export class Inspector {
     this.#connection = connection as unknown as Compiler;
   }
 
-  /** Grows with everything that this connection does to the schema. */
+  /** Incremented by everything that may change this connection's schema. */
   get generation(): number {
     return this.#connection.schemaGeneration;
   }
@@ -29,12 +28,12 @@ export class Inspector {
     return sql.slice(from, end);
   }
 
-  /** The tables that the authorizer is asked about while `sql` is compiled. */
+  /** The tables that the authorizer reports while `sql` is compiled. */
   authorized(sql: string): StatementTables {
     return this.#unlimited(() => this.#connection.collectTables(sql, trustedRights('', 0)));
   }
 
-  /** Calls `visit` at each row of a statement of ours. */
+  /** Calls `visit` for each row of an internal query. */
   each(sql: string, visit: (at: Statement) => void): void {
     this.#unlimited(() => {
       const script = new Script(this.#connection.instance, sql);
@@ -49,7 +48,7 @@ export class Inspector {
     });
   }
 
-  /** The one value of such a statement. */
+  /** The single value of an internal query. */
   value(sql: string): SqlValue {
     let value: SqlValue = null;
     this.each(sql, (at) => {

@@ -1,9 +1,10 @@
 /**
- * One WebAssembly instance of SQLite with its trampolines: memory, as much as `../limits.ts` allows, scratch space, and
- * what happens when it dies. It knows nothing of SQL.
+ * One WebAssembly instance of SQLite with its trampolines: memory, scratch space and crash
+ * handling.
  *
- * When a call into the instance traps, or a callback of ours throws through SQLite's frames, its memory can no longer
- * be trusted: `crash` replaces the exports by ones that throw, so that every later use ends the same way.
+ * If a call into the instance traps, or a callback throws through SQLite's frames, the memory can
+ * no longer be trusted. `crash` then replaces the exports with functions that throw, so that every
+ * later use fails the same way.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { type EngineHost, SqlError } from '../engine.ts';
@@ -24,7 +25,7 @@ export interface EngineModules {
   readonly sqlite: WebAssembly.Module;
   /** `trampolines.wasm` beside this file. */
   readonly trampolines: WebAssembly.Module;
-  /** How `sqlite` is started; `startSqlite` unless it is another build. */
+  /** Instantiates `sqlite`. Default: `startSqlite`. */
   readonly start?: StartModule | undefined;
 }
 
@@ -37,7 +38,7 @@ export interface Callbacks {
   commit(): number;
   open(name: Pointer, file: Pointer, flags: number, out: Pointer): number;
   close(id: number): void;
-  /** `ahead`: units of a pattern that is about to be matched. */
+  /** `ahead` is the cost of a pattern match that is about to start. */
   expired(ahead: number): number;
   authorize(
     connection: number,
@@ -54,10 +55,9 @@ const CONFIG_MALLOC = 4;
 const CONFIG_MEMSTATUS = 9;
 const SCRATCH_BYTES = 65_536;
 
-/** What an instance has that gave its own away. */
+/** Placeholder after `release`. */
 const NO_MEMORY = /* @__PURE__ */ new WebAssembly.Memory({ initial: 0 });
 
-/** See the file's comment. */
 export class Instance {
   /** SQLite's exports; after a crash each of them throws. */
   x: SqliteExports;
@@ -65,12 +65,14 @@ export class Instance {
   t: TrampolineExports;
   /** Address of the control block. */
   readonly control: Pointer;
-  /** 64 KiB for short-lived texts, cells and out-pointers; nothing survives a call in it. */
+  /**
+   * 64 KiB for short-lived strings, cells and out-pointers. Its content does not survive a call.
+   */
   readonly scratch: Pointer;
   readonly scratchBytes: number = SCRATCH_BYTES;
   /** Bytes from address 0 that hold SQLite's static data, and perhaps its stack. */
   readonly staticBytes: number;
-  /** Called once when the instance ends by a crash. */
+  /** Called once when the instance crashes. */
   onDeath: () => void = () => {};
   #memory: WebAssembly.Memory;
   readonly #table: WebAssembly.Table;
@@ -80,11 +82,11 @@ export class Instance {
   #i32: Int32Array<ArrayBuffer>;
   #f64: Float64Array<ArrayBuffer>;
   #death: SqlError | null = null;
-  /** SQLite took a seed from its host since `forgetRandomness`. */
+  /** Whether SQLite has drawn a seed since `forgetRandomness`. */
   #seeded = false;
   #isSeedFixed = false;
 
-  /** `used` is what another instance gave away. */
+  /** `used` is the released memory of another instance. */
   constructor(
     modules: EngineModules,
     host: EngineHost,
@@ -130,7 +132,10 @@ export class Instance {
     assert(this.x.sqlite3_initialize() === 0, 'SQLite did not initialize');
   }
 
-  /** Our allocator takes SQLite's place: an exact count, a limit, and no statistics of SQLite's own. */
+  /**
+   * Replaces SQLite's allocator with one that counts exactly and enforces a limit. Disables
+   * SQLite's memory statistics.
+   */
   #configureMemory(): void {
     const methods = this.x.malloc(32);
     this.u8.fill(0, methods, methods + 32);
@@ -167,19 +172,18 @@ export class Instance {
     this.#f64 = new Float64Array(buffer);
   }
 
-  /** Bytes of memory that the instance holds. */
   get memoryBytes(): number {
     return this.u8.length;
   }
 
-  /** What SQLite makes random numbers of is forgotten: it takes a new seed when it needs the next one. */
+  /** Resets SQLite's random generator, which draws a new seed on its next use. */
   forgetRandomness(): void {
     if (!this.#seeded) return;
     this.#seeded = false;
     this.x.sqlite3_randomness(0, 0);
   }
 
-  /** What SQLite draws while `run` runs is the same in every instance. */
+  /** Runs `run` with the same random numbers in every instance. */
   withFixedSeed<T>(run: () => T): T {
     this.forgetRandomness();
     this.#isSeedFixed = true;
@@ -238,12 +242,12 @@ export class Instance {
     return pointer;
   }
 
-  /** The NUL-terminated text at `at`, or null for a null pointer. */
+  /** The NUL-terminated string at `at`, or null for a null pointer. */
   text(at: Pointer): string | null {
     return at === 0 ? null : decodeCString(this.u8, at);
   }
 
-  /** Bytes of SQLite's heap that `run` takes at its peak; the running peak goes on as if it had not been watched. */
+  /** Measures the peak heap growth of `run`, without disturbing the overall peak. */
   peakOf(run: () => void): number {
     const used = this.word(WORD.heapUsed) >>> 0;
     const peak = this.word(WORD.heapPeak) >>> 0;
@@ -254,17 +258,16 @@ export class Instance {
     return reached - used;
   }
 
-  /** Whether the instance is gone. */
   get dead(): boolean {
     return this.#death !== null;
   }
 
-  /** Throws when the instance is gone. */
+  /** Throws if the instance has crashed. */
   alive(): void {
     if (this.#death !== null) throw this.#death;
   }
 
-  /** Ends the instance for good and gives its memory away, once: nothing reaches it from here any more. */
+  /** Closes the instance and returns its memory for reuse. Later calls return null. */
   release(): WebAssembly.Memory | null {
     const memory = this.#memory;
     if (memory === NO_MEMORY) return null;
@@ -275,8 +278,8 @@ export class Instance {
   }
 
   /**
-   * Ends the instance after something was thrown through it, and returns what to throw. An `SqlError` that a dead
-   * instance throws passes through unchanged.
+   * Marks the instance as crashed after an exception passed through it, and returns the error to
+   * throw. Later calls return the first error.
    */
   crash(cause: unknown): SqlError {
     if (this.#death !== null) return this.#death;

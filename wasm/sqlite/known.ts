@@ -1,15 +1,12 @@
-/**
- * What probing finds in the files of this release is kept, by their hash. Only others are probed, by code that is loaded for
- * them.
- */
+/** Probes a SQLite build unless it is this release's, whose probe results are recorded by hash. */
 import { idleInstance } from './idle.ts';
 import type { EngineModules } from './instance.ts';
 import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';
 
 /**
- * Gives `options`, with what probing finds when their file is not this release's. That a known file is where its hash says is
- * checked with each instance: `installWrapped` looks at every place before it writes there.
+ * Adds `probed` to `options` for an unknown build. For a known one, `installWrapped` verifies every
+ * address before it patches it.
  */
 export async function withProbed<T extends EngineModules & { readonly hash: string }>(
   options: T,

@@ -1,6 +1,6 @@
 /**
- * The algorithms on bytes behind the functions in linear.ts: finding, replacing and trimming in linear time. They know
- * nothing of SQLite's memory.
+ * The linear-time byte algorithms of `linear.ts`: find, replace, trim and unhex. They do not depend
+ * on SQLite's memory.
  */
 
 /** Bytes `[start, start + length)` of an array. */
@@ -9,7 +9,7 @@ export interface Span {
   readonly length: number;
 }
 
-/** Says whether so many more bytes may be looked at. */
+/** Charges scanned bytes to the budget. Returns false when it is exhausted. */
 export type Charge = (bytes: number) => boolean;
 
 /** Knuth, Morris and Pratt: for each prefix of `pattern`, the length of its longest proper border. */
@@ -100,20 +100,21 @@ function occurrences(text: Uint8Array, pattern: Uint8Array): number[] {
   return found;
 }
 
-/** A character of the set: its bytes and its place in the set, since the first that fits is taken. */
+/** A character of more than four bytes. `rank` is its position in the set; the first match wins. */
 interface LongCharacter {
   readonly bytes: Uint8Array;
   readonly rank: number;
 }
 
 /**
- * The characters that `trim(X, Y)` cuts off. A character is what SQLite takes for one: a byte, or a byte from 0xC0 on
- * with all continuation bytes behind it, so that invalid text has characters of any length.
+ * The characters that `trim(X, Y)` removes. As in SQLite, a character is one byte, or a byte from
+ * 0xC0 with all following continuation bytes. Invalid UTF-8 can therefore have characters of any
+ * length.
  */
 export class CharacterSet {
-  /** Characters, repeated ones included; a NUL ends the set. */
+  /** Number of characters, including repeats. A NUL ends the set. */
   readonly size: number;
-  /** Rank by the one byte, by two, three and four bytes packed into a number; 0 bytes are never used. */
+  /** Ranks of the characters of one to four bytes, by length and then by their packed bytes. */
   readonly #ranks: readonly Map<number, number>[] = [0, 1, 2, 3, 4].map(() => new Map());
   readonly #long: LongCharacter[] = [];
 
@@ -137,7 +138,7 @@ export class CharacterSet {
     if (!ranks.has(key)) ranks.set(key, rank);
   }
 
-  /** Where the text in `[start, end)` begins once leading characters of the set are gone; -1: `charge` said no. */
+  /** The start of `[start, end)` after trimming; -1 if the budget is exhausted. */
   skipForward(bytes: Uint8Array, start: number, end: number, charge: Charge): number {
     while (start < end) {
       const length = this.#fit(bytes, end - start, charge, () => start);
@@ -147,7 +148,7 @@ export class CharacterSet {
     return start;
   }
 
-  /** Where the text ends once trailing characters of the set are gone; -1: `charge` said no. */
+  /** The end of `[start, end)` after trimming; -1 if the budget is exhausted. */
   skipBackward(bytes: Uint8Array, start: number, end: number, charge: Charge): number {
     while (start < end) {
       const length = this.#fit(bytes, end - start, charge, (length) => end - length);
@@ -157,11 +158,19 @@ export class CharacterSet {
     return end;
   }
 
-  /** Length of the first character of the set that stands at `at(length)`; 0 for none, -1 when `charge` says no. */
-  #fit(bytes: Uint8Array, room: number, charge: Charge, at: (length: number) => number): number {
+  /**
+   * Length of the first character of the set that matches at `at(length)`; 0 for none, -1 if the
+   * budget is exhausted.
+   */
+  #fit(
+    bytes: Uint8Array,
+    available: number,
+    charge: Charge,
+    at: (length: number) => number,
+  ): number {
     let best = Number.MAX_SAFE_INTEGER;
     let fitting = 0;
-    for (let length = 1; length <= 4 && length <= room; length++) {
+    for (let length = 1; length <= 4 && length <= available; length++) {
       const ranks = this.#ranks[length]!;
       if (ranks.size === 0) continue;
       const rank = ranks.get(pack(bytes, at(length), length));
@@ -171,7 +180,7 @@ export class CharacterSet {
     }
     for (const { bytes: character, rank } of this.#long) {
       if (rank >= best) break;
-      if (character.length > room) continue;
+      if (character.length > available) continue;
       if (!charge(character.length)) return -1;
       if (!equalAt(bytes, at(character.length), character)) continue;
       return character.length;

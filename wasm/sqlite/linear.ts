@@ -1,6 +1,7 @@
 /**
- * `instr`, `replace`, `trim` and `unhex` in linear time: SQLite's own run for minutes on huge arguments without a
- * single step. Byte for byte the results of the originals; the bytes they look at are charged to the budget.
+ * Linear-time replacements for `instr`, `replace`, `trim` and `unhex`. SQLite's own can run for
+ * minutes on huge arguments without counting a step. These give identical results, and charge the
+ * scanned bytes to the budget.
  */
 import { SQLITE } from './codes.ts';
 import type { Pointer } from './exports.ts';
@@ -41,7 +42,7 @@ class LinearFunctions {
     const haystackType = x.sqlite3_value_type(haystackValue);
     const needleType = x.sqlite3_value_type(needleValue);
     if (haystackType === TYPE_NULL || needleType === TYPE_NULL) return;
-    // A blob is looked at as it is: asking for its text would change its type for whoever sees it next.
+    // Read a blob as a blob: requesting its text would change its type for later users.
     const haystack = this.#bytes(haystackValue, haystackType === TYPE_BLOB);
     const needle = this.#bytes(needleValue, needleType === TYPE_BLOB);
     const blobs = haystackType === TYPE_BLOB && needleType === TYPE_BLOB;

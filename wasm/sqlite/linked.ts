@@ -1,4 +1,7 @@
-/** An instance joined to a page store, with the connections and functions that its callbacks lead to. */
+/**
+ * An instance linked to a page store. It routes the instance's callbacks to files, connections and
+ * SQL functions.
+ */
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
@@ -12,42 +15,44 @@ import type { ReadTimer } from './read-timer.ts';
 import { isShadowTable, type TableCollector } from './tables.ts';
 import { PageFiles } from './vfs.ts';
 
-/** What the authorizer needs to know of a connection, and what it tells it. */
+/** The connection state that the authorizer reads and writes. */
 export interface Authorized {
   /** Rights of the statement that is being compiled or run. */
   rights: StatementRights;
   /** Set when something was refused. */
   refusal: string | null;
-  /** Hears of all actions while it is set. */
+  /** Receives all actions while it is set. */
   collector: TableCollector | null;
-  /** While a statement from outside is compiled: the triggers and cascading deletes it has set off so far. */
+  /** While user SQL is compiled: the triggers and cascading deletes that it has fired so far. */
   programs: Set<number> | null;
   /** The table of the ALTER TABLE that is being compiled. */
   altered: string | null;
-  /** False while a statement runs: what is compiled then are those of virtual tables. */
+  /** False while a statement runs. Anything compiled then is internal to a virtual table. */
   isCompiling: boolean;
-  /** Set when FTS5 compiles the statement that stores its options: once for a table, until the schema is loaded again. */
+  /**
+   * Set when FTS5 compiles the statement that stores its options. That happens once per table until
+   * the schema is reloaded.
+   */
   wroteOptions: boolean;
 }
 
 /** A function as the trampoline calls it: results go through `sqlite3_result_*`. */
 export type SqlFunction = (context: Pointer, argc: number, argv: Pointer) => void;
 
-/** See the file's comment. */
 export class LinkedInstance {
   readonly instance: Instance;
   readonly files: PageFiles;
   readonly host: EngineHost;
-  /** Of the running statement, if it has a deadline. */
+  /** The timer of the running statement, if it has a deadline. */
   timer: Pick<ReadTimer, 'isOver'> | null = null;
-  /** SQL functions of ours; their position is their number. */
+  /** Quorlite's SQL functions, indexed by their number. */
   readonly functions: SqlFunction[] = [];
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
-  /** Bytes charged by functions that do not make a whole step yet. */
+  /** Charged bytes that do not yet amount to a whole step. */
   chargedBytes = 0;
 
-  /** `used` is the memory of an instance that has ended. */
+  /** `used` is the released memory of another instance. */
   constructor(
     modules: EngineModules,
     store: PageStore,
@@ -68,7 +73,7 @@ export class LinkedInstance {
     this.instance.onDeath = () => this.files.detach();
   }
 
-  /** Makes `connection` the one that the authorizer asks by the returned number. */
+  /** Returns the id by which the authorizer finds `connection`. */
   register(connection: Authorized): number {
     const id = this.#nextConnection++;
     this.#connections.set(id, connection);
@@ -110,8 +115,8 @@ export class LinkedInstance {
   }
 
   /**
-   * Charges `bytes` that a function of ours looks at to the running statement. False when its budget or its deadline
-   * is used up: the function must then give up.
+   * Charges scanned bytes to the running statement. Returns false if its budget or deadline is
+   * exhausted, and the function must then fail.
    */
   charge(bytes: number): boolean {
     const { instance } = this;
@@ -130,8 +135,9 @@ export class LinkedInstance {
 }
 
 /**
- * Counts what makes SQLite compile programs inside programs: triggers, known by the address of their name, and
- * cascading deletes, which have none. How deep they nest is bounded by SQLite's stack; this bounds how many they are.
+ * Limits the number of subprograms that a statement compiles: triggers, identified by the address
+ * of their name, and cascading deletes, which have none. Their nesting depth is limited by SQLite's
+ * stack.
  */
 function refusePrograms(
   programs: Set<number> | null,

@@ -1,13 +1,13 @@
 /**
- * Gives SQLite numbers in the place of named parameters where there are very many. SQLite looks up each name among all
- * before it, so that thousands of them take a tenth of a second; numbers in their order cost nothing.
+ * Rewrites many named parameters as numbered ones. SQLite looks up each name linearly, so thousands
+ * of names take a tenth of a second, while ascending numbers cost nothing.
  */
 import { tokensAt } from './sql-text.ts';
 
 const COLON = 0x3a;
 const OPENING = 0x28;
 
-/** A text with numbers in the place of names, each token where it was. */
+/** The rewritten SQL, with every token at its original offset. */
 export interface NumberedText {
   readonly sql: string;
   readonly given: string;
@@ -15,7 +15,10 @@ export interface NumberedText {
   readonly names: readonly string[];
 }
 
-/** Null where the text stays as it is, because SQLite reads some of its names in another way, or numbers would be longer. */
+/**
+ * Returns null if SQLite would tokenize a name differently, or if a number would be longer than its
+ * name.
+ */
 export function numberNames(given: string): NumberedText | null {
   const numbers = new Map<string, number>();
   const parts: string[] = [];
@@ -23,8 +26,8 @@ export function numberNames(given: string): NumberedText | null {
   for (const tokens = tokensAt(given, 0); tokens.token !== ''; tokens.next()) {
     if (tokens.kind !== 'parameter') continue;
     const { token: name, at } = tokens;
-    const behind = given.charCodeAt(at + name.length);
-    if (name[0] === '?' || behind === COLON || behind === OPENING) return null;
+    const following = given.charCodeAt(at + name.length);
+    if (name[0] === '?' || following === COLON || following === OPENING) return null;
     const number = numbers.get(name) ?? numbers.size + 1;
     numbers.set(name, number);
     const text = `?${number}`;

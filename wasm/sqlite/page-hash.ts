@@ -1,17 +1,11 @@
-/** The page hash outside an engine: to check pages that come from a disk or a peer against their recorded hashes. */
+/** Computes page hashes outside an engine, to verify pages from a disk or a peer. */
 import { assert } from '../../src/wire/assert.ts';
 import { PAGE_SIZE, type PageHasher } from '../page-store.ts';
 import type { TrampolineExports } from './exports.ts';
 
 const NO_FUNCTIONS: WebAssembly.TableDescriptor = { element: 'anyfunc', initial: 1 };
 
-/**
- * Makes a hasher from the trampolines alone.
- *
- * @example
- * const hash = createPageHasher(trampolines);
- * const { lo, hi } = hash(1, pin.page(1));
- */
+/** Needs only the trampolines module. */
 export function createPageHasher(trampolines: WebAssembly.Module): PageHasher {
   const memory = new WebAssembly.Memory({ initial: 128, maximum: 128 });
   const imports: Record<string, Record<string, WebAssembly.ImportValue>> = {};

@@ -1,6 +1,6 @@
 /**
- * What an engine has to find out about its compiled modules once: version, places in memory. It takes tens of milliseconds of
- * processor time, more than a whole start otherwise needs, and depends on the file alone: for this release's it is known.
+ * Probes a SQLite build for its version and memory addresses. That takes tens of milliseconds, more
+ * than the rest of a start, so the results for this release's build are recorded in `places.ts`.
  */
 import type { WrappedFunction } from './charged.ts';
 import { type CounterOffsets, findCounters } from './find-counters.ts';
@@ -8,7 +8,6 @@ import { findRowidFunction, findWrapped } from './find-definitions.ts';
 import type { Instance } from './instance.ts';
 import type { RowidFunction } from './rowid.ts';
 
-/** What `probe` found. */
 export interface Probed {
   readonly version: string;
   readonly counters: CounterOffsets;
@@ -17,14 +16,14 @@ export interface Probed {
   readonly rowid: RowidFunction;
 }
 
-/** What probing finds in the file with this hash. */
+/** The recorded probe results of a build. */
 export interface KnownModule {
   /** SHA-256, lower-case hex. */
   readonly hash: string;
   readonly probed: Probed;
 }
 
-/** Looks into a fresh instance, which is not to be used for anything else. */
+/** `instance` must be fresh, and is unusable afterwards. */
 export function probe(instance: Instance): Probed {
   return {
     version: instance.text(instance.x.sqlite3_libversion()) ?? '',

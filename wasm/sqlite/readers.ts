@@ -1,4 +1,7 @@
-/** Connections that read: each statement sees the newest commit at its first step and keeps that view until reset. */
+/**
+ * Reader connections. Each statement sees the newest commit as of its first step, until it is
+ * reset.
+ */
 import { type EngineLimits, type Reader, type ReaderHost, SqlError } from '../engine.ts';
 import { PREPARE_BYTES, READER_CACHE_PAGES } from '../limits.ts';
 import { SQLITE } from './codes.ts';
@@ -8,7 +11,7 @@ import type { Pointer } from './exports.ts';
 import type { LinkedInstance } from './linked.ts';
 import { ReadTimer } from './read-timer.ts';
 
-/** An instance for readers. */
+/** An engine instance that reader connections share. */
 export class Readers implements ReaderHost {
   readonly openReader: () => Reader;
   readonly #linked: LinkedInstance;
@@ -30,7 +33,6 @@ export class Readers implements ReaderHost {
   }
 }
 
-/** One connection of such an instance. */
 export class ReaderConnection extends Connection implements Reader {
   readonly interruptKind = 'timeout' as const;
   readonly #file: Pointer;

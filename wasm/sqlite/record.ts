@@ -1,6 +1,7 @@
 /**
- * Turns a row as SQLite stores it (https://sqlite.org/fileformat2.html#record_format) into values as we write them, without a call into
- * SQLite. A record has the length of its header, a type for each column, and their bytes.
+ * Converts a row in SQLite's record format (https://sqlite.org/fileformat2.html#record_format) to
+ * wire values, without calling SQLite. A record consists of the header length, a type per column,
+ * and the columns' bytes.
  */
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import {
@@ -12,9 +13,12 @@ import {
   TAG_TEXT,
 } from '../../src/wire/value.ts';
 
-/** Up to so many bytes are copied faster one by one. */
+/** Up to this size, copying byte by byte is faster. */
 const SHORT = 32;
-/** Types in a record. Those between `NULL` and `REAL` are integers; from `BYTES` on they hold a length, and the odd ones are texts. */
+/**
+ * Serial types. Those between `NULL` and `REAL` are integers. From `BYTES` on they encode a length,
+ * and odd ones are strings.
+ */
 const NULL = 0;
 const REAL = 7;
 const ONE = 9;
@@ -32,8 +36,9 @@ export interface StoredColumn {
 }
 
 /**
- * Appends the values of the record at `from`; the column with the id `alias` stands for `rowid`. False, with some of them written, for a
- * record that has other columns than these, or an integer beyond 2^53 − 1.
+ * Appends the values of the record at `from`, with `rowid` for the column whose id is `alias`.
+ * Returns false, possibly after a partial write, if the record has other columns or an unsafe
+ * integer.
  */
 export function writeRecord(
   out: ByteWriter,
@@ -69,7 +74,9 @@ export function writeRecord(
   return at === headerEnd;
 }
 
-/** Appends an integer, or the REAL that it stands for. False, with nothing written, for one that is not safe. */
+/**
+ * Appends an integer, as a REAL if `isReal`. Returns false without writing for an unsafe integer.
+ */
 export function writeInteger(out: ByteWriter, number: number, isReal: boolean): boolean {
   if (!Number.isSafeInteger(number)) return false;
   out.u8(isReal ? TAG_REAL : number < 0 ? TAG_NEGATIVE : TAG_POSITIVE);
@@ -78,7 +85,7 @@ export function writeInteger(out: ByteWriter, number: number, isReal: boolean): 
   return true;
 }
 
-/** Appends a text or a blob. */
+/** Appends a string or a blob. */
 export function writeBytes(
   out: ByteWriter,
   tag: number,

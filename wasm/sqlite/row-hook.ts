@@ -1,6 +1,6 @@
 /**
- * Hears of each row before a writer changes it, through SQLite's pre-update hook, and copies its values. What that takes counts towards
- * no budget. Apart from the writer, since only the change feed needs it and pages load that late.
+ * Reports each row before the writer changes it, through SQLite's pre-update hook, and copies its
+ * values for the change feed. This work counts towards no budget.
  */
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { TAG_BLOB, TAG_NULL, TAG_REAL, TAG_TEXT, writeValue } from '../../src/wire/value.ts';
@@ -14,19 +14,23 @@ import { type StoredColumn, writeBytes, writeInteger, writeRecord } from './reco
 import { Script } from './script.ts';
 import type { WriterConnection } from './writer.ts';
 
-/** Where things stand in the block that the trampoline `preupdate` is given, in bytes. */
+/** Byte offsets in the block that the `preupdate` trampoline receives. */
 const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
 /** SQLite's types of values; NULL is the last. */
 const INTEGER = 1;
 const REAL = 2;
 const TEXT = 3;
 const BLOB = 4;
-/** Offsets in a `sqlite3_value`, which begins with its integer, and what its flags say. Tests of the feed fail where a build has others. */
+/**
+ * Offsets in a `sqlite3_value`, which begins with its integer, and its flags. The change feed's
+ * tests fail if a build differs.
+ */
 const VALUE = { bytes: 8, length: 12, flags: 16, connection: 20, size: 40 } as const;
 const FLAGS = { types: 0x43f, text: 2, integer: 4, blob: 16 } as const;
 /**
- * The way to a row that is being inserted, in words: `sqlite3.pPreUpdate`, its `iNewReg` and `pTab`, `Vdbe.aMem` and
- * `Table.iPKey`. A `PreUpdate` begins with its `Vdbe`, and that with its connection.
+ * Word offsets that lead to the inserted row: `sqlite3.pPreUpdate`, its `iNewReg` and `pTab`,
+ * `Vdbe.aMem` and `Table.iPKey`. A `PreUpdate` begins with its `Vdbe`, which begins with its
+ * connection.
  */
 const PRE_UPDATE = 70;
 const NEW_REGISTER = 7;
@@ -34,18 +38,16 @@ const TABLE = 25;
 const REGISTERS = 22;
 const ROWID_ALIAS = 8;
 
-/** Told of a row that is about to change: whether it was there, and whether it will be. */
+/** Called for a row that is about to change, with whether it exists before and after. */
 export type RowListener = (table: string, hasBefore: boolean, hasAfter: boolean) => void;
 
-/** What a row of a table consists of. */
 export interface RowShape {
   readonly hasRowid: boolean;
   readonly columns: readonly StoredColumn[];
 }
 
-/** See the file's comment. */
 export class RowHook {
-  /** False for a build of SQLite without the hook, whose listener hears nothing. */
+  /** False for a build of SQLite without the hook. The listener is then never called. */
   readonly hearsRows: boolean;
   readonly #writer: WriterConnection;
   readonly #instance: Instance;
@@ -53,7 +55,10 @@ export class RowHook {
   /** The table of the last row. */
   #table = '';
 
-  /** `writer` has compiled nothing yet: without a hook SQLite empties a table without looking at its rows. */
+  /**
+   * `writer` must not have compiled anything yet: without a hook, SQLite empties a table without
+   * visiting its rows.
+   */
   constructor(writer: Writer, listener: RowListener) {
     this.#writer = writer as WriterConnection;
     const { instance, linked, db } = this.#writer;
@@ -72,14 +77,14 @@ export class RowHook {
     }
   }
 
-  /** For the listener: the statement has used up its steps. */
+  /** For the listener: exhausts the statement's step budget. */
   interrupt(): void {
     this.#instance.setWord(WORD.remaining, -1);
   }
 
   /**
-   * For the listener: appends the row before and the row after, each as its rowid, if it has any, and its values. False when SQLite does
-   * not give them.
+   * For the listener: appends the old and the new row, each as its rowid, if any, and its values.
+   * Returns false if SQLite cannot provide them.
    */
   writeRows(out: ByteWriter, shape: RowShape, hasBefore: boolean, hasAfter: boolean): boolean {
     const { length } = out;
@@ -87,14 +92,14 @@ export class RowHook {
     out.length = length;
     return this.#unlimited(
       () =>
-        (!hasBefore || this.#askForRow(out, false, shape, false)) &&
-        (!hasAfter || this.#askForRow(out, true, shape, !hasBefore)),
+        (!hasBefore || this.#writeRowByApi(out, false, shape, false)) &&
+        (!hasAfter || this.#writeRowByApi(out, true, shape, !hasBefore)),
     );
   }
 
   /**
-   * Runs a query of ours, also in the midst of another statement, while `take` wants more rows. False when it has not come to its end.
-   * Throws only when the instance crashes.
+   * Runs an internal query, even during another statement, until `take` returns false. Returns
+   * whether it ran to completion. Throws only if the instance crashes.
    */
   query(sql: string, take: (row: Statement) => unknown): boolean {
     const writer = this.#writer;
@@ -118,7 +123,9 @@ export class RowHook {
     });
   }
 
-  /** What `run` throws has ended the instance. */
+  /**
+   * The limits are not restored after an exception, because that means the instance has crashed.
+   */
   #unlimited<T>(run: () => T): T {
     const instance = this.#instance;
     const at = instance.control >> 2;
@@ -129,14 +136,14 @@ export class RowHook {
     words[at + WORD.heapLimit] = NO_HEAP_LIMIT;
     const result = run();
     words = instance.i32;
-    // Memory that really ended differs between replicas: no result may come of it.
+    // A real out-of-memory condition differs between replicas, so it must not become a result.
     if (words[at + WORD.heapFailed] !== 0) throw instance.crash(new Error('no memory for a row'));
     words[at + WORD.armed] = armed;
     words[at + WORD.heapLimit] = limit;
     return result;
   }
 
-  /** Mostly it is the table of the row before, with a name in ASCII. */
+  /** Avoids decoding in the usual case: an ASCII name equal to the previous row's. */
   #nameAt(at: Pointer): string {
     const { u8 } = this.#instance;
     const last = this.#table;
@@ -146,7 +153,7 @@ export class RowHook {
     return this.#table;
   }
 
-  /** Mostly the record of a new row can be read where it stands, which spares SQLite taking it apart. */
+  /** Reads a new row's record in place, which usually works and saves SQLite from unpacking it. */
   #readInserted(out: ByteWriter, columns: readonly StoredColumn[]): boolean {
     const { i32, u8 } = this.#instance;
     const { db } = this.#writer;
@@ -162,7 +169,7 @@ export class RowHook {
     return writeInteger(out, rowid, false) && writeRecord(out, u8, from, columns, alias, rowid);
   }
 
-  #askForRow(
+  #writeRowByApi(
     out: ByteWriter,
     isAfter: boolean,
     { hasRowid, columns }: RowShape,
@@ -181,7 +188,8 @@ export class RowHook {
         : x.sqlite3_preupdate_old(db, id, at);
       if (rc !== SQLITE.OK) return false;
       const value = instance.i32[at >> 2]!;
-      // INSERT … SELECT * copies records from before ADD COLUMN as they are. For what they lack SQLite gives a NULL of no connection.
+      // INSERT … SELECT * copies records from before ADD COLUMN unchanged. SQLite reports their
+      // missing columns as a NULL without a connection.
       if (hasDefault && isInserted && instance.i32[(value + VALUE.connection) >> 2] === 0)
         return false;
       this.#writeValue(out, value, isReal);
@@ -199,7 +207,10 @@ export class RowHook {
     if (!writeInteger(out, this.#numberAt(at), false)) writeValue(out, this.#instance.int64(at));
   }
 
-  /** Plain integers and texts are read where they stand: each call into SQLite costs as much as copying them. */
+  /**
+   * Plain integers and strings are read in place, because a call into SQLite costs as much as the
+   * copy.
+   */
   #writeValue(out: ByteWriter, value: Pointer, isReal: boolean): void {
     const { i32, u8 } = this.#instance;
     const flags = i32[(value + VALUE.flags) >> 2]! & FLAGS.types;
@@ -219,7 +230,7 @@ export class RowHook {
       out.f64(x.sqlite3_value_double(value));
     } else if (type <= BLOB) {
       const tag = type === TEXT ? TAG_TEXT : TAG_BLOB;
-      // It may grow the memory.
+      // This call may grow the memory.
       const from = x.sqlite3_value_blob(value);
       writeBytes(out, tag, this.#instance.u8, from, x.sqlite3_value_bytes(value));
     } else out.u8(TAG_NULL);

@@ -1,23 +1,25 @@
 /**
- * `last_insert_rowid()` remembers through a whole command, while each statement tells what it inserted itself. The counter
- * is SQLite's: a statement begins with a mark in it, and the function is ours, which knows what stood there before.
+ * Replaces `last_insert_rowid()`. In SQL it spans a whole command, while each statement's result
+ * reports only its own insert. The writer stores a sentinel in SQLite's counter before each
+ * statement, and the replacement returns the earlier value.
  *
- * It takes the built-in one's place in SQLite's own definition: a function beside it would be one more in
- * `PRAGMA function_list`.
+ * The built-in definition is patched, because an additional function would appear in `PRAGMA
+ * function_list`.
  */
 import { assert } from '../../src/wire/assert.ts';
 import type { Pointer } from './exports.ts';
 import { ROWID_FUNCTION } from './functions.ts';
 import type { Instance } from './instance.ts';
 
-/** Where SQLite's definition has its user data and what it calls, and what that is. */
+/**
+ * Addresses of the definition's user data and function pointer, and the pointer's original value.
+ */
 export interface RowidFunction {
   readonly data: Pointer;
   readonly call: Pointer;
   readonly original: number;
 }
 
-/** Puts ours in its place. */
 export function installRowidFunction(
   instance: Instance,
   { data, call, original }: RowidFunction,

@@ -1,4 +1,4 @@
-/** A text of several statements, encoded once, in which compiling goes forward. */
+/** A script in the instance's memory. It is encoded once, and compiled statement by statement. */
 import { NAMED_PARAMETERS_MAX } from '../limits.ts';
 import { SQLITE } from './codes.ts';
 import { plainError } from './errors.ts';
@@ -8,13 +8,13 @@ import type { NumberedText } from './numbered.ts';
 import { countNamedParameters, type GeneratedColumns, nextGenerated } from './sql-text.ts';
 import { encodeText, unitsOfBytes } from './text.ts';
 
-/** Characters of a text from which on its named parameters are counted. */
+/** Named parameters are counted only in SQL of at least this length. */
 const NAMED_CHARS = 1000;
 
-/** Keeps the UTF-8 copy of a text and translates offsets between the two. Freed when its end was reached. */
+/** Holds the UTF-8 copy of the SQL, and converts between UTF-16 and byte offsets. */
 export class Script {
   readonly sql: string;
-  /** Set when `sql` stands for a text with named parameters. */
+  /** Set if `sql` was rewritten from named parameters. */
   readonly numbered: NumberedText | null;
   readonly #instance: Instance;
   readonly #pointer: Pointer;
@@ -24,11 +24,11 @@ export class Script {
   #units = 0;
   #offset = 0;
   #named: number | null = null;
-  /** What was found ahead, looking from `#lookedFrom`. */
+  /** Cached result of `generatedAhead`, from offset `#lookedFrom`. */
   #generated: GeneratedColumns | null = null;
   #lookedFrom = 0;
 
-  /** Throws an SQL error for a text that contains NUL, where SQLite would silently stop. */
+  /** Throws if the SQL contains NUL, where SQLite would silently stop. */
   constructor(instance: Instance, sql: string, numbered: NumberedText | null = null) {
     const nul = sql.indexOf('\0');
     if (nul >= 0) throw plainError(SQLITE.ERROR, 'the SQL text contains a NUL character', nul);
@@ -40,7 +40,7 @@ export class Script {
     this.#bytes = bytes;
   }
 
-  /** Whether compiling `sql` from UTF-16 offset `from` goes on in this script. */
+  /** Whether this script can continue with `sql` at UTF-16 offset `from`. */
   continues(sql: string, from: number): boolean {
     return !this.#freed && this.sql === sql && from >= this.#units;
   }
@@ -49,12 +49,11 @@ export class Script {
     return this.#bytes === this.sql.length;
   }
 
-  /** Whether the end was reached. */
   get done(): boolean {
     return this.#offset >= this.#bytes;
   }
 
-  /** Address of the byte at UTF-16 offset `units`, at or behind the position reached. */
+  /** Address of UTF-16 offset `units`, which must not be before the current position. */
   seek(units: number): Pointer {
     if (units > this.#units) {
       this.#offset += this.#byteLength(this.#units, units);
@@ -71,7 +70,7 @@ export class Script {
     return this.#units;
   }
 
-  /** How many named parameters a long text has, up to one more than there may be: SQLite looks them up one by one. */
+  /** Number of named parameters in long SQL, up to one more than the limit. */
   get named(): number {
     if (this.sql.length < NAMED_CHARS) return 0;
     this.#named ??= countNamedParameters(this.sql, NAMED_PARAMETERS_MAX);
@@ -79,8 +78,8 @@ export class Script {
   }
 
   /**
-   * How many generated columns the next statement that has any defines, from the statement at `from` on. Statements without
-   * are passed over once, not once for each of them.
+   * The number of generated columns in the next statement from `from` that defines any. The result
+   * is cached, so that statements without them are scanned only once.
    */
   generatedAhead(from: number): number {
     const known = this.#generated;

@@ -1,4 +1,6 @@
-/** What the engine host reads from a statement before SQLite compiles it, with the frozen `ENGINE_DIALECT`. */
+/**
+ * The engine host's inspection of SQL before SQLite compiles it, with the frozen `ENGINE_DIALECT`.
+ */
 import { ENGINE_DIALECT } from '../../src/wire/sql-dialects.ts';
 import { StatementScan } from '../../src/wire/sql-statements.ts';
 import { endOfToken, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
@@ -35,7 +37,7 @@ export function definesColumns(sql: string, from: number): boolean {
   return words[0] === 'ALTER' || (words[0] === 'CREATE' && words.indexOf('AS', 3) < 0);
 }
 
-/** Definitions of generated columns: where the first one stands, and how many there are until the semicolon behind it. */
+/** The offset of the first generated column, and their number up to the next semicolon. */
 export interface GeneratedColumns {
   readonly first: number;
   readonly count: number;

@@ -22,15 +22,14 @@ const TYPE_BIG_INTEGER = 6;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** Where a statement stands. */
+/** A statement's location in its SQL string. */
 export interface StatementText {
-  /** What was compiled. */
   readonly sql: string;
   /** Offset in `sql` where the statement begins; not 0 only in scripts. */
   readonly from: number;
-  /** Offset behind it, its semicolon included. */
+  /** Offset after the statement, including its semicolon. */
   readonly end: number;
-  /** Where `sql` comes from when its parameters had names. */
+  /** Set if `sql` was rewritten from named parameters. */
   readonly numbered: NumberedText | null;
 }
 
@@ -102,7 +101,7 @@ export class CompiledStatement implements Statement {
     return this.#instance.text(this.#instance.x.sqlite3_bind_parameter_name(this.#pointer, index));
   }
 
-  /** Its tables are known: they need not be found out. */
+  /** Caches the tables that were collected during compilation. */
   touches(tables: StatementTables): void {
     this.#tables = tables;
   }
@@ -197,7 +196,7 @@ export class CompiledStatement implements Statement {
     this.#bindBytes(index, pointer, value.length, text);
   }
 
-  /** Binds bytes that stand in the scratch space or in memory of their own, which is freed. */
+  /** Binds bytes from the scratch space, or from an allocation that it then frees. */
   #bindBytes(index: number, pointer: Pointer, bytes: number, text: boolean): void {
     const { x, scratch } = this.#instance;
     const rc = text
@@ -342,7 +341,7 @@ export class CompiledStatement implements Statement {
     if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(pointer);
   }
 
-  /** Leaves its cache: finalized now, or when its run ends. */
+  /** Called on eviction from the cache. Finalizes the statement now, or when it is reset. */
   retire(): void {
     this.#retired = true;
     if (!this.running) this.finalize();

@@ -1,4 +1,4 @@
-/** Which tables a statement touches, as the authorizer hears of them while it is compiled. */
+/** Collects the tables that a statement uses, from the authorizer calls during its compilation. */
 
 /** Result of `Statement.tables`, and the schema generation for which it holds. */
 export interface StatementTables {
@@ -12,19 +12,22 @@ const ACTION_INSERT = 18;
 const ACTION_READ = 20;
 const ACTION_UPDATE = 23;
 
-/** Statements that R-Tree and FTS5 compile for themselves, to connect a table, name tables with these endings. */
+/** Suffixes of the shadow tables that R-Tree and FTS5 query when they connect a table. */
 const SHADOW_TABLE = /_(node|rowid|parent|data|idx|content|docsize|config)$/i;
 
-/** Whether a name may be that of a table that R-Tree or FTS5 keep for themselves. */
+/** Whether a name may belong to a shadow table. */
 export function isShadowTable(name: string): boolean {
   return SHADOW_TABLE.test(name);
 }
 
 /** Gathers names, lower-case, each once, in the order of their first appearance. */
 export class TableCollector {
-  /** The statement is compiled to be run, and must not be refused for what nobody is asked about. */
+  /**
+   * Set if the statement is compiled to be run. It must then not be refused for actions that are
+   * normally masked.
+   */
   readonly lenient: boolean;
-  /** False when a connection that has run other statements might tell something else. */
+  /** False if the result may depend on the connection's history. */
   isCertain = true;
   readonly #read = new Set<string>();
   readonly #written = new Set<string>();
@@ -33,7 +36,6 @@ export class TableCollector {
     this.lenient = lenient;
   }
 
-  /** Takes note of one authorizer action. */
   note(action: number, table: string): void {
     if (isShadowTable(table)) this.isCertain = false;
     if (action === ACTION_READ) this.#read.add(table.toLowerCase());

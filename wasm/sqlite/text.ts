@@ -1,12 +1,12 @@
-/** Text across the border: JavaScript's UTF-16 and SQLite's UTF-8, with a fast path for short ASCII. */
+/** Converts between JavaScript strings and SQLite's UTF-8, with a fast path for short ASCII. */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Up to this many bytes are looked at one by one in JavaScript; beyond it the platform's coder is faster. */
+/** Up to this length, a JavaScript loop is faster than the platform's coder. */
 const SHORT = 48;
 
-/** One string per ASCII character, so that short texts allocate no intermediate strings. */
+/** One string per ASCII character, to avoid allocating intermediate strings. */
 const ASCII: readonly string[] = Array.from({ length: 128 }, (_, code) =>
   String.fromCharCode(code),
 );
@@ -26,7 +26,6 @@ export function decodeText(bytes: Uint8Array, at: number, length: number): strin
   return decoder.decode(bytes.subarray(at, at + length));
 }
 
-/** Decodes a NUL-terminated text. */
 export function decodeCString(bytes: Uint8Array, at: number): string {
   let end = at;
   while (bytes[end] !== 0) end++;

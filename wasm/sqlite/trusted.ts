@@ -1,6 +1,6 @@
 /**
- * Statements of ours that take parameters and pass the authorizer, and how rows of `sqlite_schema` are edited. Apart from the writer,
- * since only imports and interactive transactions need it and pages load that late.
+ * Internal statements that take parameters and bypass the authorizer, and direct edits of
+ * `sqlite_schema`. Used by imports and interactive transactions.
  */
 import type { SqlValue, Statement, Writer } from '../engine.ts';
 import { SQLITE } from './codes.ts';
@@ -11,12 +11,12 @@ import type { WriterConnection } from './writer.ts';
 
 const DBCONFIG_DEFENSIVE = 1010;
 
-/** Amid a command: SQLite's generator draws again from its host, and FTS5 counts its cursors anew. */
+/** Resets SQLite's random generator and FTS5's cursor ids in the middle of a command. */
 export function forgetHistory(writer: Writer): void {
   (writer as WriterConnection).forgetHistory();
 }
 
-/** See the file's comment. What these statements do counts towards the budget of the command. */
+/** These statements count towards the command's budget. */
 export class Trusted {
   readonly #writer: WriterConnection;
 
@@ -47,11 +47,14 @@ export class Trusted {
     }
   }
 
-  /** Lets `edit` write to `sqlite_schema`; all connections read it anew afterwards. Throws when SQLite cannot read what was written. */
+  /**
+   * Lets `edit` write to `sqlite_schema`, which all connections then reload. Throws if SQLite
+   * cannot parse the result.
+   */
   editSchema(edit: () => void): void {
     const writer = this.#writer;
     const version = writer.schemaVersion();
-    // The writer looks for changes of the schema only in commands with such a statement.
+    // The writer checks for schema changes only in commands that ran DDL.
     this.run('DROP VIEW IF EXISTS quorlite_nothing');
     this.#defend(false);
     try {
@@ -65,7 +68,10 @@ export class Trusted {
     writer.reloadSchema();
   }
 
-  /** Anywhere else a malformed schema ends the instance, and then the node. Here it is an error of the command, which undoes it. */
+  /**
+   * Elsewhere a malformed schema crashes the instance and then stops the node. Here it fails the
+   * command, which undoes the edit.
+   */
   #refuseMalformed(): void {
     const { instance, db } = this.#writer;
     const { x, scratch } = instance;

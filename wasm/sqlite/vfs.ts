@@ -1,6 +1,6 @@
 /**
- * The file system that SQLite sees: one database file, `main.db`, whose pages are a page store; no journals, no
- * temporary files. One writer per instance of the writer's kind, any number of readers in an instance of theirs.
+ * The VFS: a single database file, `main.db`, backed by a page store. There are no journals or
+ * temporary files. An instance has either one writer or any number of readers.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
@@ -9,7 +9,6 @@ import { WORD } from './control.ts';
 import { IO_METHODS, type Pointer, VFS_METHODS } from './exports.ts';
 import type { Callbacks, Instance } from './instance.ts';
 
-/** Name of the only file there is. */
 export const DATABASE_NAME = 'main.db';
 
 const OPEN_READONLY = 0x1;
@@ -23,7 +22,6 @@ interface ReaderFile {
   pin: Pin | null;
 }
 
-/** Joins an instance to a page store. */
 export class PageFiles {
   readonly #store: PageStore;
   readonly #instance: Instance;
@@ -42,13 +40,16 @@ export class PageFiles {
     this.#writable = writable;
     this.#ioMethods = this.#register();
     if (writable) return;
-    // First: a store that throws here must not keep this instance.
+    // Publish before subscribing, so that a store that throws here does not retain this instance.
     this.#publish();
     this.#unsubscribe.push(store.onBeforeCommit(() => this.#pinReaders()));
     this.#unsubscribe.push(store.onCommit(() => this.#publish()));
   }
 
-  /** The trampolines' imports that concern files. `owner.files` is read on each call, since the instance is made first. */
+  /**
+   * The trampolines' file imports. `owner.files` is read on each call, because the instance is
+   * created first.
+   */
   static callbacks(owner: {
     readonly files: PageFiles;
   }): Pick<Callbacks, 'read' | 'write' | 'truncate' | 'size' | 'commit' | 'open' | 'close'> {
@@ -74,7 +75,7 @@ export class PageFiles {
     };
   }
 
-  /** Lets go of the store; nothing inside the instance is touched, so it is safe after a crash. */
+  /** Detaches from the store. It does not touch the instance, so it is safe after a crash. */
   detach(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#unsubscribe.length = 0;
@@ -120,7 +121,8 @@ export class PageFiles {
 
   #read(to: Pointer, bytes: number, offset: number, epoch: number): number {
     const out = this.#instance.u8.subarray(to, to + bytes);
-    // Never a short read: a page of zeros need not be stored, and SQLite fails at one when it reads an overflow page past its cache.
+    // Never report a short read. Zero pages need not be stored, and SQLite would fail on one when
+    // it reads an overflow page directly.
     this.#store.read(epoch, offset, out);
     return SQLITE.OK;
   }
@@ -151,7 +153,7 @@ export class PageFiles {
     this.#readers.delete(id);
   }
 
-  /** Before a commit may free versions: what readers hold by their locks becomes pins. */
+  /** Converts the readers' locks to pins, before a commit may free page versions. */
   #pinReaders(): void {
     if (this.#readers.size === 0) return;
     const { i32, f64 } = this.#instance;
@@ -168,7 +170,7 @@ export class PageFiles {
     }
   }
 
-  /** Tells the readers' instance which commit is the newest. */
+  /** Writes the newest commit's epoch, size and header to the readers' control block. */
   #publish(): void {
     const { i32, f64, u8, control } = this.#instance;
     const { epoch, pageCount } = this.#store;

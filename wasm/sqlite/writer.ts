@@ -1,6 +1,6 @@
 /**
- * The one connection that writes: the PRAGMAs of every database, and what each command may use of steps and memory, the
- * same on every replica.
+ * The writer connection. It enforces each command's step and memory budget, identically on every
+ * replica.
  */
 import type { Budget, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { PREPARE_BYTES } from '../limits.ts';
@@ -18,20 +18,19 @@ const STMTSTATUS_VM_STEP = 4;
 const STEPS_MAX = 0x7fffffff;
 const HEAP_MAX = 0xffffffff;
 const TWO_32 = 4294967296;
-/** Stands for "nothing inserted by this statement": a rowid that nobody has, as its two halves. */
+/** A sentinel rowid, in two halves, that means "this statement has inserted nothing". */
 const NONE = { low: 0x2f6c91a3, high: -0x4b1d5e72 } as const;
 
 /**
- * As measured: see the decision record on the page store. The header of a new database is written with these. What SQLite
- * does by itself (UTF-8, no vacuum, spilling) and what the connection's switches say (foreign keys, trust) is left out:
- * V8 compiles SQLite's parser and machine anew with all its skill after some hundred steps of either, in a start that
- * ends with the first answer for nothing.
+ * Chosen by measurement; see the decision record on the page store. A new database's header is
+ * written with these. SQLite's defaults and the `sqlite3_db_config` options are not repeated,
+ * because a few hundred more steps make V8 optimize the parser and VM, which is wasted on a cold
+ * start.
  */
 const SETTINGS = `
   PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
   PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;`;
 
-/** See the file's comment. */
 export class WriterConnection extends Connection implements Writer {
   readonly interruptKind = 'steps' as const;
   readonly #store: PageStore;
@@ -53,7 +52,7 @@ export class WriterConnection extends Connection implements Writer {
   #prepareBytes = Infinity;
   #statementSteps = Infinity;
   #watch: StatementWatch | null = null;
-  /** Steps of the budget that the running statement may not take. */
+  /** The part of the command's step budget that the running statement may not use. */
   #withheld = 0;
   #cookieBefore: number | null = null;
   #statisticsWritten = false;
@@ -89,7 +88,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   override exec(sql: string): void {
-    // FTS5 keeps some options that were rolled back, for as long as its table is connected.
+    // FTS5 retains some rolled-back options for as long as its table is connected.
     if (this.wroteOptions && this.autocommit()) this.reloadSchema();
     super.exec(sql);
     if (this.autocommit()) this.#store.abort();
@@ -106,7 +105,7 @@ export class WriterConnection extends Connection implements Writer {
     }
   }
 
-  /** Leaves the statement that begins its share of the budget. */
+  /** Limits the starting statement to `#statementSteps`. */
   #allot(): void {
     const words = this.instance.i32;
     const at = (this.instance.control >> 2) + WORD.remaining;
@@ -126,7 +125,7 @@ export class WriterConnection extends Connection implements Writer {
     if (rights.statistics) this.#statisticsWritten = true;
   }
 
-  /** An error may have ended the transaction: what it had written to the store goes too. */
+  /** If the error rolled back the transaction, discards its pages in the store. */
   afterError(): void {
     if (!this.instance.dead && this.autocommit()) this.#store.abort();
   }
@@ -195,7 +194,10 @@ export class WriterConnection extends Connection implements Writer {
     return isPositive(words, deferred) || isPositive(words, deferredImmediate);
   }
 
-  /** Resets what a statement could see of earlier ones, which differ between replicas. No cursor may be open. */
+  /**
+   * Resets the state that earlier statements left, which differs between replicas. No cursor may be
+   * open.
+   */
   forgetHistory(): void {
     this.instance.forgetRandomness();
     this.#cursorCounter ??= takeOverCursors(this);
@@ -248,7 +250,7 @@ export class WriterConnection extends Connection implements Writer {
     };
   }
 
-  /** Not in a canonical run, whose memory decides. */
+  /** False in a canonical attempt, whose memory use decides the result. */
   protected override get numbersNames(): boolean {
     return this.#prepareBytes < PREPARE_BYTES.hard;
   }
@@ -258,7 +260,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   setForeignKeys(enabled: boolean): void {
-    // The tables that a statement writes to are others now.
+    // Enforcement changes which tables a statement writes.
     this.schemaGeneration++;
     this.instance.x.sqlite3__wasm_db_config_ip(this.db, DBCONFIG_ENABLE_FKEY, enabled ? 1 : 0, 0);
   }

@@ -1,6 +1,7 @@
 /**
- * What a table or index is in `sqlite_schema` while it is put aside. It has the same pages and constraints under another name, without foreign
- * keys and AUTOINCREMENT, through which it would touch other tables.
+ * Builds the `sqlite_schema` rows of hidden tables and indexes during an import. A hidden object
+ * has the same pages and constraints under a prefixed name. It has no foreign keys or
+ * AUTOINCREMENT, which would touch other tables.
  */
 import { folded, quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from './tokens.ts';
@@ -16,14 +17,12 @@ export type SchemaRow = [
   sql: string | null,
 ];
 
-/** The name of a table or index behind `prefix`. */
 export function nameAside(prefix: string, name: string): string {
   return name.startsWith(AUTOINDEX)
     ? AUTOINDEX + prefix + name.slice(AUTOINDEX.length)
     : prefix + name;
 }
 
-/** The row of a table or index whose names have `prefix`. */
 export function rowAside(prefix: string, [type, name, table, root, sql]: SchemaRow): SchemaRow {
   const row: SchemaRow = [type, nameAside(prefix, name), prefix + table, root, null];
   if (sql === null) return row;
@@ -44,7 +43,7 @@ export function rowAside(prefix: string, [type, name, table, root, sql]: SchemaR
   return row;
 }
 
-/** Passes a foreign key of a column or of the table. */
+/** Skips a column or table foreign key clause. */
 function takeForeignKey(tokens: Tokens): boolean {
   if (tokens.take('FOREIGN')) tokens.pass('REFERENCES');
   else if (!tokens.take('REFERENCES')) return false;

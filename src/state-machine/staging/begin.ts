@@ -1,6 +1,7 @@
 /**
- * How an import gets its schema. Its statements run with the rights of any other, on a schema that is empty for the moment, so their
- * names may be taken. What they create is written down as it is, and put aside.
+ * The first step of an import: creates its schema. The statements run with ordinary rights on a
+ * temporarily empty schema, so they may use names that already exist. The created objects are
+ * recorded and then hidden.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
@@ -14,14 +15,14 @@ import { rowAside, type SchemaRow } from './aside.ts';
 import { ADD_TO_SCHEMA, createJournal, importConflict, readJournal } from './journal.ts';
 import { leaveIfLarge } from './large-schema.ts';
 
-/** So many statements that fail are named at once. */
+/** Maximum failed statements reported in one error. */
 const FAILURES_MAX = 10;
-/** A schema has one table of counters, whoever needs it first. */
+/** `sqlite_sequence` is shared by the live and the imported schema. */
 const OBJECTS = "sqlite_schema WHERE name <> 'sqlite_sequence'";
 const FOREIGN_KEYS =
   'SELECT json_group_array(json_array(id, "table", "from", "to")) FROM pragma_foreign_key_list(?)';
 
-/** See the file's comment. The same request again does nothing. */
+/** Idempotent. */
 export function* begin(context: CommandContext, sql: Trusted, request: Begin): Sliced<void> {
   const journal = request.isTrial ? null : readJournal(sql);
   if (journal?.id === request.id) return;
@@ -59,7 +60,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
   for (const table of request.emptied) sql.run(`DELETE FROM ${quotedName(STAGED + table)}`);
 }
 
-/** Throws one error for all that fail. */
+/** Combines all failures into one error. */
 function* createAll(context: CommandContext, schema: readonly StatementStep[]): Sliced<void> {
   const failures: QuorliteError[] = [];
   for (const { sql, line } of schema) {

@@ -1,6 +1,7 @@
 /**
- * Runs what an import could not stage: rows for tables that were there before, and statements of a script. They are writes like any
- * other, with triggers and with no further rights; foreign keys must hold at their end.
+ * Runs the import steps that could not be staged: rows for existing tables, and statements of a
+ * script. They are ordinary writes, with triggers and without extra rights. Foreign keys must hold
+ * at their end.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -16,7 +17,7 @@ import { foreignKeysPragma } from '../sql-text.ts';
 import { DEFERRED } from './journal.ts';
 import { atLine, type Inserter, insertRows } from './rows.ts';
 
-/** See the file's comment. Counts rows by the folded names of their tables. */
+/** Returns row counts by folded table name. */
 export function* runDeferred(
   context: CommandContext,
   sql: Trusted,
@@ -29,8 +30,8 @@ export function* runDeferred(
   try {
     enforce(context, !isScript);
     context.writer.exec('PRAGMA defer_foreign_keys = ON');
-    const counts = yield* runSteps(context, keptSteps(sql));
-    // The check names the tables.
+    const counts = yield* runSteps(context, storedSteps(sql));
+    // Unlike `refuseDanglingKeys`, this check names the tables.
     if (checksKeys || context.writer.deferredForeignKeysPending()) checkForeignKeys(context);
     if (!isScript) refuseDanglingKeys(context);
     restore();
@@ -72,12 +73,12 @@ function* runStatement(context: CommandContext, { sql, line }: StatementStep): S
 
 function enforce(context: CommandContext, on: boolean): void {
   context.writer.setForeignKeys(on);
-  // Which tables a statement writes to depends on it.
+  // Enforcement changes which tables a statement writes.
   context.schema++;
 }
 
-/** One slice is in memory at a time. */
-function* keptSteps(sql: Trusted): Generator<Step> {
+/** Loads one slice at a time. */
+function* storedSteps(sql: Trusted): Generator<Step> {
   for (let after = 0; ; ) {
     const pieces = sql.run<[number, Uint8Array]>(
       `SELECT slice, bytes FROM ${DEFERRED} WHERE slice = (SELECT min(slice) FROM ${DEFERRED} WHERE slice > ?) ORDER BY piece`,

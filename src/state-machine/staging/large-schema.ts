@@ -1,10 +1,12 @@
-/** From how many objects on a schema is edited in a thread, where there is one: that cannot be done in slices. */
+/**
+ * A schema with more objects is edited in a thread, if there is one, because the edit cannot yield.
+ */
 import { SqlError } from '../../../wasm/engine.ts';
 import type { CommandContext } from '../database/context.ts';
 
 const LOOP_OBJECTS = 100;
 
-/** Stops the command like one that runs long. */
+/** Interrupts the command as if it had reached its step limit. */
 export function leaveIfLarge({ mayLeave, canonical }: CommandContext, objects: number): void {
   if (mayLeave && !canonical && objects > LOOP_OBJECTS)
     throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'editing the schema takes long');

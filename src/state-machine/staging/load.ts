@@ -1,4 +1,7 @@
-/** Takes the slices of an import in their order, each once: rows go into staged tables, other steps are kept until it is published. */
+/**
+ * Loads the slices of an import, in order and once each. Rows go into staged tables. Other steps
+ * are stored until the import is published.
+ */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { malformed } from '../../wire/bytes.ts';
@@ -8,12 +11,11 @@ import type { Sliced } from '../pace.ts';
 import { DEFERRED, importConflict, journalOf } from './journal.ts';
 import { type Inserter, insertRows } from './rows.ts';
 
-/** What a row of deferred steps has beside them, at most. */
+/** Maximum overhead of a row of deferred steps. */
 const PIECE_EXTRA_BYTES = 64;
 const HAS_CONFLICT_CLAUSE =
   "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE AND sql LIKE '%conflict%'";
 
-/** See the file's comment. */
 export function* load(context: CommandContext, sql: Trusted, request: Load): Sliced<void> {
   const { id, slice, checksum, staged, deferred } = request;
   const { slices, state } = journalOf(sql, id);

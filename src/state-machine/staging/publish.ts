@@ -1,6 +1,7 @@
 /**
- * How an import becomes visible, in one command: staged tables get their names and texts, those that they replace are put aside. No row
- * of either is touched, so their size does not matter. Then the deferred steps run.
+ * Publishes an import in one command. Staged tables get their real names and definitions, and the
+ * tables that they replace are hidden. No rows are touched, so table size does not matter. Then the
+ * deferred steps run.
  */
 
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
@@ -19,7 +20,7 @@ import { ADD_TO_SCHEMA, importConflict, journalOf, REPLACED } from './journal.ts
 import { leaveIfLarge } from './large-schema.ts';
 import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
 
-/** See the file's comment. Counts deferred rows by their tables; the same request again answers the same. */
+/** Returns the counts of deferred rows by table. A repeated request returns the same counts. */
 export function* publish(
   context: CommandContext,
   sql: Trusted,
@@ -33,19 +34,19 @@ export function* publish(
   const live = sql.run<SchemaRow>('SELECT * FROM sqlite_schema');
   const isReplaced = isAmong(request.replaced);
   const isWithheld = isAmong(request.withheld);
-  const going = live.filter((row) => isReplaced(row) && !/^(sqlite|quorlite)_/i.test(row[2]));
-  const coming = stagedRows(sql, live).filter((row) => !isWithheld(row));
-  leaveIfLarge(context, live.length + coming.length);
+  const outgoing = live.filter((row) => isReplaced(row) && !/^(sqlite|quorlite)_/i.test(row[2]));
+  const incoming = stagedRows(sql, live).filter((row) => !isWithheld(row));
+  leaveIfLarge(context, live.length + incoming.length);
 
-  for (const table of tablesIn(going)) {
+  for (const table of tablesIn(outgoing)) {
     context.capture?.tableGoes(table);
     forgetTable(sql, table);
   }
-  exchange(sql, live, going, coming);
+  exchange(sql, live, outgoing, incoming);
   context.schema++;
   context.tables.schemaChanged(context.index);
-  for (const table of tablesIn(coming)) context.capture?.tableCame(table);
-  takeSystemRows(sql, coming, request);
+  for (const table of tablesIn(incoming)) context.capture?.tableCame(table);
+  takeSystemRows(sql, incoming, request);
   if (context.pace.due()) yield;
 
   const counts = yield* runDeferred(context, sql, request);
@@ -54,7 +55,7 @@ export function* publish(
   return counts;
 }
 
-/** Indexes and triggers go with their tables. */
+/** Indexes and triggers match by their table. */
 function isAmong(keys: readonly string[]): (row: SchemaRow) => boolean {
   const all = new Set(keys);
   return ([type, name, table]) =>
@@ -65,7 +66,7 @@ function tablesIn(rows: readonly SchemaRow[]): string[] {
   return rows.flatMap(([type, name]) => (type === 'table' ? [name] : []));
 }
 
-/** With the pages that they have now: VACUUM may have moved them. */
+/** Looks up the current root pages, because VACUUM may have moved them. */
 function stagedRows(sql: Trusted, live: readonly SchemaRow[]): SchemaRow[] {
   const roots = new Map(live.map(([, name, , root]) => [name, root]));
   const rows = sql.run<SchemaRow>(`SELECT type, name, tbl_name, 0, sql FROM ${STAGED_SCHEMA}`);
@@ -78,18 +79,18 @@ function stagedRows(sql: Trusted, live: readonly SchemaRow[]): SchemaRow[] {
 function exchange(
   sql: Trusted,
   live: readonly SchemaRow[],
-  going: readonly SchemaRow[],
-  coming: readonly SchemaRow[],
+  outgoing: readonly SchemaRow[],
+  incoming: readonly SchemaRow[],
 ): void {
-  const gone = new Set(going);
-  const moved = new Set(coming.map(([, , , root]) => root));
+  const gone = new Set(outgoing);
+  const moved = new Set(incoming.map(([, , , root]) => root));
   const staying = live.filter((row) => !gone.has(row) && (row[3] === 0 || !moved.has(row[3])));
   const taken = new Set(staying.map(([type, name]) => objectKey(type, name)));
-  const twice = coming.find(([type, name]) => taken.has(objectKey(type, name)));
+  const twice = incoming.find(([type, name]) => taken.has(objectKey(type, name)));
   if (twice) throw importConflict(`the name of ${twice[0]} ${twice[1]} was taken meanwhile`);
-  const aside = going.filter(([, , , root]) => root > 0).map((row) => rowAside(REPLACED, row));
+  const aside = outgoing.filter(([, , , root]) => root > 0).map((row) => rowAside(REPLACED, row));
   sql.editSchema(() => {
     sql.run('DELETE FROM sqlite_schema');
-    for (const row of [...staying, ...coming, ...aside]) sql.run(ADD_TO_SCHEMA, ...row);
+    for (const row of [...staying, ...incoming, ...aside]) sql.run(ADD_TO_SCHEMA, ...row);
   });
 }

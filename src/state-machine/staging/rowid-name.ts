@@ -1,4 +1,4 @@
-/** What the rowid of a table is called when a column has taken one of its names. */
+/** Finds a name for a table's rowid that no column shadows. */
 import { folded } from '../../wire/sql-names.ts';
 
 /** Undefined when `columns` have taken all three. */

@@ -1,4 +1,4 @@
-/** How the rows of an import are inserted, and how the one that fails is named. */
+/** Inserts the rows of an import, and locates the row that fails. */
 import type { Statement } from '../../../wasm/engine.ts';
 import { COLUMNS_MAX } from '../../../wasm/limits.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
@@ -11,21 +11,23 @@ import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { bindOne } from '../database/params.ts';
 import type { Sliced } from '../pace.ts';
 
-/** Statements between two looks at the clock. */
-const RUNS_PER_LOOK = 8;
+const RUNS_PER_CLOCK_CHECK = 8;
 
-/** Where rows go. */
+/** The destination of imported rows. */
 export interface Inserter {
-  /** Stands before the name of the table. */
+  /** Prefix of the table name. */
   readonly prefix: string;
-  /** Whether a statement that fails in this table leaves nothing, so that one may have several rows. */
+  /**
+   * Whether a failed statement leaves no rows in this table, so that rows may be inserted in
+   * groups.
+   */
   takesGroups(table: string): boolean;
   prepare(sql: string): Statement;
-  /** Runs it, and tells how many rows it has inserted. */
+  /** Returns the number of inserted rows. */
   run(statement: Statement): number;
 }
 
-/** Inserts the rows of a step, and counts those that were. */
+/** Returns the number of inserted rows. */
 export function* insertRows(
   context: CommandContext,
   into: Inserter,
@@ -36,7 +38,7 @@ export function* insertRows(
     try {
       if (into.takesGroups(step.table)) yield* rows.insert(context, into, GROUP_ROWS);
     } catch (error) {
-      // Else the group runs again row by row, which shows the one that fails.
+      // Otherwise the group is retried row by row, to find the failing one.
       if (isCrash(error) || isLimit(error) || context.writer.autocommit()) throw error;
     }
     yield* rows.insert(context, into, 1);
@@ -46,7 +48,7 @@ export function* insertRows(
   }
 }
 
-/** What a step threw, with its place. */
+/** Adds the input line to a step's error. */
 export function atLine(error: unknown, line: number, before: string = ''): unknown {
   if (isCrash(error) || isLimit(error)) return error;
   const failure = publicError(error);
@@ -66,12 +68,12 @@ class Rows {
     this.#left = step.count;
   }
 
-  /** Of the first one. */
+  /** The input line of the next row. */
   get line(): number {
     return new ByteReader(this.#step.bytes, this.#at).uint();
   }
 
-  /** Inserts groups of `size` for as long as so many are left. */
+  /** Inserts groups of `size` rows until fewer remain. */
   *insert({ pace }: CommandContext, into: Inserter, size: number): Sliced<void> {
     if (this.#left < size) return;
     const used = usedOf(this.#step);
@@ -82,7 +84,7 @@ class Rows {
       this.inserted += into.run(statement);
       this.#at = input.at;
       this.#left -= size;
-      if (run % RUNS_PER_LOOK === 0 && pace.due()) yield;
+      if (run % RUNS_PER_CLOCK_CHECK === 0 && pace.due()) yield;
     }
     statement.clearBindings();
   }
@@ -104,7 +106,7 @@ function bindRows(
   }
 }
 
-/** A text need not be UTF-8. */
+/** An unused string need not be valid UTF-8. */
 function skipValue(input: ByteReader): void {
   if (input.bytes[input.at] !== TAG_TEXT) readValue(input);
   else {

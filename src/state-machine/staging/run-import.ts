@@ -1,4 +1,6 @@
-/** Runs one request of an import, all of it or nothing: begin, load a slice, publish, sweep (decision 0030). */
+/**
+ * Runs one request of an import atomically: begin, load a slice, publish or sweep (decision 0030).
+ */
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { IMPORT_REQUEST, type ImportRequest } from '../../wire/import-steps.ts';
@@ -16,7 +18,7 @@ import { sweep } from './sweep.ts';
 
 const COLUMNS = ['table', 'rows'].map((name) => ({ name, decltype: null }));
 
-/** Runs a transaction with `FLAG_IMPORT`; `input` stands behind its flags. */
+/** Runs a transaction with `FLAG_IMPORT`. `context.input` is positioned after its flags. */
 export function* runImport(context: CommandContext): Sliced<OperationResult> {
   const request = requestOf(context);
   try {
@@ -24,7 +26,8 @@ export function* runImport(context: CommandContext): Sliced<OperationResult> {
     const result = { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
     return { type: 'statements', results: [result] };
   } catch (error) {
-    // SQLite does not know that edits of its schema were undone. After a limit the instance is a new one anyway.
+    // SQLite does not notice that direct schema edits were rolled back. After a limit, the instance
+    // is replaced anyway.
     if (!isCrash(error) && !isLimit(error)) context.writer.reloadSchema();
     throw error;
   } finally {

@@ -1,6 +1,6 @@
 /**
- * How many rows and pages one command deletes of what an import has left or replaced. DROP TABLE would hold all pages of a table in
- * memory, to be able to undo it.
+ * Deletes an import's leftover and replaced tables, a bounded amount per command. A plain DROP
+ * TABLE would hold all pages of a table in memory for its rollback.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { JOURNAL, type Sweep } from '../../wire/import-steps.ts';
@@ -11,14 +11,17 @@ import { readJournal } from './journal.ts';
 import { rowidName } from './rowid-name.ts';
 
 const ROWS_MAX = 4000;
-/** Dropping a table counts as so many rows. */
+/** Cost of dropping a table, in rows. */
 const TABLE_ROWS = 100;
 const PAGES_MAX = 1000;
-/** One statement deletes as many rows as cannot have more bytes. */
+/** Bounds the bytes that one statement can delete. */
 const STATEMENT_BYTES = 32 * 1024 * 1024;
 const LEFT = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${JOURNAL}*' ORDER BY name DESC`;
 
-/** Answers the table that it has got to, or nothing when all is gone. The journal goes last. */
+/**
+ * Returns the table that it stopped at, or nothing when it has finished. The journal is dropped
+ * last.
+ */
 export function* sweep(
   context: CommandContext,
   sql: Trusted,
@@ -28,10 +31,13 @@ export function* sweep(
   sql.run(`UPDATE ${JOURNAL} SET state = 'discarded' WHERE state = 'loading'`);
   const freePages = (): number => sql.run<[number]>('PRAGMA freelist_count')[0]![0];
   const enough = freePages() + PAGES_MAX;
-  const atOnce = Math.min(ROWS_MAX, Math.ceil(STATEMENT_BYTES / context.settings.valueBytes));
+  const rowsPerStatement = Math.min(
+    ROWS_MAX,
+    Math.ceil(STATEMENT_BYTES / context.settings.valueBytes),
+  );
   let rows = 0;
   for (const [table] of sql.run<[string]>(LEFT)) {
-    const statement = sql.prepare(deleteSome(sql, table, atOnce));
+    const statement = sql.prepare(deleteSome(sql, table, rowsPerStatement));
     try {
       for (let deleted = 1; deleted > 0 && table !== JOURNAL; rows += deleted) {
         if (rows >= ROWS_MAX || freePages() >= enough) return [[table, rows]];

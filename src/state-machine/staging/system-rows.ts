@@ -1,4 +1,7 @@
-/** What an import does to the tables that nobody else may write: AUTOINCREMENT counters, statistics of the planner, applied migrations. */
+/**
+ * Imports into the system tables: AUTOINCREMENT counters, planner statistics and applied
+ * migrations.
+ */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
@@ -7,20 +10,20 @@ import type { SchemaRow } from './aside.ts';
 import { hasTable } from './journal.ts';
 import { Tokens } from './tokens.ts';
 
-/** Deletes what DROP TABLE would. */
+/** Deletes the system rows that DROP TABLE would. */
 export function forgetTable(sql: Trusted, table: string): void {
   if (hasTable(sql, 'sqlite_sequence'))
     sql.run('DELETE FROM sqlite_sequence WHERE name = ?', table);
   if (hasTable(sql, 'sqlite_stat1')) sql.run('DELETE FROM sqlite_stat1 WHERE tbl = ?', table);
 }
 
-/** Takes over the staged rows, for objects that `came` just now. */
+/** Copies the staged system rows for the objects that were just published. */
 export function takeSystemRows(
   sql: Trusted,
-  came: readonly SchemaRow[],
+  published: readonly SchemaRow[],
   { replaced, untouched }: Publish,
 ): void {
-  const tables = came.filter(([type, , , root]) => type === 'table' && root > 0);
+  const tables = published.filter(([type, , , root]) => type === 'table' && root > 0);
   for (const table of untouched)
     sql.run(`DELETE FROM ${STAGED}sqlite_sequence WHERE name = ? COLLATE NOCASE`, table);
   raiseCounters(sql);
@@ -36,7 +39,7 @@ export function takeSystemRows(
   sql.run(`INSERT OR IGNORE INTO quorlite_migrations SELECT * FROM ${STAGED}quorlite_migrations`);
 }
 
-/** No counter goes back. */
+/** Never lowers a counter. */
 export function raiseCounters(sql: Trusted): void {
   const counters = sql.run<[string, number | bigint, string]>(
     `SELECT t.name, CAST(seq AS INTEGER), t.sql FROM ${STAGED}sqlite_sequence AS c
@@ -57,7 +60,7 @@ function isCounted(definition: string): boolean {
   return new Tokens(definition).pass('AUTOINCREMENT');
 }
 
-/** Where the input names none, the counter is what its rows would have made it. */
+/** If the input has no counter, derives it from the table's rows. */
 function beginCounter(sql: Trusted, table: string): void {
   const [[key] = ['rowid']] = sql.run<[string]>(
     'SELECT name FROM pragma_table_info(?) WHERE pk',
@@ -71,7 +74,7 @@ function beginCounter(sql: Trusted, table: string): void {
 }
 
 function takeStatistics(sql: Trusted, tables: readonly string[]): void {
-  // It looks at no table, but creates that of the statistics.
+  // This analyzes nothing, but creates `sqlite_stat1`.
   if (hasRows(sql, 'sqlite_stat1')) sql.run('ANALYZE sqlite_schema');
   if (!hasTable(sql, 'sqlite_stat1')) return;
   sql.run(`DELETE FROM sqlite_stat1 WHERE tbl GLOB '${STAGED.slice(0, -1)}*'`);

@@ -1,8 +1,7 @@
 /**
- * Which pages leave the page cache when it is full. It is a bounded number of frames of a page each, in slabs of 1 MiB
- * that are made when first needed. Which frame has to go is decided by second chance (a clock): the hand passes over
- * frames that were used since it came by last. What was read once and never again goes first, so that a long scan does
- * not take everybody else's pages along.
+ * The page cache: a fixed number of page-sized frames, in slabs of 1 MiB that are allocated on
+ * demand. Eviction uses the clock (second chance) algorithm. Pages that were read only once are
+ * evicted first, so a long scan does not flush the cache.
  */
 import { PAGE_SIZE } from '../../page-store.ts';
 
@@ -13,7 +12,7 @@ export class Frames {
   readonly count: number;
   /** Frame → the slot whose bytes are in it, 0 for none. */
   readonly slotOf: Int32Array;
-  /** Frame → 1 when it was used since the hand came by. */
+  /** Frame → 1 if it was used since the clock hand last passed it. */
   readonly used: Uint8Array;
   readonly #slabs: Uint8Array[] = [];
   readonly #views: (Uint8Array | undefined)[] = [undefined];
@@ -27,31 +26,30 @@ export class Frames {
     this.used = new Uint8Array(count + 1);
   }
 
-  /** Bytes of the memory taken so far. */
+  /** Allocated memory. */
   get bytes(): number {
     return this.#slabs.reduce((sum, slab) => sum + slab.length, 0);
   }
 
-  /** The bytes of a frame. */
   view(frame: number): Uint8Array {
     return this.#views[frame] ?? this.#newView(frame);
   }
 
-  /** A frame that nothing is in, 0 when there is none. */
+  /** A free frame, or 0 if there is none. */
   takeFree(): number {
     const free = this.#free.pop();
     if (free !== undefined) return free;
     return this.#fresh <= this.count ? this.#fresh++ : 0;
   }
 
-  /** Nothing is in `frame` any more. */
+  /** Frees a frame. */
   give(frame: number): void {
     this.slotOf[frame] = 0;
     this.used[frame] = 0;
     this.#free.push(frame);
   }
 
-  /** The frame that has to go; asked for when none is free. */
+  /** The frame to evict when none is free. */
   victim(): number {
     for (;;) {
       this.#hand = this.after(this.#hand);
@@ -60,7 +58,7 @@ export class Frames {
     }
   }
 
-  /** The frame that the hand comes to after `frame`. */
+  /** The next frame in clock order. */
   after(frame: number): number {
     return frame >= this.count ? 1 : frame + 1;
   }

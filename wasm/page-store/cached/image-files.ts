@@ -1,14 +1,14 @@
-/** The files of page images that slots are in: open while a slot needs them. */
+/** Reference-counted open files of page images. A file stays open while a slot points into it. */
 import { assert, must } from '../../../src/wire/assert.ts';
 import type { OpenPageImages, PageImages } from '../../page-store.ts';
 
-/** Numbers of files that fit beside the bookkeeping of a slot. */
+/** A slot stores its file number in 16 bits. */
 const NUMBERS_MAX = 0xffff;
 
 interface NumberedFile {
   readonly name: string;
   readonly images: OpenPageImages;
-  /** Slots whose bytes are in it, and one more while `hold` lasts. */
+  /** Reference count: its slots, plus one during `hold`. */
   slots: number;
 }
 
@@ -16,7 +16,7 @@ interface NumberedFile {
 export class ImageFiles {
   readonly #first: number;
   readonly #files: (NumberedFile | undefined)[] = [];
-  /** Slots in all files together. */
+  /** Total references to all files. */
   slots = 0;
   #closed = false;
 
@@ -24,7 +24,7 @@ export class ImageFiles {
     this.#first = first;
   }
 
-  /** Opens a file and holds it until `letGo`. Throws what opening throws. */
+  /** Opens a file and holds a reference until `letGo`. */
   hold(file: PageImages): { number: number; images: OpenPageImages } {
     const images = file.open();
     let at = this.#files.indexOf(undefined);
@@ -36,7 +36,6 @@ export class ImageFiles {
     return { number, images };
   }
 
-  /** Ends what `hold` began: the file closes with its last slot. */
   letGo(number: number): void {
     this.remove(number);
   }
@@ -47,13 +46,13 @@ export class ImageFiles {
     return at < 0 ? -1 : this.#first + at;
   }
 
-  /** A slot's bytes are in file `number`. */
+  /** Adds a slot's reference. */
   add(number: number): void {
     this.#file(number).slots++;
     this.slots++;
   }
 
-  /** A slot's bytes are not in it any more. */
+  /** Removes a reference, and closes the file after the last. */
   remove(number: number): void {
     if (this.#closed) return;
     const file = this.#file(number);
@@ -67,12 +66,11 @@ export class ImageFiles {
     this.#file(number).images.read(image, out);
   }
 
-  /** Files that are open. */
   get open(): number {
     return this.#files.reduce((count, file) => (file === undefined ? count : count + 1), 0);
   }
 
-  /** Closes all; what pins give back later is gone already. */
+  /** Closes all files. Later releases by pins are ignored. */
   close(): void {
     this.#closed = true;
     for (const file of this.#files) file?.images.close();

@@ -1,6 +1,6 @@
 /**
- * Which places of a backing are taken: a bit each. The lowest free place is taken first, so that what is written together
- * lies together and the end of the backing becomes free again.
+ * Bitmap allocator for the places of a backing. It returns the lowest free place, so that pages
+ * written together are adjacent and the end of the backing can be truncated.
  */
 
 const WORD_BITS = 32;
@@ -8,15 +8,13 @@ const FULL = -1;
 
 /** Places, counted from 0. */
 export class Places {
-  /** Places in use. */
   taken = 0;
-  /** No place from here on was ever taken since the last `trim`. */
+  /** No place at or after this one is in use. */
   end = 0;
   #words = new Int32Array(64);
   /** No word before this one has a free bit. */
   #hint = 0;
 
-  /** Takes the lowest free place. */
   take(): number {
     let word = this.#hint;
     while (word < this.#words.length && this.#words[word] === FULL) word++;
@@ -31,7 +29,6 @@ export class Places {
     return place;
   }
 
-  /** Gives a place back. */
   give(place: number): void {
     const word = Math.floor(place / WORD_BITS);
     this.#words[word]! &= ~(1 << (place % WORD_BITS));
@@ -39,7 +36,7 @@ export class Places {
     if (word < this.#hint) this.#hint = word;
   }
 
-  /** Moves `end` behind the last place in use; returns it. */
+  /** Lowers `end` to just after the last place in use, and returns it. */
   trim(): number {
     if (this.taken === 0) {
       this.end = 0;

@@ -1,9 +1,10 @@
 /**
- * Where the bytes of each page are (cache, disk or checkpoint), and when a page that comes back is called damaged. A
- * slot that is nowhere but in its frame is dirty: its frame is not given away before the backing has it. A committed
- * version never changes, so every other frame can go at any time.
+ * The slot table of the cached store. A slot's bytes are in a cache frame, in the backing, or in a
+ * checkpoint file. A slot that is only in its frame is dirty, and is written to the backing before
+ * eviction. Committed versions never change, so any other frame can be evicted at any time.
  *
- * What comes back from a disk is compared with its recorded hash: a write that the disk lost is an error, never a page.
+ * Every page read from disk is verified against its recorded hash, so a lost write causes an error
+ * instead of wrong data.
  */
 import { assert } from '../../../src/wire/assert.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
@@ -20,32 +21,27 @@ import { Frames } from './frames.ts';
 import { ImageFiles } from './image-files.ts';
 import { Places } from './places.ts';
 
-/** What a table of cached slots is made of. */
 export interface CachedSlotsOptions {
-  /** Bytes of pages that it may hold wherever they are. */
+  /** Limit on all pages, in memory or on disk. */
   readonly maxBytes: number;
-  /** Bytes of page memory. */
   readonly cacheBytes: number;
   readonly backing: PageBacking;
-  /** How pages are hashed; without it what comes back is not checked. */
+  /** Without it, pages read from disk are not verified. */
   readonly hash?: PageHasher | undefined;
 }
 
-/** Fewest frames that make sense. */
 const FRAMES_MIN = 4;
-/** Dirty frames that one write takes to the backing, and frames that are looked at to find them. */
+/** Maximum dirty frames per write to the backing, and frames scanned to find them. */
 const BATCH_PAGES = 64;
-const BATCH_LOOK = 256;
+const BATCH_SCAN = 256;
 
-/** Where the bytes of a slot are when they are in no frame: numbers of files come behind these. */
+/** Where a slot's bytes are stored besides its frame. Higher values are file numbers. */
 const NOWHERE = 0;
 const SCRATCH = 1;
 const ZERO = 2;
 const FIRST_FILE = 3;
 
-/** See the file's comment. */
 export class CachedSlots extends SlotTable {
-  /** Why pages can no longer be had. */
   failure: QuorliteError | null = null;
   readonly #backing: PageBacking;
   readonly #hash: PageHasher | undefined;
@@ -58,7 +54,7 @@ export class CachedSlots extends SlotTable {
   #file = new Uint16Array(this.epoch.length);
   #place: Int32Array = new Int32Array(this.epoch.length);
   readonly #zero = new Uint8Array(PAGE_SIZE);
-  readonly #aside = new Uint8Array(PAGE_SIZE);
+  readonly #peekBuffer = new Uint8Array(PAGE_SIZE);
   readonly #batchPlaces = new Int32Array(BATCH_PAGES);
   readonly #batchPages: Uint8Array[] = [];
   readonly #batchSlots: number[] = [];
@@ -85,7 +81,7 @@ export class CachedSlots extends SlotTable {
       this.#frame[slot] = 0;
       this.#frames.give(frame);
     }
-    this.#leave(slot);
+    this.#freeStorage(slot);
     super.free(slot);
   }
 
@@ -101,19 +97,19 @@ export class CachedSlots extends SlotTable {
     const frame = this.#frame[slot]!;
     if (frame !== 0) return this.#frames.view(frame);
     if (this.#file[slot] === ZERO) return this.#zero;
-    this.#fetch(slot, this.#aside);
-    return this.#aside;
+    this.#fetch(slot, this.#peekBuffer);
+    return this.#peekBuffer;
   }
 
   room(slot: number): Uint8Array {
-    this.#leave(slot);
+    this.#freeStorage(slot);
     const frame = this.#frame[slot]! || this.#takeFrame(slot);
     this.#frames.used[frame] = 1;
     return this.#frames.view(frame);
   }
 
   zero(slot: number): void {
-    this.#leave(slot);
+    this.#freeStorage(slot);
     this.#file[slot] = ZERO;
     const frame = this.#frame[slot]!;
     if (frame === 0) return;
@@ -121,7 +117,9 @@ export class CachedSlots extends SlotTable {
     this.#frames.give(frame);
   }
 
-  /** Opens a file of images for `place`; it stays open until `letGo` and while slots are in it. */
+  /**
+   * Opens a file of images for `place`. It stays open until `letGo`, and while slots point into it.
+   */
   hold(file: PageImages): { number: number; images: OpenPageImages } {
     return this.#files.hold(file);
   }
@@ -135,9 +133,9 @@ export class CachedSlots extends SlotTable {
     return this.#files.numberOf(name);
   }
 
-  /** The bytes of a slot are in file `number`: as image `image`, counted from 0, or all zero for -1. */
+  /** Points a slot at image `image` of file `number`. An image of -1 means all zero. */
   place(slot: number, number: number, image: number): void {
-    this.#leave(slot);
+    this.#freeStorage(slot);
     this.#file[slot] = image < 0 ? ZERO : number;
     this.#place[slot] = image;
     if (image >= 0) this.#files.add(number);
@@ -149,14 +147,13 @@ export class CachedSlots extends SlotTable {
     return file >= FIRST_FILE ? file : 0;
   }
 
-  /** Gives back what is free at the end of the backing. Throws `STORAGE_FAILED`. */
+  /** Truncates the backing if at least half of it is free at the end. Throws `STORAGE_FAILED`. */
   trim(): void {
     const { end } = this.#places;
     if (end === 0 || this.#places.trim() > end / 2) return;
     this.#guarded(() => this.#backing.truncate(this.#places.end));
   }
 
-  /** Gauges and counters. */
   stats(): { readonly [name: string]: number } {
     return {
       pageCacheBytes: this.#frames.bytes,
@@ -169,7 +166,7 @@ export class CachedSlots extends SlotTable {
     };
   }
 
-  /** Once: the backing's name may be somebody else's afterwards. */
+  /** Idempotent, because another store may have reused the backing's name since. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -177,7 +174,7 @@ export class CachedSlots extends SlotTable {
     this.#backing.close();
   }
 
-  /** Remembers the first failure; every later need of the backing ends with it. */
+  /** Records the first failure. Every later disk access throws it. */
   fail(error: unknown): QuorliteError {
     if (this.failure === null) {
       const message = error instanceof Error ? error.message : String(error);
@@ -199,8 +196,8 @@ export class CachedSlots extends SlotTable {
     this.#file = file;
   }
 
-  /** What the slot has outside of its frame is not needed any more. */
-  #leave(slot: number): void {
+  /** Frees the slot's storage outside its frame. */
+  #freeStorage(slot: number): void {
     const file = this.#file[slot]!;
     if (file === NOWHERE) return;
     this.#file[slot] = NOWHERE;
@@ -222,7 +219,7 @@ export class CachedSlots extends SlotTable {
     return bytes;
   }
 
-  /** Reads what is not in a frame, and checks it. */
+  /** Reads a slot from disk and verifies it. */
   #fetch(slot: number, out: Uint8Array): void {
     const file = this.#file[slot]!;
     const place = this.#place[slot]!;
@@ -262,14 +259,14 @@ export class CachedSlots extends SlotTable {
     return frame;
   }
 
-  /** Writes the dirty frame `first` to the backing, and others that will have to go soon. */
+  /** Writes the dirty frame `first` to the backing, with others that are close to eviction. */
   #spill(first: number): void {
     const frames = this.#frames;
     const slots = this.#batchSlots;
     const pages = this.#batchPages;
     slots.length = 0;
     let frame = first;
-    const look = Math.min(BATCH_LOOK, frames.count);
+    const look = Math.min(BATCH_SCAN, frames.count);
     for (let i = 0; i < look && slots.length < BATCH_PAGES; i++, frame = frames.after(frame)) {
       const slot = frames.slotOf[frame]!;
       if (slot === 0 || frames.used[frame] !== 0 || this.#file[slot] !== NOWHERE) continue;

@@ -1,40 +1,34 @@
 /**
- * Keeps a database that is larger than memory: a bounded cache over scratch and the images of the newest checkpoint.
+ * A page store for databases larger than memory: a bounded cache over a scratch backing and the
+ * newest checkpoint's files.
  *
- * Every version of a page is in the cache, or in the backing, or in an immutable file that the newest checkpoint consists
- * of. Only checkpoints last: the backing holds versions that none has yet, and is emptied when it is opened (decision
- * 0014). So restarting reads no page at all: slots point into the checkpoint's files. When a newer checkpoint is
- * durable, `adopt` points them into its files, and scratch and older files are given back.
+ * Only checkpoints are durable. The backing holds versions that no checkpoint has yet, and is
+ * emptied when it is opened (decision 0014). A restart reads no pages, because slots point into the
+ * checkpoint's files. When a newer checkpoint is durable, `adopt` points them into its files, and
+ * frees scratch space and older files.
  */
 import { assert } from '../../../src/wire/assert.ts';
 import type { PageImages, PageSource, PageStore } from '../../page-store.ts';
 import { VersionedPageStore } from '../versions.ts';
 import { CachedSlots, type CachedSlotsOptions } from './slots.ts';
 
-/** Options of a cached page store. It closes the backing; also when opening fails. */
+/** The store closes the backing, even if opening fails. */
 export interface CachedPageStoreOptions extends Omit<CachedSlotsOptions, 'maxBytes'> {
-  /** Bytes of pages that it may hold, old versions included, wherever they are; default no limit. */
+  /** Limit on all page versions, in memory or on disk. Default: none. */
   readonly maxBytes?: number | undefined;
 }
 
-/** Where the pages of a checkpoint are. */
 export interface CheckpointImages {
   readonly pageCount: number;
-  /** Hash of the whole; checked when present. */
+  /** The hash of all pages; verified if present. */
   readonly hash?: string | undefined;
-  /** What the checkpoint consists of, oldest first. */
+  /** Oldest first. */
   readonly files: readonly PageImages[];
 }
 
-/** Words of a page in the index of a file of images. */
+/** Words per page in the index of an image file. */
 const INDEX_WORDS = 4;
 
-/**
- * An empty page store.
- *
- * @example
- * const store = createCachedPageStore({ cacheBytes: 64 * 1024 * 1024, backing, hash });
- */
 export function createCachedPageStore(options: CachedPageStoreOptions): PageStore {
   return new CachedPageStore(options);
 }
@@ -47,7 +41,10 @@ export function copyIntoCachedPageStore(
   return opened(options, (store) => store.fill(source));
 }
 
-/** A page store at epoch 1 over the files of a checkpoint, of which it reads the indexes. Throws like the above. */
+/**
+ * A page store at epoch 1 over a checkpoint's files. It reads only their indexes. Throws like
+ * `copyIntoCachedPageStore`.
+ */
 export function openCachedPageStore(
   images: CheckpointImages,
   options: CachedPageStoreOptions,
@@ -86,10 +83,10 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
     return this.slots.stats();
   }
 
-  /** Takes over the pages of a checkpoint; only for a new store. */
+  /** Only for a new store. */
   open({ pageCount, hash, files }: CheckpointImages): void {
-    // Newest first: what a file says of a page holds unless a later one says otherwise, or was shorter than that.
-    // With room for what is written next.
+    // Reserve capacity for later writes too. Then visit the files newest first: a file's page is
+    // current unless a later file has that page or was truncated before it.
     this.reserve(Math.ceil(pageCount * 1.125));
     let limit = pageCount;
     for (let i = files.length - 1; i >= 0; i--) {
@@ -113,7 +110,7 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
     const newer = new Set<number>();
     const fresh: number[] = [];
     try {
-      // A new file may stand before known ones: older files were merged.
+      // A new file may precede known ones, if older files were merged.
       for (const file of files.toReversed()) {
         if (this.#known.has(file.name)) {
           newer.add(slots.numberOf(file.name));
@@ -132,7 +129,7 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
     }
   }
 
-  /** What the newest file says of a page holds: slots in `newer` files stay there. */
+  /** The newest file with a page wins, so slots that point into `newer` files are skipped. */
   #adoptFile(epoch: number, index: Int32Array, number: number, newer: ReadonlySet<number>): void {
     const { slots } = this;
     for (let at = 0; at < index.length; at += INDEX_WORDS) {
