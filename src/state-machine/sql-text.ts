@@ -3,6 +3,7 @@
  * handling (VACUUM, `OR ROLLBACK`, `PRAGMA foreign_keys`). SQLite itself does all parsing.
  */
 import { APPLY_DIALECT } from '../wire/sql-dialects.ts';
+
 import * as statements from '../wire/sql-statements.ts';
 import * as tokenizer from '../wire/sql-tokenizer.ts';
 
@@ -109,4 +110,11 @@ export function hasPlainParameter(sql: string): boolean {
     at = end;
   }
   return false;
+}
+
+/** The offset of the statement at the zero-based `position`. */
+export function beginOfStatement(sql: string, position: number = 0): number {
+  let at = skipBlank(sql, 0, true);
+  for (let i = 0; i < position; i++) at = skipBlank(sql, endOfStatement(sql, at), true);
+  return at;
 }

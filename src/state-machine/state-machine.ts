@@ -9,9 +9,16 @@
  * The state is the database's pages plus one checkpoint section per `StateModule`.
  */
 import type { Engine } from '../../wasm/engine.ts';
+import {
+  type CachedPageStoreOptions,
+  copyIntoCachedPageStore,
+  createCachedPageStore,
+  openCachedPageStore,
+} from '../../wasm/page-store/cached/store.ts';
+import { createMemoryPageStore, restoreMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { PageStore } from '../../wasm/page-store.ts';
-import type { CheckpointCut } from '../storage/contract.ts';
+import type { CheckpointContent, CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../wire/assert.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -19,11 +26,12 @@ import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { Admission, Verdict } from './admission.ts';
-import { Checkpoints, restoreModules } from './checkpoint.ts';
+import { Checkpoints, pagesOf, restoreModules } from './checkpoint.ts';
 import type {
   DetachedRead,
   FrozenState,
   OutcomeListener,
+  PagePlaces,
   ReadCursor,
   ReadRequest,
   SchemaSource,
@@ -37,11 +45,11 @@ import { KeptBytes } from './kept.ts';
 import { Keys } from './keys.ts';
 import { Modules } from './modules.ts';
 import { Pace, type Sliced } from './pace.ts';
-import { openPageStore } from './page-store.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-module.ts';
 import { SkippedNotes } from './skipped.ts';
+import { openPageStore } from './state-machine.ts';
 import type { StateModule } from './state-module.ts';
 import { validateOperation } from './validate.ts';
 
@@ -380,4 +388,33 @@ class ReplicatedStateMachine implements StateMachine {
     this.#store.close();
     this.#notifyWaiters(false);
   }
+}
+
+/** Loads the pages of the checkpoint, if any. Throws `CORRUPT`, `STORAGE_FAILED`. */
+function openPageStore(options: StateMachineOptions): PageStore {
+  const { engine, checkpoint, maxPageBytes, pages } = options;
+  if (pages !== undefined) {
+    const { cacheBytes } = pages;
+    const cached = { cacheBytes, backing: pages.openBacking(), hash: engine.pageHash };
+    return checkpoint === null
+      ? createCachedPageStore(cached)
+      : openOver(checkpoint, pages, cached);
+  }
+  const bounds = { maxBytes: maxPageBytes };
+  if (checkpoint === null) return createMemoryPageStore(bounds);
+  return restoreMemoryPageStore(pagesOf(checkpoint), bounds);
+}
+
+/**
+ * Reads from the checkpoint's files if they allow random access, and copies its pages otherwise.
+ */
+function openOver(
+  checkpoint: CheckpointContent,
+  pages: PagePlaces,
+  cached: CachedPageStoreOptions,
+): PageStore {
+  const images = pages.images();
+  const { index, pageCount, pageHash } = checkpoint.meta;
+  if (images?.meta.index !== index) return copyIntoCachedPageStore(pagesOf(checkpoint), cached);
+  return openCachedPageStore({ pageCount, hash: pageHash, files: images.files }, cached);
 }

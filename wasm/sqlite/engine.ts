@@ -13,6 +13,7 @@ import type {
 import { SPARE_BYTES_MAX } from '../limits.ts';
 import type { PageHasher, PageStore } from '../page-store.ts';
 import { installWrapped } from './charged.ts';
+import { installRowidFunction } from './functions.ts';
 import { compileOptions } from './idle.ts';
 import type { EngineModules } from './instance.ts';
 import { LinkedInstance } from './linked.ts';
@@ -20,7 +21,6 @@ import { createPageHasher } from './page-hash.ts';
 import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';
 import { ReaderConnection, Readers } from './readers.ts';
-import { installRowidFunction } from './rowid.ts';
 import { WriterConnection } from './writer.ts';
 
 /** What the default engine is made of. The modules are compiled by whoever knows the runtime. */

@@ -5,8 +5,8 @@
 import { assert } from '../../src/wire/assert.ts';
 import type { WrappedFunction } from './charged.ts';
 import type { Pointer } from './exports.ts';
+import type { RowidFunction } from './functions.ts';
 import type { Instance } from './instance.ts';
-import type { RowidFunction } from './rowid.ts';
 
 /** Trampolines in the order of the words from `WORD.wrapped`, with the functions that they wrap. */
 const WRAPPED: readonly (readonly [trampoline: string, names: readonly string[]])[] = [

@@ -5,8 +5,8 @@
 import type { WrappedFunction } from './charged.ts';
 import { type CounterOffsets, findCounters } from './find-counters.ts';
 import { findRowidFunction, findWrapped } from './find-definitions.ts';
+import type { RowidFunction } from './functions.ts';
 import type { Instance } from './instance.ts';
-import type { RowidFunction } from './rowid.ts';
 
 export interface Probed {
   readonly version: string;

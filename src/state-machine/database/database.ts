@@ -550,11 +550,6 @@ export class Database {
     };
   }
 
-  /** Incremented whenever the schema may have changed. */
-  get schema(): number {
-    return this.#context.schema;
-  }
-
   close(): void {
     this.#thread?.close();
     this.#transaction.close();

@@ -3,8 +3,11 @@
  * has the same pages and constraints under a prefixed name. It has no foreign keys or
  * AUTOINCREMENT, which would touch other tables.
  */
+
+import { APPLY_DIALECT } from '../../wire/sql-dialects.ts';
 import { folded, quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from './tokens.ts';
+import { Tokens as AnyTokens } from '../../wire/sql-tokenizer.ts';
+import { Tokens } from './aside.ts';
 
 const AUTOINDEX = 'sqlite_autoindex_';
 
@@ -58,4 +61,11 @@ function takeForeignKey(tokens: Tokens): boolean {
   const isDeferrable = tokens.take('NOT', 'DEFERRABLE') || tokens.take('DEFERRABLE');
   if (isDeferrable && tokens.take('INITIALLY')) tokens.next();
   return true;
+}
+
+/** A cursor over the tokens of a text, in the frozen `APPLY_DIALECT`. */
+export class Tokens extends AnyTokens {
+  constructor(sql: string, from: number = 0) {
+    super(sql, from, APPLY_DIALECT);
+  }
 }

@@ -12,8 +12,13 @@ import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import type { Sliced } from '../pace.ts';
 import { firstTokens } from '../sql-text.ts';
 import { rowAside, type SchemaRow } from './aside.ts';
-import { ADD_TO_SCHEMA, createJournal, importConflict, readJournal } from './journal.ts';
-import { leaveIfLarge } from './large-schema.ts';
+import {
+  ADD_TO_SCHEMA,
+  createJournal,
+  importConflict,
+  leaveIfLarge,
+  readJournal,
+} from './journal.ts';
 
 /** Maximum failed statements reported in one error. */
 const FAILURES_MAX = 10;

@@ -2,6 +2,8 @@
  * The journal of an unfinished import. It is stored in tables, so it survives failovers and
  * restarts.
  */
+
+import { SqlError } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import {
@@ -12,6 +14,7 @@ import {
   STAGED_SCHEMA,
   SYSTEM_TABLES,
 } from '../../wire/import-steps.ts';
+import type { CommandContext } from '../database/context.ts';
 
 /** Steps that run when the import is published, in pieces of at most `valueBytes`. */
 export const DEFERRED = '"quorlite_import:deferred"';
@@ -57,4 +60,15 @@ export function createJournal(sql: Trusted, { id, name, checksum }: Begin): void
   sql.run(`CREATE TABLE ${DEFERRED} (slice, piece, bytes, PRIMARY KEY (slice, piece))`);
   for (const [table, columns] of SYSTEM_TABLES)
     sql.run(`CREATE TABLE ${STAGED}${table} (${columns})`);
+}
+
+/**
+ * A schema with more objects is edited in a thread, if there is one, because the edit cannot yield.
+ */
+const LOOP_OBJECTS = 100;
+
+/** Interrupts the command as if it had reached its step limit. */
+export function leaveIfLarge({ mayLeave, canonical }: CommandContext, objects: number): void {
+  if (mayLeave && !canonical && objects > LOOP_OBJECTS)
+    throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'editing the schema takes long');
 }

@@ -3,7 +3,6 @@
  * tables that they replace are hidden. No rows are touched, so table size does not matter. Then the
  * deferred steps run.
  */
-
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import {
   JOURNAL,
@@ -16,8 +15,7 @@ import type { CommandContext } from '../database/context.ts';
 import type { Sliced } from '../pace.ts';
 import { nameAside, rowAside, type SchemaRow } from './aside.ts';
 import { runDeferred } from './deferred.ts';
-import { ADD_TO_SCHEMA, importConflict, journalOf, REPLACED } from './journal.ts';
-import { leaveIfLarge } from './large-schema.ts';
+import { ADD_TO_SCHEMA, importConflict, journalOf, leaveIfLarge, REPLACED } from './journal.ts';
 import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
 
 /** Returns the counts of deferred rows by table. A repeated request returns the same counts. */
