@@ -1,11 +1,12 @@
 /**
- * The contract between Quorlite and a SQL engine compiled to WebAssembly.
+ * The interface between Quorlite and a SQL engine compiled to WebAssembly.
  *
- * An `Engine` is a compiled module that can be opened any number of times over a `PageStore`. The writer and the
- * readers live in separate WASM instances over the same pages: the memory that a read takes never counts towards a
- * replicated command, and the writer's instance can be thrown away (a trap, a canonical run) while readers go on.
+ * An `Engine` is a compiled module that can be opened any number of times over a `PageStore`. The
+ * writer and the readers use separate instances over the same pages. A read's memory therefore
+ * never counts towards a replicated command, and the writer's instance can be discarded (after a
+ * trap, or for a canonical attempt) while reads continue.
  *
- * Everything here is synchronous. Nothing here reads a clock or draws entropy except through `EngineHost`.
+ * Everything here is synchronous, and uses time and randomness only through `EngineHost`.
  */
 import type { PageHasher, PageStore } from './page-store.ts';
 
@@ -17,18 +18,21 @@ export interface Real {
   readonly $real: number;
 }
 
-/** Which engine this is; replicas of one cluster must agree on all of it. */
+/** The identity of an engine. All replicas of a cluster must have the same one. */
 export interface EngineId {
   readonly name: string;
   /** SQLite's version, such as `3.54.1`. */
   readonly version: string;
   /** SHA-256 of the .wasm file, lower-case hex. */
   readonly hash: string;
-  /** Compile options joined by a space, sorted. They follow from the hash, and are looked up when somebody asks. */
+  /**
+   * Compile options, sorted and joined by spaces. The hash determines them, so they are computed on
+   * demand.
+   */
   readonly options: string;
 }
 
-/** What an engine can do beyond plain SQL; conformance tests skip by these names. */
+/** Optional features of an engine. Conformance tests are skipped by these names. */
 export interface EngineCapabilities {
   readonly stepLimit: boolean;
   readonly memoryLimit: boolean;
@@ -42,9 +46,9 @@ export interface EngineCapabilities {
   readonly pageStore: boolean;
 }
 
-/** What the engine sees of the world. The state machine points these at the entry being applied. */
+/** The engine's clocks and randomness. For the writer, they come from the entry being applied. */
 export interface EngineHost {
-  /** Milliseconds since 1970, what SQL sees as now. */
+  /** The current time for SQL, in milliseconds since 1970. */
   wallMs(): number;
   /** Fills `out` with random bytes (seeds SQLite's own generator). */
   random(out: Uint8Array): void;
@@ -66,36 +70,39 @@ export interface EngineLimits {
   readonly sqlBytes: number;
 }
 
-/** One run's allowance. `Infinity` means unlimited. */
+/** The resource limits of one attempt. `Infinity` means unlimited. */
 export interface Budget {
   /** Units of `STEP_UNIT` (1000) virtual machine instructions; linear functions charge one per `CHARGE_BYTES`. */
   readonly steps: number;
   /** Bytes of engine heap above what was in use when the budget was armed. */
   readonly memoryBytes: number;
   /**
-   * Bytes of heap that compiling one statement may take (`memory` beyond it): what bounds the time that compiling
-   * takes. Two limits as for the others, see `PREPARE_BYTES`. Without it only `memoryBytes` counts.
+   * Heap limit for compiling one statement, which also bounds its compile time; see
+   * `PREPARE_BYTES`. Exceeding it is a `memory` error. Without it, only `memoryBytes` applies.
    */
   readonly prepareBytes?: number | undefined;
-  /** Of `steps`, how many a single statement may take. Without it all that are left. */
+  /** The part of `steps` that a single statement may take. Default: all that remain. */
   readonly statementSteps?: number | undefined;
-  /** Beside `statementSteps`: ends a statement by the clock, as if its steps were used up. Only for runs that are then made again elsewhere. */
+  /**
+   * With `statementSteps`: interrupts a statement by the clock, as if its steps were used up. Only
+   * for attempts that are then repeated in a thread.
+   */
   readonly watch?: StatementWatch | undefined;
 }
 
-/** Says when a statement has taken too long. */
+/** A time limit for single statements. */
 export interface StatementWatch {
-  /** A statement begins. */
+  /** Called when a statement starts. */
   begin(): void;
-  /** Asked at each of its steps. */
+  /** Called at each step. */
   isOver(): boolean;
 }
 
-/** What an engine is made of, to be made again in a thread: compiled modules are passed, not compiled anew. */
+/** The compiled modules from which a thread recreates an engine without compiling again. */
 export interface EngineParts {
   readonly name: 'sqlite' | 'sqljs';
   readonly hash: string;
-  /** Each a `WebAssembly.Module`, a name that programs with Node's types alone do not have. */
+  /** Each is a `WebAssembly.Module`, a type that Node's own declarations lack. */
   readonly modules: { readonly [name: string]: object };
 }
 
@@ -183,11 +190,17 @@ export interface Writer extends Connection {
   heapBytes?(): number;
 }
 
-/** The readers' instance. A trap or out of memory ends it: every reader throws, and a new one must be opened. */
+/**
+ * The readers' instance. After a trap or running out of memory, every reader throws and a new
+ * instance must be opened.
+ */
 export interface ReaderHost {
   /** A connection that sees the newest commit at the start of each statement and keeps that view until `reset`. */
   openReader(): Reader;
-  /** Whether an instance that is opened now would read faster. It never changes while code runs. */
+  /**
+   * Whether a newly opened instance would read faster. The result changes only between event-loop
+   * ticks.
+   */
   isOutdated?(): boolean;
   memoryBytes(): number;
   close(): void;
@@ -238,7 +251,7 @@ export interface Statement {
   /** Binds by type: safe integers except −0 as INTEGER, other numbers and `Real` as REAL, booleans never. */
   bind(index: number, value: SqlValue | Real): void;
   clearBindings(): void;
-  /** Steps once; true when a row is there. Throws `SqlError`. */
+  /** Steps once; true if there is a row. Throws `SqlError`. */
   step(): boolean;
   /** The current row. Blobs are copies. */
   row(): SqlValue[];
@@ -248,14 +261,14 @@ export interface Statement {
   column(index: number): SqlValue;
   /** Whether that column holds a REAL. */
   isReal(index: number): boolean;
-  /** Approximate bytes of the current row as it would go out, for result limits. */
+  /** Approximate encoded size of the current row, for result limits. */
   rowBytes(): number;
   reset(): void;
   /** Frees the statement; only for those from `prepareNext`. */
   finalize(): void;
 }
 
-/** Why a statement was stopped, where that decides what the caller does next. */
+/** The cause of an error, which decides how the caller recovers. */
 export type SqlErrorKind =
   | 'sql' // an ordinary SQL error: the same on every replica
   | 'not-allowed' // refused by the authorizer or by the text rules
@@ -267,7 +280,9 @@ export type SqlErrorKind =
 
 /** An error of the engine, with SQLite's extended result code. */
 export class SqlError extends Error {
-  /** An engine that comes from another bundle than its node has a class of its own: errors are known by their name. */
+  /**
+   * An engine from another bundle has its own copy of this class, so errors are recognized by name.
+   */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return (value as Error | undefined)?.name === 'SqlError';
   }

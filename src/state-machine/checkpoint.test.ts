@@ -13,7 +13,7 @@ import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import { openStateMachine } from './state-machine.ts';
 
 describe('checkpoints', () => {
-  it('hold what was there when they were cut, whatever comes after', () => {
+  it('contain the state at the cut, not later changes', () => {
     const machine = openTestMachine();
     run(machine, 'CREATE TABLE t (x)');
     run(machine, "INSERT INTO t VALUES ('before')");
@@ -33,7 +33,7 @@ describe('checkpoints', () => {
     restored.close();
   });
 
-  it('build on the one before, once it is known to be durable', () => {
+  it('are deltas from the previous one once it is durable', () => {
     const machine = openTestMachine();
     run(machine, 'CREATE TABLE t (x)');
     run(machine, 'INSERT INTO t VALUES (hex(zeroblob(200000)))');
@@ -74,7 +74,7 @@ describe('checkpoints', () => {
 });
 
 describe('entries without commands', () => {
-  it('move what is applied and nothing else', () => {
+  it('advance only the applied index', () => {
     const machine = openTestMachine();
     run(machine, 'CREATE TABLE t (x)');
     const hash = machine.databaseHash();
@@ -88,7 +88,7 @@ describe('entries without commands', () => {
     machine.close();
   });
 
-  it('an entry out of turn stops the node', () => {
+  it('an entry out of order stops the node', () => {
     const machine = openTestMachine();
     const errors: unknown[] = [];
     machine.apply(makeEntry(1, 5, EntryKind.empty), null, (error) => errors.push(error));
@@ -99,7 +99,7 @@ describe('entries without commands', () => {
 });
 
 describe('a node whose pages do not fit', () => {
-  it('stops with a reason instead of answering (rule C7)', () => {
+  it('stops with an error instead of returning a result (rule C7)', () => {
     const machine = openStateMachine({
       engine: engineUnderTest(),
       checkpoint: null,

@@ -1,4 +1,4 @@
-/** Ids and counts of rows are those of the statement that reports them, alone and among others. */
+/** Each statement reports its own rowid and row count, whether it runs alone or with others. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import {
@@ -53,14 +53,14 @@ describe('ids and counts', () => {
     ['PRAGMA user_version = 3', 0, 0],
     ['ANALYZE', 0, 0],
     ['REINDEX', 0, 0],
-  ])('%s reports id %i and %i rows behind another insert', (sql, id, rows) => {
+  ])('%s reports id %i and %i rows after another insert', (sql, id, rows) => {
     raiseLevel(machine);
     expect(last(INSERT, sql)).toEqual([id, rows]);
     const [outcome] = applyNext(machine, execute(sql));
     expect(outcome).toMatchObject({ ok: true, result: { result: { lastInsertRowid: id } } });
   });
 
-  it('SQL remembers the id through the whole command, and the same id twice is an id', () => {
+  it('last_insert_rowid() spans the command, and a repeated id is reported', () => {
     raiseLevel(machine);
     const sql = `${INSERT}; UPDATE b SET n = 1; SELECT last_insert_rowid();
       INSERT INTO b (id) VALUES (last_insert_rowid()); SELECT last_insert_rowid(), changes()`;
@@ -98,7 +98,7 @@ describe('ids and counts', () => {
     ]);
   });
 
-  it('changes of the schema and maintenance report none', () => {
+  it('schema changes and maintenance report no id and no rows', () => {
     raiseLevel(machine);
     run(machine, INSERT);
     run(machine, 'INSERT INTO c VALUES (500)');
@@ -113,7 +113,7 @@ describe('ids and counts', () => {
     }
   });
 
-  it('at feature level 1 they are what SQLite’s counters say', () => {
+  it('feature level 1 reports the raw SQLite counters', () => {
     expect(last(INSERT, "INSERT OR IGNORE INTO b (k) VALUES ('x')")).toEqual([500, 0]);
     run(machine, 'INSERT INTO c VALUES (500)');
     expect(run(machine, 'DROP TABLE a')).toEqual({ rowsAffected: 1, lastInsertRowid: 0 });

@@ -1,4 +1,7 @@
-/** Writes whose sender makes objects of rows: columns of one name are refused, and nothing stays of the write. */
+/**
+ * When the client builds row objects, a write with duplicate column names is rejected and has no
+ * effect.
+ */
 import { expect, test } from 'vitest';
 import {
   applyNext,
@@ -23,7 +26,7 @@ function count(machine: StateMachine): unknown {
   return run(machine, 'SELECT count(*) FROM t').rows?.[0]?.[0];
 }
 
-test('from level 2 on nothing is written', () => {
+test('from level 2, duplicate column names roll back the write', () => {
   const machine = openTestMachine();
   raiseLevel(machine);
   run(machine, 'CREATE TABLE t (x)');
@@ -38,7 +41,7 @@ test('from level 2 on nothing is written', () => {
   machine.close();
 });
 
-test('at level 1 the flag changes nothing, as for releases that do not know it', () => {
+test('at level 1 the distinct flag is ignored, as in releases without it', () => {
   const [flagged, plain] = [openTestMachine(), openTestMachine()];
   for (const machine of [flagged, plain]) run(machine, 'CREATE TABLE t (x)');
   const shown = applyNext(flagged, ...OPERATIONS);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DueHeap, type Place } from './due-heap.ts';
 
-test('the first one is the least, whatever was added and taken out before', () => {
+test('DueHeap returns the minimum after any adds and removals', () => {
   const step = fc.record({ at: fc.nat(9), remove: fc.option(fc.nat(50)) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {

@@ -25,7 +25,7 @@ function checkpointOf(machine: StateMachine) {
 }
 
 describe('the feature level', () => {
-  it('begins with the first, rises by an entry, never falls, and is in checkpoints', () => {
+  it('starts at 1, is raised by an entry, never falls, and survives checkpoints', () => {
     const machine = openTestMachine();
     expect(machine.level).toBe(1);
     applyNext(machine, execute('CREATE TABLE t (x)'));
@@ -38,14 +38,14 @@ describe('the feature level', () => {
     restored.close();
   });
 
-  it('leaves checkpoints of the first level as every release reads them', () => {
+  it('is omitted from level 1 checkpoints, so every release can read them', () => {
     const machine = openTestMachine();
     applyNext(machine, execute('CREATE TABLE t (x)'));
     expect([...checkpointOf(machine).entries('settings')]).toEqual([]);
     machine.close();
   });
 
-  it('brings the settings of new clusters when it comes with the founding, and never later', () => {
+  it('applies the new-cluster settings only at bootstrap', () => {
     const [old, young] = [openTestMachine(), openTestMachine()];
     raise(old, NEWEST);
     raise(young, NEWEST, true);
@@ -57,7 +57,7 @@ describe('the feature level', () => {
     young.close();
   });
 
-  it('stops a node that cannot apply it, with the way out', () => {
+  it('stops a node that does not support it, with a clear error', () => {
     const machine = openTestMachine();
     const refused = expect.objectContaining({
       code: 'NOT_SUPPORTED',

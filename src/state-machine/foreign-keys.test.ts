@@ -1,4 +1,7 @@
-/** Foreign keys switched off or deferred within a command, through every door, on three replicas. */
+/**
+ * Foreign keys that are disabled or deferred within a command, in every kind of command, on three
+ * replicas.
+ */
 import { afterEach, describe, expect, it } from 'vitest';
 import { execute } from '../../test/kit/entries.ts';
 import { codes, expectAlive, select, send, start, startWith, trio } from '../../test/kit/poison.ts';
@@ -21,7 +24,7 @@ const REBUILD = [
 ];
 
 /** Every way to send several statements as one command. */
-const DOORS: readonly (readonly [name: string, of: (...sql: string[]) => Operation])[] = [
+const COMMANDS: readonly (readonly [name: string, of: (...sql: string[]) => Operation])[] = [
   ['txn', (...sql) => ({ op: 'txn', statements: sql.map((one) => ({ sql: one })) })],
   ['batch', (...sql) => ({ op: 'batch', atomic: true, sql: sql.join(';\n') })],
   ['batch, not atomic', (...sql) => ({ op: 'batch', atomic: false, sql: sql.join(';\n') })],
@@ -31,7 +34,7 @@ const DOORS: readonly (readonly [name: string, of: (...sql: string[]) => Operati
   ],
 ];
 
-describe.each(DOORS)('%s', (_, of) => {
+describe.each(COMMANDS)('%s', (_, of) => {
   it.each([
     ['foreign_keys = OFF', ['PRAGMA foreign_keys=OFF', ...REBUILD, 'PRAGMA foreign_keys=ON']],
     ['defer_foreign_keys = ON', ['PRAGMA defer_foreign_keys = ON', ...REBUILD]],
@@ -45,7 +48,7 @@ describe.each(DOORS)('%s', (_, of) => {
         'PRAGMA defer_foreign_keys=OFF',
       ],
     ],
-  ])('a table rebuilt under %s keeps what refers to it; then keys hold again', (_, sql) => {
+  ])('a rebuild under %s preserves child rows, and enforcement resumes', (_, sql) => {
     start(...SCHEMA);
     expect(send('INSERT INTO p VALUES (3)', of(...sql), 'INSERT INTO c VALUES (9)')).toEqual([
       'ok',
@@ -63,7 +66,7 @@ describe.each(DOORS)('%s', (_, of) => {
   });
 
   it.each(['foreign_keys = OFF', 'defer_foreign_keys = ON'])(
-    'a key that is broken at the end undoes everything: %s',
+    'a violation at the end rolls back the command: %s',
     (pragma) => {
       start(...SCHEMA);
       const outcomes = trio.apply(of(`PRAGMA ${pragma}`, 'DROP TABLE p'));
@@ -76,7 +79,7 @@ describe.each(DOORS)('%s', (_, of) => {
     },
   );
 
-  it('what fails behind the switch leaves everything as it was', () => {
+  it('a failure after the PRAGMA changes nothing', () => {
     start(...SCHEMA);
     const failing = [
       'PRAGMA foreign_keys=OFF',
@@ -99,7 +102,7 @@ describe.each(DOORS)('%s', (_, of) => {
     expectAlive();
   });
 
-  it('on again in the middle, keys are enforced and cascade', () => {
+  it('keys that are switched on again mid-command are enforced and cascade', () => {
     start(...SCHEMA);
     const sql = ['PRAGMA foreign_keys=0', 'DELETE FROM c', 'INSERT INTO c VALUES (2)'];
     expect(send(of(...sql, 'PRAGMA foreign_keys=1', 'DELETE FROM p WHERE id = 2'))).toEqual(['ok']);
@@ -107,7 +110,7 @@ describe.each(DOORS)('%s', (_, of) => {
     expectAlive();
   });
 
-  it('a switch that no statement follows is refused, and names the way', () => {
+  it('a PRAGMA that no statement follows is rejected with a hint', () => {
     start(...SCHEMA);
     for (const pragma of ['foreign_keys = OFF', 'defer_foreign_keys = ON']) {
       expect(trio.apply(of('SELECT 1', `PRAGMA ${pragma};\n`))).toMatchObject([
@@ -119,7 +122,7 @@ describe.each(DOORS)('%s', (_, of) => {
 });
 
 describe('foreign keys', () => {
-  it('alone the switch is refused, since a DROP TABLE sent after it would cascade', () => {
+  it('cannot be disabled by a lone PRAGMA, since a later DROP TABLE would cascade', () => {
     start(...SCHEMA);
     for (const sql of ['PRAGMA foreign_keys = OFF', 'PRAGMA defer_foreign_keys(1)']) {
       const refused = { code: 'SQL_NOT_ALLOWED', hint: expect.stringContaining('a migration') };
@@ -135,7 +138,7 @@ describe('foreign keys', () => {
     expectAlive();
   });
 
-  it('tell their state where they are asked', () => {
+  it('report their current state to PRAGMA queries', () => {
     start(...SCHEMA);
     const sql =
       'PRAGMA foreign_keys; PRAGMA foreign_keys=off; PRAGMA foreign_keys; DELETE FROM c; PRAGMA defer_foreign_keys';
@@ -146,7 +149,7 @@ describe('foreign keys', () => {
     expect(outcome).not.toHaveProperty('result.results.1.columns');
   });
 
-  it('tables that count as changed are those that were written to', () => {
+  it('mark only the written tables as changed', () => {
     start(...SCHEMA);
     const drop = { sql: 'DELETE FROM p WHERE id > 5' };
     const off = { sql: 'PRAGMA foreign_keys = OFF' };
@@ -159,11 +162,11 @@ describe('foreign keys', () => {
     expectAlive();
   });
 
-  it('at feature level 1 only migrations switch them off', () => {
+  it('can be disabled only by migrations at feature level 1', () => {
     startWith(new Trio(7));
     const setup = SCHEMA.join(';');
     trio.apply({ op: 'batch', atomic: true, sql: setup });
-    const sent = DOORS.map(([, of]) => of('PRAGMA foreign_keys=OFF', ...REBUILD));
+    const sent = COMMANDS.map(([, of]) => of('PRAGMA foreign_keys=OFF', ...REBUILD));
     expect(codes(trio.apply(sent[0]!, sent[1]!, sent[3]!))).toEqual([
       'SQL_NOT_ALLOWED',
       'SQL_NOT_ALLOWED',

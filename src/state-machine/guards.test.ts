@@ -1,4 +1,6 @@
-/** A guard fails for every table behind what it names, also for those that SQLite's authorizer is silent about. */
+/**
+ * A guard covers every underlying table, including those that SQLite's authorizer does not report.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { Trio } from '../../test/kit/trio.ts';
@@ -22,7 +24,10 @@ function write(sql: string): number {
   return outcome!.index;
 }
 
-/** Of a guard from before `change`; changes of other tables never fail it. */
+/**
+ * The outcome of a guard taken before `change`. Also checks that changes to other tables do not
+ * fail it.
+ */
 function outcomeAfter(change: string, tables: string[]): CommandOutcome {
   const index = write('SELECT 1');
   const guarded = (): CommandOutcome =>
@@ -48,7 +53,7 @@ describe.runIf(engineUnderTest().capabilities.fts5).each([1, 2, 3])('at level %i
     ['SELECT * FROM terms', WORD],
     ['SELECT * FROM "Wörds_content"', WORD],
     ['SELECT * FROM outside', "INSERT INTO docs VALUES ('a')"],
-  ])('the tables of %s', (sql, change) => {
+  ])('a guard covers the tables of %s', (sql, change) => {
     expect(outcomeAfter(change, trio.live.tablesRead(sql))).toMatchObject(CONFLICT);
   });
 
@@ -58,7 +63,10 @@ describe.runIf(engineUnderTest().capabilities.fts5).each([1, 2, 3])('at level %i
     ['nested', WORD],
     ['terms', WORD],
     ['outside', "INSERT INTO docs VALUES ('a')"],
-  ])('a guard that names %s fails from level 2 on, as nodes of 0.1 let it pass', (name, change) => {
-    expect(outcomeAfter(change, [name])).toMatchObject(level > 1 ? CONFLICT : { ok: true });
-  });
+  ])(
+    'a guard on %s conflicts from level 2, and passes at level 1 like release 0.1',
+    (name, change) => {
+      expect(outcomeAfter(change, [name])).toMatchObject(level > 1 ? CONFLICT : { ok: true });
+    },
+  );
 });

@@ -1,4 +1,4 @@
-/** Errors of SQLite that name no way out carry one as their hint, in writes and in reads. */
+/** SQLite errors that suggest no remedy get a hint, in writes and in reads. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { applyNext, execute, openTestMachine, run } from '../../test/kit/entries.ts';
 import { explain } from '../node/reports/explain.ts';
@@ -49,7 +49,7 @@ describe('hints', () => {
     (_, sql, hint) => {
       const failed = { code: 'SQL_ERROR', hint: expect.stringMatching(hint) };
       const [outcome] = applyNext(machine, execute(sql));
-      // What is kept of it weighs the same whatever a release advises.
+      // The stored error has no hint, so its size does not depend on the release.
       expect(outcome).not.toHaveProperty('error.hint');
       expect(explain(machine.schema, errorOf(outcome!))).toMatchObject(failed);
       const request = { sql, deadlineMs: 1000, maxRows: 10, maxBytes: 1000 };
@@ -81,7 +81,7 @@ describe('hints', () => {
     }
   });
 
-  it('the refusal of an unknown PRAGMA names all that work', () => {
+  it('the error for an unknown PRAGMA lists all supported ones', () => {
     const request = { deadlineMs: 1000, maxRows: 1000, maxBytes: 100_000 };
     const ask = (name: string) => machine.readNow({ ...request, sql: `PRAGMA ${name}` })!.rows;
     const { message, hint } = explain(
@@ -102,7 +102,7 @@ describe('hints', () => {
     expect(listed.filter((name) => works(name) && !named.has(name))).toEqual([]);
   });
 
-  it('a read whose text is too large says so', () => {
+  it('a read with oversized SQL is reported as too large', () => {
     const list = Array.from({ length: 40_000 }, (_, i) => i + 100_000);
     const sql = `SELECT a FROM t WHERE id IN (${list})`;
     const request = { sql, deadlineMs: 10_000, maxRows: 10, maxBytes: 1000 };
@@ -113,7 +113,7 @@ describe('hints', () => {
     });
   });
 
-  it('say nothing where they would not fit', () => {
+  it('an unrelated error gets no hint', () => {
     const [outcome] = applyNext(machine, execute('SELECT nothing FROM t'));
     const shown = explain(machine.schema, errorOf(outcome!));
     expect(shown.code).toBe('SQL_ERROR');

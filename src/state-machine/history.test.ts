@@ -1,4 +1,7 @@
-/** Nothing that a connection did before reaches the result of a write (rule C6): replicas that restart, crash and use threads stay equal. */
+/**
+ * A write's result never depends on the connection's history (rule C6), so replicas that restart,
+ * crash or use threads stay equal.
+ */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { Trio } from '../../test/kit/trio.ts';
@@ -39,7 +42,7 @@ describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
       expect(script(`${WRITE}; ${sql}`)).toMatchObject({ ok: true });
   });
 
-  test('a bound query', () => {
+  test('a bound FTS5 query gives equal results', () => {
     const sql = 'INSERT INTO seen SELECT words FROM words WHERE words MATCH ?';
     for (let round = 0; round < ROUNDS; round++) {
       script(WRITE);
@@ -47,13 +50,13 @@ describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
     }
   });
 
-  test('how the table of a PRAGMA was spelled first', () => {
+  test('the first spelling of a PRAGMA table does not affect errors', () => {
     script('SELECT * FROM PRAGMA_TABLE_INFO(1)');
     for (let round = 0; round < ROUNDS; round++)
       expect(script('SELECT * FROM pragma_table_info(1, 2, 3)')).toMatchObject({ ok: false });
   });
 
-  test('an operand of a program, stored by a reference', () => {
+  test('a stored EXPLAIN operand is equal on all replicas', () => {
     const statements = [
       { sql: 'EXPLAIN SELECT * FROM words' },
       {
@@ -66,7 +69,7 @@ describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
   });
 
   test.each(["'secure-delete', 1", "'rank', 'bm25(0.0)'", "'pgsz', 64"])(
-    'an option that was rolled back: %s',
+    'a rolled-back FTS5 option has no effect: %s',
     (option) => {
       // The statement that stores options has been compiled before.
       script("INSERT INTO words (words, rank) VALUES ('automerge', 2)");

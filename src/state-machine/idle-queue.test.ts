@@ -10,7 +10,7 @@ const step = fc.oneof(
 );
 
 describe('IdleQueue', () => {
-  it('takes what a naive search takes, whatever was used, dropped and taken before', () => {
+  it('expires the same keys as a naive model', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const used = new Map<number, number>();
@@ -39,7 +39,7 @@ describe('IdleQueue', () => {
     );
   });
 
-  it('does not grow with what is gone', () => {
+  it('does not grow with removed keys', () => {
     const used = new Map<number, number>();
     const queue = new IdleQueue((key) => used.get(key) ?? -Infinity);
     for (let key = 0; key < 5000; key++) {

@@ -1,4 +1,4 @@
-/** Texts of many statements: the work grows with their length, not with its square. */
+/** The work for a script is linear in its length. */
 import { describe, expect, it } from 'vitest';
 import { applyNext, openTestMachine, run } from '../../test/kit/entries.ts';
 import { charactersReadBy } from '../../test/kit/text-work.ts';
@@ -10,7 +10,7 @@ const create = (i: number): string => `CREATE TABLE t${i % 10}x${i} (a INTEGER C
 const scriptOf = (count: number, statement: (i: number) => string): string =>
   Array.from({ length: count }, (_, i) => statement(i)).join(';\n-- "\n');
 
-describe('ten times as many statements are ten times as much text to look at', () => {
+describe('ten times as many statements scan about ten times as much SQL', () => {
   it.each<[string, (count: number) => Operation]>([
     ['batch', (count) => ({ op: 'batch', sql: scriptOf(count, insert), atomic: true })],
     ['batch, each', (count) => ({ op: 'batch', sql: scriptOf(count, insert), atomic: false })],

@@ -1,22 +1,22 @@
-/** Records are a function of the log: not of what a replica remembers beside them. */
+/** Records depend only on the log, not on a replica's history. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { ModuleRecords } from './module-records.ts';
 import { DEFAULT_SETTINGS } from './settings.ts';
 
-interface Life {
+interface Expiring {
   readonly endsAt: number;
 }
 
 const SHAPE = {
   section: 'lives',
-  write: (out: ByteWriter, { endsAt }: Life) => out.f64(endsAt),
-  read: (input: ByteReader): Life => ({ endsAt: input.f64() }),
-  endsAt: ({ endsAt }: Life) => endsAt,
+  write: (out: ByteWriter, { endsAt }: Expiring) => out.f64(endsAt),
+  read: (input: ByteReader): Expiring => ({ endsAt: input.f64() }),
+  endsAt: ({ endsAt }: Expiring) => endsAt,
 };
 
-/** One command: it sets a record, with a life or without, or deletes it; a failed one leaves nothing. */
+/** A command sets a record with or without a TTL, or deletes it. A failed command has no effect. */
 const command = fc.record({
   key: fc.constantFrom('a', 'b', 'c'),
   life: fc.constantFrom(null, 1, 3, 10, Number.POSITIVE_INFINITY),
@@ -27,11 +27,11 @@ const entry = fc.record({
   commands: fc.array(command, { maxLength: 5 }),
   /** Another replica starts from a checkpoint here. */
   restart: fc.boolean(),
-  /** The commands run twice, since the first time came to nothing. */
+  /** The commands run twice, as in a redo. */
   twice: fc.boolean(),
 });
 
-function restored(records: ModuleRecords<Life>): ModuleRecords<Life> {
+function restored(records: ModuleRecords<Expiring>): ModuleRecords<Expiring> {
   const other = new ModuleRecords(SHAPE);
   const frozen = records.freeze();
   const pairs = [...frozen.changes(null)].map(([key, value]) => [key, value!] as const);
@@ -40,7 +40,7 @@ function restored(records: ModuleRecords<Life>): ModuleRecords<Life> {
   return other;
 }
 
-test('a replica that was restored, and one that was not, agree with a naive one', () => {
+test('restored and unrestored replicas agree with a naive model', () => {
   fc.assert(
     fc.property(fc.array(entry, { maxLength: 40 }), (entries) => {
       const steady = new ModuleRecords(SHAPE);

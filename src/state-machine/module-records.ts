@@ -9,7 +9,6 @@ import { crc32c } from '../wire/crc32c.ts';
 import type { Steps } from '../wire/long-result.ts';
 import { DueHeap, type Place } from './due-heap.ts';
 import { firstKeys, type Page } from './first-keys.ts';
-import { Staged } from './module-records.ts';
 import { atOnce } from './pace.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from './state-module.ts';

@@ -22,7 +22,7 @@ const STATEMENTS = [
   'nonsense',
 ];
 
-/** Some commands are new, some are retries of earlier entries or of their own, some of sessions that there are not. */
+/** A mix of new commands, retries within and across entries, and commands of unknown sessions. */
 function commandsOf(choose: (bound: number) => number, sent: TestCommand[]): TestCommand[] {
   return Array.from({ length: 1 + choose(8) }, () => {
     const retry = sent.length > 0 && choose(4) === 0;
@@ -56,24 +56,27 @@ function operationOf(choose: (bound: number) => number): Operation {
   }
 }
 
-it.each([1, 2, 3, 4])('retries, strangers and failures, seed %i', (seed) => {
-  const choose = seededChooser(seed);
-  trio = new Trio(seed, { crashes: 9, softLimits: 11 });
-  trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
-  // Session 4 is never opened.
-  for (const session of [1, 2, 3]) trio.apply({ op: 'openSession', session });
-  const sent: TestCommand[] = [];
-  const codes = new Set<string>();
-  for (let entry = 0; entry < 50; entry++) {
-    for (const outcome of trio.apply(...commandsOf(choose, sent))) {
-      if (!outcome.ok) codes.add(outcome.error.code);
+it.each([1, 2, 3, 4])(
+  'an observer matches under retries, unknown sessions and failures, seed %i',
+  (seed) => {
+    const choose = seededChooser(seed);
+    trio = new Trio(seed, { crashes: 9, softLimits: 11 });
+    trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
+    // Session 4 is never opened.
+    for (const session of [1, 2, 3]) trio.apply({ op: 'openSession', session });
+    const sent: TestCommand[] = [];
+    const codes = new Set<string>();
+    for (let entry = 0; entry < 50; entry++) {
+      for (const outcome of trio.apply(...commandsOf(choose, sent))) {
+        if (!outcome.ok) codes.add(outcome.error.code);
+      }
+      if (entry % 10 === 9) trio.apply({ op: 'closeSession', session: 3 });
+      if (entry % 10 === 9) trio.apply({ op: 'openSession', session: 3 });
     }
-    if (entry % 10 === 9) trio.apply({ op: 'closeSession', session: 3 });
-    if (entry % 10 === 9) trio.apply({ op: 'openSession', session: 3 });
-  }
-  for (const code of ['SESSION_EXPIRED', 'SQL_CONSTRAINT', 'CONFLICT'])
-    expect(codes).toContain(code);
-  const { own, live } = trio.observed();
-  expect(own).toEqual(live);
-  expect(own.some((line) => /^(sessions|keys) /.test(line))).toBe(false);
-});
+    for (const code of ['SESSION_EXPIRED', 'SQL_CONSTRAINT', 'CONFLICT'])
+      expect(codes).toContain(code);
+    const { own, live } = trio.observed();
+    expect(own).toEqual(live);
+    expect(own.some((line) => /^(sessions|keys) /.test(line))).toBe(false);
+  },
+);

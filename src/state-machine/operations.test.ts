@@ -31,7 +31,7 @@ describe('execute', () => {
     [{ valueBytes: 1024 }, 'INSERT INTO t (a) VALUES (hex(zeroblob(600)))', 'valueBytes'],
     [{ patternBytes: 16 }, "SELECT 'a' LIKE 'a pattern of many letters'", 'patternBytes'],
     [{ resultRows: 1 }, 'INSERT INTO t (a) VALUES (1), (2) RETURNING a', 'resultRows'],
-  ])('names the setting that a statement met: %j', (patch, sql, name) => {
+  ])('names the setting that a statement exceeded: %j', (patch, sql, name) => {
     expect(apply({ op: 'settings', patch })).toMatchObject({ ok: true });
     const hint = expect.stringContaining(`cluster setting`);
     expect(apply({ op: 'execute', sql })).toMatchObject({ ok: false, error: { hint } });
@@ -96,7 +96,7 @@ describe('execute', () => {
     expect(() => machine.readNow(request)).toThrow(message);
   });
 
-  it('tells offset, symbolic code and what SQLite says', () => {
+  it('reports the offset, error code and message of SQLite', () => {
     expect(apply(execute('SELECT absent FROM t'))).toMatchObject(
       failure('SQL_ERROR', {
         offset: 7,
@@ -131,7 +131,7 @@ describe('execute', () => {
 describe('batch', () => {
   const batch = (sql: string, atomic: boolean): Operation => ({ op: 'batch', sql, atomic });
 
-  it('atomic: all or nothing, telling the statement and its offset', () => {
+  it('an atomic batch rolls back, and reports the failed statement and its offset', () => {
     expect(
       resultOf(apply(batch('INSERT INTO t (a) VALUES (1); SELECT a FROM t;', true))),
     ).toMatchObject({
@@ -142,7 +142,7 @@ describe('batch', () => {
     expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[1]]);
   });
 
-  it('not atomic: each stands alone, also what does not compile', () => {
+  it('a non-atomic batch continues after failures, including syntax errors', () => {
     const sql = `;CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END; nonsense 'x;y';
       INSERT INTO nope VALUES (1); INSERT INTO t (a) VALUES (5) -- end`;
     expect(resultOf(apply(batch(sql, false)))).toMatchObject({
@@ -167,7 +167,7 @@ describe('migrate', () => {
   const migrate = (...migrations: { id: number; name: string; sql: string }[]) =>
     apply({ op: 'migrate', migrations });
 
-  it('applies what is new, by id, and remembers it', () => {
+  it('applies new migrations in id order, and records them', () => {
     expect(
       resultOf(migrate(file(2, 'ALTER TABLE m ADD y'), file(1, 'CREATE TABLE m (x);'))),
     ).toEqual({
@@ -187,7 +187,7 @@ describe('migrate', () => {
     ).toEqual([3, "file 3's", 64, wall]);
   });
 
-  it('the same text saved otherwise is the same migration, also when an older release applied it', () => {
+  it('accepts a reformatted file, even if an older release applied it', () => {
     const text = 'CREATE TABLE m (x);\nINSERT INTO m VALUES (1);\n';
     const saved = [
       text,
@@ -209,7 +209,7 @@ describe('migrate', () => {
     expect(migrate(file(1, text.replace('1', '2')))).toMatchObject(failure('MIGRATION_MISMATCH'));
   });
 
-  it('one without a statement is refused by its name, before any is applied', () => {
+  it('rejects an empty migration by name, before applying any', () => {
     expect(migrate(file(1, '-- soon'))).toMatchObject({ ok: true });
     raiseLevel(machine);
     for (const sql of ['', ' ;\n', '-- nothing yet\n/* … */']) {
@@ -222,14 +222,14 @@ describe('migrate', () => {
     expect(rowsOf(machine, 'SELECT max(id) FROM quorlite_migrations')).toEqual([[1]]);
   });
 
-  it('refuses a changed text, a late id and a double one', () => {
+  it('rejects changed SQL, an out-of-order id and a duplicate id', () => {
     migrate(file(5, 'SELECT 1'));
     expect(migrate(file(5, 'SELECT 2'))).toMatchObject(failure('MIGRATION_MISMATCH'));
     expect(migrate(file(4, 'SELECT 1'))).toMatchObject(failure('MIGRATION_MISMATCH'));
     expect(migrate(file(7, ''), file(7, ''))).toMatchObject(failure('BAD_REQUEST'));
   });
 
-  it('a failing file undoes itself and ends the command, earlier ones stay', () => {
+  it('a failing file is rolled back and ends the command; earlier ones stay', () => {
     const bad = 'CREATE TABLE b (x); INSERT OR ROLLBACK INTO a VALUES (1), (1)';
     const outcome = migrate(
       file(1, 'CREATE TABLE a (x UNIQUE)'),
@@ -285,7 +285,7 @@ describe('settings', () => {
 });
 
 describe('validate', () => {
-  it('refuses what is malformed or does not fit an entry', () => {
+  it('rejects malformed and oversized operations', () => {
     machine.validate(operationBytes(execute('SELECT ?', [1])));
     expect(() => machine.validate(Uint8Array.of(1, 0, 9))).toThrow(/malformed/);
     expect(() => machine.validate(Uint8Array.of())).toThrow(/malformed/);

@@ -1,4 +1,4 @@
-/** Endless, huge and overfull: what must end the same on three replicas. */
+/** Endless, huge and overfull writes must have the same outcome on three replicas. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { execute } from '../../test/kit/entries.ts';
@@ -24,7 +24,7 @@ describe('limits', () => {
 
   const COUNT = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n';
 
-  it('an endless write ends, and the commands around it stay', () => {
+  it('an endless write times out, and the commands around it succeed', () => {
     startLow();
     const endless = `INSERT INTO t (x) ${COUNT}) SELECT i FROM n`;
     const outcomes = trio.apply(
@@ -44,7 +44,7 @@ describe('limits', () => {
     expectAlive();
   });
 
-  it('a write with a harmless text that its triggers make endless', () => {
+  it('a write with endless triggers times out', () => {
     startLow(
       'CREATE TABLE big (y)',
       `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) INSERT INTO big SELECT i FROM n`,
@@ -101,7 +101,7 @@ describe('limits', () => {
     expectAlive();
   });
 
-  it('memory: a command that needs too much fails alone', () => {
+  it('a command that needs too much memory fails alone', () => {
     startLow();
     // Large values cost steps as well: enough of them, so that it is memory that runs out.
     setting({ softSteps: 100_000, hardSteps: 200_000, slowSteps: 200_000 });
@@ -115,7 +115,7 @@ describe('limits', () => {
     expectAlive();
   });
 
-  it('memory: what one entry holds together is bounded, command by command', () => {
+  it('the commands of an entry share one memory limit', () => {
     startLow('CREATE TABLE big (id INTEGER PRIMARY KEY, b)');
     const rows = Array.from({ length: 44 }, (_, i) => [i, new Uint8Array(500_000)]);
     for (let i = 0; i < rows.length; i += 4) {
@@ -133,7 +133,7 @@ describe('limits', () => {
     expectAlive();
   });
 
-  it('huge values and texts', () => {
+  it('oversized values and statements are rejected', () => {
     startLow();
     setting({ valueBytes: 100_000, sqlBytes: 10_000, patternBytes: 16 });
     expect(
@@ -167,7 +167,7 @@ describe('limits', () => {
 });
 
 describe('a full database', () => {
-  it('refuses what does not fit and takes what does', () => {
+  it('rejects writes that do not fit and accepts those that do', () => {
     start('CREATE TABLE t (id INTEGER PRIMARY KEY, x)');
     setting({ maxPageCount: 64 });
     const blob = new Uint8Array(100_000);
@@ -193,7 +193,7 @@ describe('a full database', () => {
   });
 
   it.skipIf(!engineUnderTest().capabilities.fts5)(
-    'FTS5 finds it full when COMMIT writes what was gathered',
+    'fails only the command whose FTS5 data overflows at COMMIT',
     () => {
       start('CREATE VIRTUAL TABLE f USING fts5(body, detail = full)', 'CREATE TABLE t (x)');
       setting({ maxPageCount: 64 });

@@ -1,4 +1,4 @@
-/** Ways in which schema, statistics and migrations could make replicas differ or stop, tried on three of them. */
+/** Schema changes, statistics and migrations must not make three replicas diverge or stop. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { execute } from '../../test/kit/entries.ts';
 import {
@@ -16,7 +16,7 @@ import { hardStepLimit } from '../../wasm/limits.ts';
 afterEach(() => trio.close());
 
 describe('schema and statistics', () => {
-  it('after DROP INDEX behind ANALYZE a live replica plans like a restored one', () => {
+  it('after ANALYZE and DROP INDEX, a live replica plans like a restored one', () => {
     start(
       'CREATE TABLE a (x, y)',
       'CREATE TABLE b (x, y)',
@@ -49,7 +49,7 @@ describe('schema and statistics', () => {
     expectAlive();
   });
 
-  it('statistics that a redo takes back are not remembered', () => {
+  it('statistics that a redo rolls back do not affect plans', () => {
     startWith(new Trio(1, { crashes: 0, softLimits: 0, commits: true }));
     const many = (n: number) =>
       `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${n}) SELECT i % 7, i FROM n`;
@@ -72,7 +72,7 @@ describe('schema and statistics', () => {
     expectAlive();
   });
 
-  it('DDL that fails or is undone leaves no trace in what is remembered of texts', () => {
+  it('failed or rolled-back DDL does not affect cached statements', () => {
     start('CREATE TABLE t (x)', 'INSERT INTO t VALUES (1)');
     const star = 'SELECT * FROM t';
     expect(select(star)).toEqual([[1]]);
@@ -136,7 +136,7 @@ describe('migrations with foreign_keys=OFF', () => {
     expectAlive();
   });
 
-  it('fail by ending the transaction, by a limit, by a syntax error: enforcement is on again', () => {
+  it('restore enforcement after a rollback, a limit or a syntax error', () => {
     start(...SCHEMA);
     setting({ softSteps: 100, hardSteps: hardStepLimit(100), slowSteps: 1000 });
     for (const bad of [

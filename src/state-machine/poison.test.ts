@@ -21,7 +21,7 @@ describe('conflicts that end the transaction or leave rows', () => {
     expectAlive();
   });
 
-  it('OR FAIL: rows before the conflict go, too', () => {
+  it('OR FAIL: rows before the conflict are rolled back too', () => {
     start('CREATE TABLE t (id INTEGER PRIMARY KEY)', 'INSERT INTO t VALUES (5)');
     expect(
       send('INSERT INTO t VALUES (1)', 'INSERT OR FAIL INTO t VALUES (2), (3), (5), (6)'),
@@ -88,7 +88,7 @@ describe('deferred foreign keys', () => {
     'CREATE TABLE c (p REFERENCES p (id) DEFERRABLE INITIALLY DEFERRED)',
   ];
 
-  it('a command that leaves one broken fails alone', () => {
+  it('a command that leaves a violation fails alone', () => {
     start(...SCHEMA);
     expect(
       send('INSERT INTO p VALUES (1)', 'INSERT INTO c VALUES (2)', 'INSERT INTO c VALUES (1)', {
@@ -100,7 +100,7 @@ describe('deferred foreign keys', () => {
     expectAlive();
   });
 
-  it('in a txn, a batch and one statement of a batch', () => {
+  it('are checked after a txn, a batch and each statement of a non-atomic batch', () => {
     start(...SCHEMA);
     const outcomes = trio.apply(
       {
@@ -130,7 +130,7 @@ describe('deferred foreign keys', () => {
   });
 });
 
-describe('what is refused', () => {
+describe('forbidden statements', () => {
   it.each([
     'CREATE TEMP TABLE x (y)',
     'CREATE TEMPORARY VIEW x AS SELECT 1',
@@ -171,7 +171,7 @@ describe('what is refused', () => {
     expectAlive();
   });
 
-  it('VACUUM and PRAGMA optimize beside other commands', () => {
+  it('VACUUM and PRAGMA optimize cannot share an entry', () => {
     start('CREATE TABLE t (x)');
     const mixed = send(
       'INSERT INTO t VALUES (1)',
@@ -207,7 +207,7 @@ describe('state of the connection', () => {
     expectAlive();
   });
 
-  it('PRAGMA case_sensitive_like, recursive_triggers and the like cannot be left behind', () => {
+  it('PRAGMAs that would change later commands are rejected', () => {
     start('CREATE TABLE t (x)');
     expect(send('PRAGMA case_sensitive_like = ON', 'PRAGMA recursive_triggers = ON')).toEqual([
       'SQL_NOT_ALLOWED',
@@ -244,7 +244,7 @@ describe('time and randomness', () => {
 });
 
 describe('malformed commands', () => {
-  it('are refused and hurt nobody', () => {
+  it('are rejected without affecting other commands', () => {
     start('CREATE TABLE t (x)');
     const bytes = (...list: number[]) => ({ operation: Uint8Array.from(list) });
     const good = execute('INSERT INTO t VALUES (1)');

@@ -1,4 +1,4 @@
-/** PRAGMAs that tools send out of habit: answered as SQLite does, alike in reads and in writes, or refused with a way out. */
+/** Common PRAGMAs are emulated identically in reads and writes, or rejected with a hint. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { applyNext, execute, openTestMachine, raiseLevel, run } from '../../test/kit/entries.ts';
@@ -16,7 +16,7 @@ afterEach(() => machine.close());
 const read = (sql: string) =>
   machine.readNow({ sql, deadlineMs: 1000, maxRows: 200, maxBytes: 10_000 })!;
 
-/** Column names and rows of SQLite's own answers. */
+/** The columns and rows that SQLite itself returns. */
 const ANSWERED: readonly (readonly [sql: string, columns: string[], rows: unknown[][]])[] = [
   ['PRAGMA journal_mode = WAL', ['journal_mode'], [['wal']]],
   ['pragma main.journal_mode', ['journal_mode'], [['wal']]],
@@ -71,7 +71,7 @@ const REFUSED: readonly (readonly [sql: string, hint: RegExp])[] = [
 ];
 
 describe('PRAGMAs', () => {
-  it.each(ANSWERED)('%s is answered', (sql, columns, rows) => {
+  it.each(ANSWERED)('%s is emulated', (sql, columns, rows) => {
     raiseLevel(machine);
     const names = (list: readonly { readonly name: string }[] = []) => list.map(({ name }) => name);
     const asked = read(sql);
@@ -90,7 +90,7 @@ describe('PRAGMAs', () => {
     expect(batch!.result.results).toEqual([result]);
   });
 
-  it.each(REFUSED)('%s is refused with a way that works', (sql, hint) => {
+  it.each(REFUSED)('%s is rejected with a hint', (sql, hint) => {
     raiseLevel(machine);
     const refused = {
       code: 'SQL_NOT_ALLOWED',
@@ -101,7 +101,7 @@ describe('PRAGMAs', () => {
     expect(() => read(sql)).toThrow(expect.objectContaining(refused));
   });
 
-  it('one that is answered hides no statement behind it', () => {
+  it('an emulated PRAGMA does not hide a following statement', () => {
     raiseLevel(machine);
     const sql = 'PRAGMA journal_mode = WAL; CREATE TABLE lost (x)';
     const refused = {
@@ -123,7 +123,7 @@ describe('PRAGMAs', () => {
     expect(read('SELECT * FROM lost').rows).toEqual([]);
   });
 
-  it('lists PRAGMAs, alike everywhere, and modules, to reads alone', () => {
+  it('pragma_list works everywhere, and module_list only in reads', () => {
     raiseLevel(machine);
     const listed = read('PRAGMA pragma_list').rows;
     expect(listed).toContainEqual(['table_info']);
@@ -133,7 +133,7 @@ describe('PRAGMAs', () => {
     expect(applyNext(machine, execute('PRAGMA module_list'))).toMatchObject([{ ok: false }]);
   });
 
-  it('streams answer, too', () => {
+  it('are emulated in cursors too', () => {
     const cursor = machine.openRead({
       sql: 'PRAGMA page_count',
       deadlineMs: 1000,
@@ -145,7 +145,7 @@ describe('PRAGMAs', () => {
     cursor.close();
   });
 
-  it('others are SQLite’s own or refused, and none is a table for statements that write', () => {
+  it('other PRAGMAs are passed to SQLite or rejected', () => {
     raiseLevel(machine);
     expect(read('PRAGMA table_info(t)').rows).toHaveLength(2);
     for (const sql of [

@@ -43,7 +43,10 @@ const ACTIONS = [
   'DEFERRABLE INITIALLY DEFERRED',
 ];
 
-/** Runs steps in the leader's view. With `moves`, a new view takes the transaction up at each step, as a thread would. */
+/**
+ * Runs steps in the leader's view. With `moves`, a new view resumes the transaction at each step,
+ * as a thread would.
+ */
 function interactive(machine: StateMachine, steps: readonly string[], moves = false, scope = '') {
   const seed = new Uint8Array(32);
   const view = new View(engineUnderTest(), new Pace(null));

@@ -1,4 +1,7 @@
-/** Statements of a batch that end the transaction: those before them stay, and the work does not grow with the square. */
+/**
+ * When a statement of a batch rolls back the transaction, earlier statements stay applied, and the
+ * work is not quadratic.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
   applyNext,
@@ -37,7 +40,7 @@ it.each([
   expect(machine.stats()['redos']).toBe(redos);
 });
 
-it('a batch in which too many end the transaction fails as a whole', () => {
+it('a batch with too many rollbacks fails as a whole', () => {
   raiseLevel(machine);
   const few = each('INSERT INTO strict VALUES (1);'.repeat(30));
   expect(few).toMatchObject({ ok: true });
@@ -68,7 +71,7 @@ it.each([
     expect(outcomes).toMatchObject([{ ok: true }, { error: { code: 'SQL_CONSTRAINT' } }]);
     return rowsOf(machine, 'SELECT id FROM t');
   }
-  // Beside nodes of 0.1 it does as they do.
+  // Level 1 behaves like release 0.1.
   expect(rowsLeft()).toEqual([[1]]);
   raiseLevel(machine);
   expect(rowsLeft()).toEqual([]);

@@ -1,4 +1,4 @@
-/** Entries that are applied in many turns: nobody sees half of one, and what comes of them is the same. */
+/** An entry that is applied in slices is never seen half applied, and has the same result. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   applyNext,
@@ -13,7 +13,9 @@ import type { Operation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { StateMachine } from './contract.ts';
 
-/** A loop whose every look at the clock is a second later, so that work stops wherever it may. */
+/**
+ * An event loop whose clock advances a second on each read, so that work yields wherever it can.
+ */
 class Turns {
   readonly #waiting: (() => void)[] = [];
   #now = 0;
@@ -27,7 +29,7 @@ class Turns {
     this.#waiting.push(next);
   }
 
-  /** Runs one turn; false when nothing waits for it. */
+  /** Runs one tick; false if nothing is scheduled. */
   turn(): boolean {
     const next = this.#waiting.shift();
     next?.();
@@ -49,7 +51,10 @@ afterEach(() => {
   whole.close();
 });
 
-/** Applies an entry to both; returns what came of it, and in how many turns. `between` is called between two of them. */
+/**
+ * Applies an entry to both machines. Returns its outcomes and the number of ticks. `between` is
+ * called between ticks.
+ */
 function apply(
   commands: Operation | readonly (TestCommand | Operation)[],
   between: () => void = () => {},
@@ -116,7 +121,7 @@ describe('an entry in slices', () => {
     expect(count).toBeGreaterThan(least);
   });
 
-  it('a long statement of a batch is compiled in a turn of its own', () => {
+  it('a long statement of a batch is compiled in its own slice', () => {
     const batch = (note: string, atomic: boolean): Operation => {
       return { op: 'batch', sql: `INSERT INTO t (a) VALUES (NULL) -- ${note}`, atomic };
     };
@@ -126,7 +131,7 @@ describe('an entry in slices', () => {
     }
   });
 
-  it('the end of what is too long is looked for in many turns', () => {
+  it('an oversized statement is scanned in many slices', () => {
     const sql = `SELECT 1${' '.repeat(1_200_000)}; ${insert(1)}`;
     const { outcomes, count } = apply({ op: 'batch', sql, atomic: false });
     expect(count).toBeGreaterThan(10);
@@ -134,7 +139,7 @@ describe('an entry in slices', () => {
     expect(outcomes).toMatchObject([{ result: { results: [refused, { rowsAffected: 1 }] } }]);
   });
 
-  it('reads see the state before it until it is whole', () => {
+  it('reads see the previous state until it completes', () => {
     run(whole, insert(0));
     sliced.apply(entryOf({ index: 2 }, [execute(insert(0))]), null, () => {});
     while (turns.turn());
@@ -154,7 +159,7 @@ describe('an entry in slices', () => {
     expect(rowsOf(sliced, 'SELECT a FROM t')).toEqual([[1], [2], [3]]);
   });
 
-  it('a machine that is closed meanwhile goes no further', () => {
+  it('closing the state machine abandons it', () => {
     const ends: unknown[] = [];
     const machine = openTestMachine({ turns });
     machine.apply(

@@ -33,7 +33,7 @@ describe('the first words of a statement', () => {
     expect(maintenanceOf(sql)).toBe(maintenance);
   });
 
-  it('quotes and comments', () => {
+  it('are found despite quotes and comments', () => {
     expect(firstTokens('insert/**/or -- x\n "fail" into', 0, 4)).toEqual([
       'INSERT',
       'OR',
@@ -58,7 +58,7 @@ describe('the end of a statement', () => {
     return parts;
   };
 
-  it('is the same when it is looked for in pieces', () => {
+  it('is the same when it is searched in slices', () => {
     const parts = [
       "INSERT INTO t VALUES ('a;b''', \"c;\", [d;]) -- e;\n;",
       'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; SELECT end; END /* ; */ ;',
@@ -125,7 +125,7 @@ describe('PRAGMA foreign_keys', () => {
     expect(foreignKeysPragma(sql, 0)).toEqual({ enabled, end });
   });
 
-  it('nothing else', () => {
+  it('does not match other statements', () => {
     expect(foreignKeysPragma('PRAGMA foreign_keys', 0)).toBeNull();
     expect(foreignKeysPragma('PRAGMA foreign_key_check', 0)).toBeNull();
     expect(foreignKeysPragma("SELECT 'PRAGMA foreign_keys=OFF'", 0)).toBeNull();

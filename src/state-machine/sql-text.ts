@@ -2,6 +2,8 @@
  * Reads SQL for the state machine: the tokenizer with the frozen `APPLY_DIALECT`, and the statements that need special
  * handling (VACUUM, `OR ROLLBACK`, `PRAGMA foreign_keys`). SQLite itself does all parsing.
  */
+
+import { QuorliteError } from '../wire/error.ts';
 import { APPLY_DIALECT } from '../wire/sql-dialects.ts';
 
 import * as statements from '../wire/sql-statements.ts';
@@ -117,4 +119,27 @@ export function beginOfStatement(sql: string, position: number = 0): number {
   let at = skipBlank(sql, 0, true);
   for (let i = 0; i < position; i++) at = skipBlank(sql, endOfStatement(sql, at), true);
   return at;
+}
+
+/**
+ * Throws the error that SQLite would for a statement of more than `sqlBytes` characters, without
+ * SQLite having to parse it.
+ */
+export function refuseLongStatement(
+  sql: string,
+  from: number,
+  sqlBytes: number,
+  statement?: number,
+): void {
+  if (!isLongerThan(sql, from, sqlBytes)) return;
+  throw new QuorliteError('SQL_ERROR', 'string or blob too big', {
+    sqliteCode: 'SQLITE_TOOBIG',
+    statement,
+    hint: 'the cluster settings valueBytes and sqlBytes bound values and statements',
+  });
+}
+
+/** Compiling this query shows whether the table or view exists, and which tables it reads. */
+export function selectAllOf(table: string): string {
+  return `SELECT * FROM "${table.replaceAll('"', '""')}"`;
 }

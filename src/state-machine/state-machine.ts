@@ -49,7 +49,6 @@ import { type ReadResult, Reads } from './reads/reads.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-module.ts';
 import { SkippedNotes } from './skipped.ts';
-import { openPageStore } from './state-machine.ts';
 import type { StateModule } from './state-module.ts';
 import { validateOperation } from './validate.ts';
 

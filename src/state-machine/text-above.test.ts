@@ -4,7 +4,7 @@ import { FLAG_TEXT_ABOVE } from '../wire/operation.ts';
 
 const INSERT = 'INSERT INTO t VALUES (?)';
 
-it('a text serves commands below it even when its own command is not run', () => {
+it('later commands can refer to the SQL of a command that does not run', () => {
   const machine = openTestMachine();
   run(machine, 'CREATE TABLE t (a UNIQUE)');
   applyNext(machine, { operation: { op: 'openSession', session: 9 } });
@@ -33,7 +33,7 @@ it('a text serves commands below it even when its own command is not run', () =>
   machine.close();
 });
 
-it('a command without a text above it is refused, and the others run', () => {
+it('a reference to missing SQL is rejected, and other commands run', () => {
   const machine = openTestMachine();
   run(machine, 'CREATE TABLE t (a)');
   const bare = new Uint8Array([1, FLAG_TEXT_ABOVE, 0]);

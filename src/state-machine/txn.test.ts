@@ -84,7 +84,7 @@ describe('txn', () => {
     },
   );
 
-  it('a guard fails when one of its tables changed behind its index', () => {
+  it('a guard fails if one of its tables changed after its index', () => {
     run(machine, 'CREATE TABLE u (x)');
     run(machine, 'CREATE TABLE log (x)');
     run(machine, 'CREATE TRIGGER g AFTER INSERT ON u BEGIN INSERT INTO log VALUES (1); END');
@@ -101,7 +101,7 @@ describe('txn', () => {
     expect(guarded('t')).toMatchObject(failure('CONFLICT'));
   });
 
-  it('a guard that held is not asked again when a later command makes its own run once more', () => {
+  it('a guard that held is not checked again in a redo', () => {
     run(machine, 'INSERT INTO t (id) VALUES (1)');
     const { index } = machine.applied;
     const guard = { index, tables: ['t'] };
@@ -121,7 +121,7 @@ describe('txn', () => {
     expect(rowsOf(machine, 'SELECT id FROM t')).toEqual([[1], [2], [5]]);
   });
 
-  it('a guard that could never fail is a mistake', () => {
+  it('a guard that could never fail is rejected', () => {
     run(machine, 'CREATE VIEW seen AS SELECT id FROM t');
     run(machine, 'CREATE TABLE "od""d.name" (x)');
     const { index } = machine.applied;
@@ -146,7 +146,7 @@ describe('txn', () => {
     expect(guarded(machine.applied.index, 'od"d.name')).toMatchObject(mistake('no such table'));
   });
 
-  it('the tables of a read are good for a guard', () => {
+  it('the tables of a read are valid in a guard', () => {
     run(machine, 'CREATE VIEW v AS SELECT t.id FROM t');
     const { fts5 } = engineUnderTest().capabilities;
     if (fts5) run(machine, 'CREATE VIRTUAL TABLE words USING fts5(w)');
@@ -187,7 +187,7 @@ describe('txn', () => {
     expect(apply(guarded)).toMatchObject(failure('CONFLICT'));
   });
 
-  it('tells which tables a read touches', () => {
+  it('tablesRead reports the tables of a read', () => {
     run(machine, 'CREATE VIEW v AS SELECT t.id FROM t');
     expect(machine.tablesRead('SELECT * FROM V').sort()).toEqual(expect.arrayContaining(['t']));
     expect(machine.tablesRead('SELECT count(*) FROM T')).toContain('t');

@@ -1,4 +1,4 @@
-/** What is refused before it is proposed. */
+/** Validation before an operation is proposed. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openTestMachine, operationBytes, raiseLevel } from '../../test/kit/entries.ts';
 import type { StateMachine } from './contract.ts';
@@ -12,7 +12,7 @@ afterEach(() => machine.close());
 const validate = (sql: string, atomic: boolean): void =>
   machine.validate(operationBytes({ op: 'batch', sql, atomic }));
 
-describe('a script whose statements stand alone and that loosens foreign keys', () => {
+describe('a non-atomic batch that loosens foreign keys', () => {
   const scripts = [
     'PRAGMA foreign_keys=OFF; CREATE TABLE n2 (id); DROP TABLE nn; ALTER TABLE n2 RENAME TO nn',
     'SELECT 1; /* ; */ pragma main.defer_foreign_keys(1); DROP TABLE nn',

@@ -4,7 +4,7 @@ import { execute } from '../../test/kit/entries.ts';
 import { seededChooser, Trio } from '../../test/kit/trio.ts';
 import type { Operation } from '../wire/operation.ts';
 
-/** Ordinary tables stand in for the virtual ones that an engine does not have. */
+/** Ordinary tables replace the virtual ones that an engine lacks. */
 const { fts5, rtree } = engineUnderTest().capabilities;
 
 const SCHEMA = `
@@ -27,7 +27,7 @@ type Maker = (choose: Choose) => Operation;
 const word = (choose: Choose) => ['alpha', 'beta', 'gamma', 'delta', 'eps'][choose(5)]!;
 const id = (choose: Choose) => choose(60);
 
-/** Kinds of commands; a kind that stands several times comes more often. */
+/** Command generators. Repeating one increases its frequency. */
 const MAKERS: readonly Maker[] = [
   (c) => execute('INSERT INTO a (name, n) VALUES (?, ?)', [`${word(c)}${c(99)}`, c(1000)]),
   (c) => execute('INSERT INTO a (name, n) VALUES (?, ?)', [`${word(c)}${c(99)}`, c(1000)]),
@@ -102,7 +102,7 @@ describe('three replicas under a random workload', () => {
   it.each([1, 2, 3, 4])('seed %i: equal outcomes and pages after every entry', (seed) => {
     const choose = seededChooser(seed);
     const trio = new Trio(seed + 100);
-    // One of them as releases did it that know no feature levels.
+    // Seed 1 stays at feature level 1.
     if (seed > 1) trio.raise();
     if (seed === 4) trio.apply({ op: 'settings', patch: { changeMs: 1e9 } });
     trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });

@@ -4,10 +4,7 @@ import { expect, test } from 'vitest';
 import { importsOf, listFiles, readSource } from './source.ts';
 
 /** Known cycles, each with all of its files. Do not add any; remove one when it is untied. */
-const KNOWN_CYCLES: readonly (readonly string[])[] = [
-  // A connection makes statements, which run on it.
-  ['wasm/sqlite/compiler.ts', 'wasm/sqlite/statement.ts'],
-];
+const KNOWN_CYCLES: readonly (readonly string[])[] = [];
 
 type Imports = ReadonlyMap<string, readonly string[]>;
 

@@ -112,7 +112,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     this.epoch++;
     this.pageCount = this.#pendingPages;
     this.#open = false;
-    if (this.#pins.length === 0) this.#sweep();
+    if (this.#highest !== this.pageCount && this.#pins.length === 0) this.#sweep();
     for (const listener of this.#onCommit) listener();
   }
 
@@ -140,7 +140,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     }
     this.#pending.length = 0;
     this.#open = false;
-    if (this.#pins.length === 0) this.#sweep();
+    if (this.#highest !== this.pageCount && this.#pins.length === 0) this.#sweep();
   }
 
   pin(): Pin {

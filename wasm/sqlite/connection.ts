@@ -2,7 +2,6 @@
  * The base of writer and reader connections: opens the database, caches compiled statements, and
  * runs internal SQL.
  */
-
 import { assert } from '../../src/wire/assert.ts';
 import {
   type Connection as Contract,
@@ -20,7 +19,6 @@ import { AUTHORIZER_MASK } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { applyLimits } from './compile-limits.ts';
 import { type Compiled, Compiler } from './compiler.ts';
-import { openDatabase } from './connection.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import { plainError } from './errors.ts';
 import type { Pointer } from './exports.ts';
@@ -49,6 +47,8 @@ export abstract class Connection extends Compiler implements Contract {
    * are checked again.
    */
   readonly #privileged = new StatementCache(STATEMENT_CACHE);
+  /** Whether `dropTransientStatements` has anything to drop. */
+  protected hasTransientStatements = false;
   #script: Script | null = null;
   #closed = false;
 
@@ -121,7 +121,10 @@ export abstract class Connection extends Compiler implements Contract {
         next,
       );
     }
-    (statement.rights.unchecked ? this.#privileged : this.#cache).put(statement);
+    const { unchecked } = statement.rights;
+    (unchecked ? this.#privileged : this.#cache).put(statement);
+    if (unchecked || statement.compileBytes > LARGE_STATEMENT_BYTES)
+      this.hasTransientStatements = true;
     return statement;
   }
 
@@ -169,7 +172,7 @@ export abstract class Connection extends Compiler implements Contract {
   exec(sql: string): void {
     const cached = this.#internal.take(sql);
     if (cached !== undefined) {
-      this.#runInternal(cached, true);
+      this.#runInternal(cached);
       return;
     }
     const script = new Script(this.instance, sql);
@@ -177,7 +180,12 @@ export abstract class Connection extends Compiler implements Contract {
       for (let from = 0; ; ) {
         const { statement, next } = this.compile(script, from, true, false);
         if (statement === null) return;
-        this.#runInternal(statement, from === 0 && isBlank(sql, next));
+        try {
+          this.#runInternal(statement);
+        } finally {
+          if (from === 0 && isBlank(sql, next)) this.#internal.put(statement);
+          else statement.finalize();
+        }
         from = next;
       }
     } finally {
@@ -185,25 +193,24 @@ export abstract class Connection extends Compiler implements Contract {
     }
   }
 
-  /**
-   * Runs an internal statement without the progress handler or memory limit, and caches it if
-   * `keep` is set.
-   */
-  #runInternal(statement: CompiledStatement, keep: boolean): void {
+  /** Runs an internal statement without the progress handler or memory limit. */
+  #runInternal(statement: CompiledStatement): void {
     const { instance } = this;
-    const armed = instance.word(WORD.armed);
-    const limit = instance.word(WORD.heapLimit);
+    const at = instance.control >> 2;
+    let words = instance.i32;
+    const armed = words[at + WORD.armed]!;
+    const limit = words[at + WORD.heapLimit]!;
     this.unlimited = true;
-    instance.setWord(WORD.armed, 0);
-    instance.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
+    words[at + WORD.armed] = 0;
+    words[at + WORD.heapLimit] = NO_HEAP_LIMIT;
     try {
       while (statement.step());
     } finally {
       this.unlimited = false;
-      instance.setWord(WORD.armed, armed);
-      instance.setWord(WORD.heapLimit, limit);
-      if (keep) this.#internal.put(statement);
-      else statement.finalize();
+      // The memory may have grown.
+      words = instance.i32;
+      words[at + WORD.armed] = armed;
+      words[at + WORD.heapLimit] = limit;
     }
   }
 
@@ -227,7 +234,8 @@ export abstract class Connection extends Compiler implements Contract {
    * Drops cached statements whose memory would make a warm connection behave differently from a
    * fresh one.
    */
-  protected dropLargeStatements(): void {
+  protected dropTransientStatements(): void {
+    this.hasTransientStatements = false;
     this.#cache.dropLarge(LARGE_STATEMENT_BYTES);
     this.#privileged.clear();
   }

@@ -1,4 +1,4 @@
-/** The default engine: SQLite's own WebAssembly build under our host. */
+/** The default engine: SQLite's official WebAssembly build under Quorlite's host. */
 import { must } from '../../src/wire/assert.ts';
 import type {
   Engine,
@@ -23,15 +23,14 @@ import type { Probed } from './probe.ts';
 import { ReaderConnection, Readers } from './readers.ts';
 import { WriterConnection } from './writer.ts';
 
-/** What the default engine is made of. The modules are compiled by whoever knows the runtime. */
+/** The runtime's loader compiles the modules. */
 export interface SqliteEngineOptions extends EngineModules {
   /** SHA-256 of `sqlite3.wasm`, lower-case hex. */
   readonly hash: string;
-  /** What probing finds in a file that is not this release's, see `withProbed`. */
+  /** Probe results for a build other than this release's; see `withProbed`. */
   readonly probed?: Probed | undefined;
 }
 
-/** What this engine can do. */
 export const SQLITE_CAPABILITIES: EngineCapabilities = {
   stepLimit: true,
   memoryLimit: true,
@@ -62,7 +61,7 @@ export function createSqliteEngine(options: SqliteEngineOptions): Engine {
   );
 }
 
-/** A build of SQLite under our host. */
+/** An engine for any SQLite build that runs under this host. */
 export class HostedEngine implements Engine {
   readonly id: EngineId;
   readonly capabilities: EngineCapabilities;
@@ -72,8 +71,8 @@ export class HostedEngine implements Engine {
   readonly #writers = new WeakMap<PageStore, WriterConnection>();
   #hasher: PageHasher | null = null;
   /**
-   * Memory of the writer that ended last, for the next one. Runtimes free it late, and where a node has little room, as in a
-   * Durable Object, two of them are too much.
+   * The last closed writer's memory, for reuse. Runtimes free memory lazily, and a Durable Object
+   * cannot hold two.
    */
   #spare: WeakRef<WebAssembly.Memory> | null = null;
 
@@ -98,7 +97,7 @@ export class HostedEngine implements Engine {
     };
   }
 
-  /** Made when first asked for: it has memory of its own. */
+  /** Created on first use, because it has its own memory. */
   get pageHash(): PageHasher {
     return (this.#hasher ??= createPageHasher(this.#modules.trampolines));
   }

@@ -1,4 +1,7 @@
-/** What is kept of the modules is what probing them finds. `UPDATE_PLACES=1` writes it anew, after a new release of SQLite. */
+/**
+ * The recorded addresses match those that probing finds. After a SQLite upgrade, `UPDATE_PLACES=1`
+ * regenerates them.
+ */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -28,7 +31,7 @@ const CASES = [
   },
 ];
 
-describe('places in the modules', () => {
+describe('recorded addresses', () => {
   test.each(CASES)('$name are those that probing finds', ({ name, folder, modules, ...it }) => {
     const found: KnownModule = { hash: it.hash, probed: probe(idleInstance(modules)) };
     if (UPDATE) {
@@ -40,7 +43,7 @@ describe('places in the modules', () => {
     }
   });
 
-  test('the hash that bundles are told is that of the file', () => {
+  test('the hash in bundles matches the file', () => {
     expect(SQLITE_HASH).toBe(hash);
   });
 

@@ -142,7 +142,7 @@ describe('linear functions', () => {
     );
   });
 
-  test('the length limit is met in the same way', () => {
+  test('the length limit applies as in the originals', () => {
     const small = limits({ valueBytes: 1000 });
     const [a, b] = [openWriter(small), openWithOriginals(small)];
     for (const size of [998, 999, 1000]) {
@@ -162,7 +162,7 @@ describe('linear functions', () => {
     }
   });
 
-  test('what took minutes takes as many steps as it has bytes', () => {
+  test('worst-case inputs take steps in proportion to their size', () => {
     const size = DEFAULT_ENGINE_LIMITS.valueBytes - 1;
     const text = 'a'.repeat(size);
     const cases: readonly (readonly [sql: string, params: SqlValue[]])[] = [

@@ -24,11 +24,11 @@ import { MEMORY_MARGIN, STEP_MARGIN } from '../limits.ts';
 import { createMemoryPageStore, restoreMemoryPageStore } from '../page-store/memory.ts';
 import type { PageStore } from '../page-store.ts';
 
-const ROOM = { maxBytes: 512 * 1024 * 1024 };
+const STORE_LIMIT = { maxBytes: 512 * 1024 * 1024 };
 const factory: EngineFactory = {
   engine: engineUnderTest(),
-  createStore: () => createMemoryPageStore(ROOM),
-  restoreStore: (source) => restoreMemoryPageStore(source, ROOM),
+  createStore: () => createMemoryPageStore(STORE_LIMIT),
+  restoreStore: (source) => restoreMemoryPageStore(source, STORE_LIMIT),
 };
 
 const { fts5, rtree } = factory.engine.capabilities;
@@ -38,7 +38,9 @@ type Usage = { steps: number; memoryBytes: number };
 
 const NUMBERS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000)';
 
-/** Commands that take many steps or much memory, of every kind that keeps something between commands. */
+/**
+ * Commands that take many steps or much memory, of every kind that retains state between commands.
+ */
 const ALL_HEAVY: readonly string[] = [
   `${NUMBERS} INSERT INTO a SELECT 100000 + i, 'n' || i, i, i / 3.0 FROM n`,
   "UPDATE a SET name = name || 'z' WHERE id > 100000",

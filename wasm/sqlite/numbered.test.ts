@@ -1,4 +1,4 @@
-/** Thousands of named parameters are compiled as numbers, and nobody can tell. */
+/** Compiling thousands of named parameters as numbered ones has no visible effect. */
 import { describe, expect, test } from 'vitest';
 import { AMPLE, CommandHost, limits } from '../../test/conformance/engine-support.ts';
 import { engineUnderTest } from '../../test/kit/engine.ts';
@@ -17,7 +17,7 @@ function open(): Writer {
   return writer;
 }
 
-/** All that can be seen of a text that is compiled and run, by numbers or as it is. */
+/** Everything observable about compiling and running a statement. */
 function seen(sql: string, prepareBytes: number) {
   const writer = open();
   writer.beginCommand({ ...AMPLE, prepareBytes });
@@ -63,7 +63,7 @@ describe('very many named parameters', () => {
     expect(seen(sql, PREPARE_BYTES.soft)).toEqual(seen(sql, PREPARE_BYTES.hard));
   });
 
-  test('numbers stand where the names stood, in the order of their first appearance', () => {
+  test('numbers replace names in place, in order of first appearance', () => {
     const numbered = numberNames(`${ROW}, (:p3), ('é:p4')`)!;
     expect(numbered.names).toEqual(names(600));
     expect(numbered.sql.length).toBe(numbered.given.length);
@@ -72,7 +72,7 @@ describe('very many named parameters', () => {
     );
   });
 
-  test('a text stays as it is with names that numbers are longer than, or that hold more than words', () => {
+  test('SQL is unchanged if a number is longer than its name, or a name has a suffix', () => {
     expect(numberNames(names(600, ':').join())).toBeNull();
     expect(numberNames(`${names(600)}, $a::b`)).toBeNull();
     expect(numberNames(`${names(600)}, $a(b)`)).toBeNull();

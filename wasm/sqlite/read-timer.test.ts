@@ -32,7 +32,7 @@ function step(ms: number, asks = 0): void {
   now += 1000;
 }
 
-test('a step in which the engine asks is timed from then on', () => {
+test('a step is timed from its first deadline check', () => {
   step(12, 3);
   expect(timer.leftMs).toBeCloseTo(8);
   timer.begin();
@@ -41,13 +41,13 @@ test('a step in which the engine asks is timed from then on', () => {
   expect(timer.isOver()).toBe(true);
 });
 
-test('of short steps one in sixteen is timed, for all', () => {
+test('one in sixteen short steps is timed, and counts for all', () => {
   for (let i = 0; i < 1600; i++) step(0.01);
   expect(timer.leftMs).toBeCloseTo(4);
   expect(looks).toBe(200);
 });
 
-test('long steps in which nobody asks are timed one by one', () => {
+test('long steps without deadline checks are timed individually', () => {
   for (let i = 0; i < 8; i++) step(2);
   expect(timer.leftMs).toBeCloseTo(4);
   // After short ones the first of them may be missed, no more.

@@ -1,4 +1,4 @@
-/** The next writer takes the memory of the one that ended: two would be too much for a Durable Object. */
+/** The next writer reuses a closed writer's memory, because a Durable Object cannot hold two. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
 import { SPARE_BYTES_MAX } from '../limits.ts';

@@ -1,4 +1,4 @@
-/** Tables are heard while a statement is compiled to be run: the same as on a connection that has run everything before. */
+/** The tables collected during compilation are the same on cold and warm connections. */
 import { expect, test } from 'vitest';
 import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
 import { engineUnderTest } from '../../test/kit/engine.ts';

@@ -1,9 +1,9 @@
 ;; The functions that SQLite calls by pointer, and a few that JavaScript calls to save crossings.
 ;;
-;; A JavaScript function cannot stand in a WebAssembly function table, and some runtimes forbid generating code at run
-;; time. So every callback is an export of this one precompiled module; what is frequent never leaves WebAssembly.
+;; A JavaScript function cannot be put in a WebAssembly function table, and some runtimes forbid generating code at run
+;; time. So every callback is an export of this one precompiled module; frequent calls never leave WebAssembly.
 ;;
-;; The control block (import host.control, 128 bytes) is shared with JavaScript (budget.ts names the same words):
+;; The control block (import host.control, 128 bytes) is shared with JavaScript (control.ts names the same words):
 ;;    0 i32 armed         1 while progress ticks and large allocations count, 2: only ticks (while compiling)
 ;;    4 i32 remaining     units of the budget that are left; below zero: interrupt
 ;;    8 i32 interrupted   1 once the handler has interrupted
@@ -17,12 +17,12 @@
 ;;   48 i64 bytes         its size
 ;;   56 16 bytes          bytes 24..39 of its page 1; the first four are the epoch, SQLite's change counter
 ;;   72 i64 auth mask     bit set: ask JavaScript about this authorizer action
-;;   80 i32 stack limit   the authorizer refuses what is asked with SQLite's stack below this address
+;;   80 i32 stack limit   the authorizer refuses any action while SQLite's stack is below this address
 ;;   84 i32 too deep      1 once it did
 ;;   88 i32 stack floor   an allocation with the stack below this address fails: SQLite's stack has no end of its own
-;;   92 7 x i32 wrapped   where SQLite's own functions behind like and wrapped0 to wrapped5 stand in its table
-;;  120 i32 rest          bytes that these looked at and that do not make a unit yet
-;;  124 i32 filter        where FTS5's own xFilter stands in the table
+;;   92 7 x i32 wrapped   table indexes of the original functions of like and wrapped0 to wrapped5
+;;  120 i32 rest          bytes that these scanned and that do not yet amount to a unit
+;;  124 i32 filter        table index of FTS5's own xFilter
 ;;
 ;; An open file (64 bytes): 0 methods | 4 id | 8 reader | 12 locked | 16 f64 epoch | 24 i64 bytes | 32 16 header bytes
 (module
@@ -103,7 +103,7 @@
     (i64.store (local.get $out)
       (call $hash (local.get $p) (local.get $n) (i64.trunc_f64_u (local.get $offset)))))
 
-  ;; ---- sqlite3_mem_methods: malloc with an exact count and a limit; the size stands in the 8 bytes before a block
+  ;; ---- sqlite3_mem_methods: malloc with an exact count and a limit; the size is stored in the 8 bytes before a block
 
   (func $refused (param $n i32) (result i32)
     (if (i32.lt_u (call $stack) (i32.load offset=88 (global.get $C)))
@@ -122,7 +122,7 @@
     (if (i32.ne (i32.load (global.get $C)) (i32.const 1)) (then (return (i32.const 0))))
     (call $over (local.get $units) (local.get $ahead)))
 
-  ;; Takes units from the budget, asks for the time, or both; 1 when it is over. `ahead`: units of a pattern that is about to be matched.
+  ;; Takes units from the budget, checks the deadline, or both; 1 when exhausted. `ahead`: units of a pattern that is about to be matched.
   (func $over (param $units i32) (param $ahead i32) (result i32) (local $left i32)
     (block $end
       (if (i32.ne (i32.load offset=12 (global.get $C)) (i32.const 1))
@@ -184,7 +184,7 @@
 
   ;; ---- sqlite3_io_methods
 
-  ;; A reader without a lock always looks at the newest commit.
+  ;; A reader without a lock always sees the newest commit.
   (func $bind (param $f i32)
     (if (i32.and (i32.load offset=8 (local.get $f)) (i32.eqz (i32.load offset=12 (local.get $f))))
       (then
@@ -197,7 +197,7 @@
     (call $close (i32.load offset=4 (local.get $f)))
     (i32.const 0))
 
-  ;; A reader's look at bytes 24..39 of page 1 (is my cache still good?) is answered from its file; whenever it reads
+  ;; A reader's cache check (bytes 24..39 of page 1) is served from its file object; whenever it reads
   ;; page 1 the change counter is its epoch, so its cache is dropped exactly when the epoch has moved.
   (func (export "xRead") (param $f i32) (param $to i32) (param $n i32) (param $offset i64) (result i32)
     (local $rc i32)
@@ -216,7 +216,7 @@
         (return (local.get $rc))))
     (call $read (local.get $to) (local.get $n) (f64.convert_i64_s (local.get $offset)) (f64.const inf)))
 
-  ;; Change counter, version-valid-for and library version tell when a replica restarted: they become constants, in
+  ;; Change counter, version-valid-for and library version would reveal when a replica restarted, so they are set to constants, in
   ;; SQLite's own buffer, before the page is hashed.
   (func (export "xWrite") (param $f i32) (param $from i32) (param $n i32) (param $offset i64) (result i32)
     (local $h i64)
@@ -297,7 +297,7 @@
     (if (i32.eqz (i32.load (global.get $C))) (then (return (i32.const 0))))
     (call $over (i32.const 1) (local.get $ahead)))
 
-  ;; How deep SQLite is in its own stack is the same on every machine, unlike the room that a runtime's stack has.
+  ;; The depth of SQLite's own stack is the same on every machine, unlike the capacity of a runtime's stack.
   (func (export "authorizer") (param $id i32) (param $op i32) (param i32 i32 i32 i32) (result i32)
     (if (i32.lt_u (call $stack) (i32.load offset=80 (global.get $C)))
       (then (i32.store offset=84 (global.get $C) (i32.const 1)) (return (i32.const 1))))
@@ -307,7 +307,7 @@
     (call $authorize (local.get $id) (local.get $op)
       (local.get 2) (local.get 3) (local.get 4) (local.get 5)))
 
-  ;; One callback for all SQL functions of ours; the user data is the number of the function.
+  ;; One callback for all of Quorlite's SQL functions; the user data is the number of the function.
   (func (export "function") (param $context i32) (param $argc i32) (param $argv i32)
     (call $call (call $user_data (local.get $context))
       (local.get $context) (local.get $argc) (local.get $argv)))
@@ -320,11 +320,11 @@
     (i64.store offset=16 (local.get $block) (local.get $new))
     (call $call (i32.load (local.get $block)) (local.get $action) (local.get $table) (i32.const 0)))
 
-  ;; ---- SQLite's own functions that look at a large value again and again without allocating: charged, then called
+  ;; ---- SQLite's own functions that scan a large value repeatedly without allocating: charged, then called
 
   (type $call (func (param i32 i32 i32)))
 
-  ;; Charges `bytes` at one unit for 64 KiB, then calls the function whose place stands at word `slot` of the control block.
+  ;; Charges `bytes` at one unit for 64 KiB, then calls the function whose table index is in word `slot` of the control block.
   (func $wrapped (param $slot i32) (param $bytes i64) (param $c i32) (param $argc i32) (param $argv i32)
     (local $units i64)
     (local.set $bytes (i64.add (local.get $bytes) (i64.load32_u offset=120 (global.get $C))))
@@ -337,7 +337,7 @@
     (call_indirect $functions (type $call) (local.get $c) (local.get $argc) (local.get $argv)
       (i32.load (i32.add (global.get $C) (local.get $slot)))))
 
-  ;; Bytes of a text (3) or blob (4); other values are not looked at, which would change them.
+  ;; Bytes of a text (3) or blob (4); other values are not measured, because that would convert them.
   (func $size (param $value i32) (result i32)
     (if (result i32)
       (i32.lt_u (i32.sub (call $value_type (local.get $value)) (i32.const 3)) (i32.const 2))
@@ -371,7 +371,7 @@
   (func (export "wrapped5") (param i32 i32 i32)
     (call $first (i32.const 116) (local.get 0) (local.get 1) (local.get 2)))
 
-  ;; ---- FTS5's xFilter. Its cursor: 16 i64 number | 24 i32 plan, 3 for a query that begins with * | 64 i64 the answer to that
+  ;; ---- FTS5's xFilter. Its cursor: 16 i64 number | 24 i32 plan, 3 for a query that begins with * | 64 i64 that query's result
 
   (type $filter (func (param i32 i32 i32 i32 i32) (result i32)))
 

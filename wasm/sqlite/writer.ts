@@ -206,7 +206,7 @@ export class WriterConnection extends Connection implements Writer {
 
   beginCommand(budget: Budget): void {
     const { instance, linked } = this;
-    this.dropLargeStatements();
+    if (this.hasTransientStatements) this.dropTransientStatements();
     this.forgetHistory();
     const words = instance.i32;
     const { lastInsertRowid, changes } = this.#counters;
@@ -306,7 +306,8 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   heapBytes(): number {
-    return this.instance.word(WORD.heapUsed) >>> 0;
+    const { i32, control } = this.instance;
+    return i32[(control >> 2) + WORD.heapUsed]! >>> 0;
   }
 
   override close(): void {

@@ -9,9 +9,7 @@ import { Item } from '../../modules/changes/format.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
-import { selectAllOf } from '../database/names.ts';
-import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../sql-text.ts';
-import { type TableStatement, tableStatement } from './capture.ts';
+import { endOfStatement, firstTokens, maintenanceOf, selectAllOf, skipBlank } from '../sql-text.ts';
 import { type Block, Items, type KeepBlock } from './items.ts';
 import {
   type Definition,

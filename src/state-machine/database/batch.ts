@@ -12,7 +12,6 @@ import { FLAG_ATOMIC } from '../../wire/operation.ts';
 import type { OperationResult, StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Sliced } from '../pace.ts';
 import { withoutRollback } from '../sql-text.ts';
-import { readText } from './batch.ts';
 import type { CommandContext } from './context.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { loosensForeignKeys } from './foreign-keys.ts';

@@ -5,7 +5,6 @@
  * `CommandContext` is the environment of the running command: its input, the writer, the replicated
  * clock and randomness, and the result limits. There is one per database, reset for every command.
  */
-
 import { sha256 } from '@noble/hashes/sha2.js';
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
@@ -23,11 +22,10 @@ import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
-import { refuseLongStatement } from '../long-statement.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import { noAnswer, type Pragma, refuseMore } from '../pragmas.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
-import { endOfStatement, isLongerThan, skipBlank } from '../sql-text.ts';
+import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from '../sql-text.ts';
 import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
@@ -61,6 +59,12 @@ const NO_ANSWERS: readonly never[] = [];
 
 /** Number of table lists at which `#written` is merged into one. */
 const MANY_WRITES = 64;
+
+/**
+ * A statement with more characters takes about 20 ms to compile, so it moves to a thread if there
+ * is one.
+ */
+const LONG_TEXT = 131_072;
 
 export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
@@ -320,12 +324,6 @@ function refuseRepeated(columns: readonly Column[]): void {
     hint: "name them apart with AS, or ask for arrays (format: 'arrays')",
   });
 }
-
-/**
- * A statement with more characters takes about 20 ms to compile, so it moves to a thread if there
- * is one.
- */
-const LONG_TEXT = 131_072;
 
 /**
  * Runs an `execute`; `context.input` is positioned after the op code. There is no savepoint, so

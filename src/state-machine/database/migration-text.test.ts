@@ -1,4 +1,4 @@
-/** Which texts are one migration. */
+/** Equivalence of migration files. */
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { atOnce, Pace } from '../pace.ts';
@@ -58,7 +58,7 @@ it('hashes of whole files, as feature level 1 stored them, stay valid', () => {
   expect(atOnce(hashOfSame(pace, hash, TEXT.replace('1', '2')))).toBeNull();
 });
 
-it('is worked through in pieces, whatever their number', () => {
+it('a long migration is normalized correctly across slices', () => {
   const rows = Array.from({ length: 5000 }, (_, i) => `(${i}, 'a  b')`);
   const text = atOnce(statementsText(pace, `INSERT INTO t VALUES\n  ${rows.join(',\n  ')};\n`));
   expect(text).toBe(`INSERT INTO t VALUES${rows.join(',').replaceAll(', ', ',')}`);

@@ -5,7 +5,7 @@
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { ownerOfShadow, sourceOf } from '../../wire/full-text.ts';
-import { selectAllOf } from './names.ts';
+import { selectAllOf } from '../sql-text.ts';
 
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";

@@ -1,4 +1,7 @@
-/** What a view has answered, every kind of replica commits; and nothing else, whatever the bytes. */
+/**
+ * Every kind of replica commits exactly the results that the view returned, and rejects any other
+ * transcript.
+ */
 import { expect, test } from 'vitest';
 import { engineUnderTest } from '../../../test/kit/engine.ts';
 import { applyNext, execute, openTestMachine, raiseLevel } from '../../../test/kit/entries.ts';
@@ -39,8 +42,8 @@ const STATEMENTS = [
   'PRAGMA foreign_keys = OFF; SELECT 1',
 ];
 
-/** The transcript of scripts that ran in a view; null when the transaction has ended by itself. */
-function rehearse(
+/** Runs scripts in a view and returns their transcript; null if the transaction aborted. */
+function runInView(
   view: View,
   machine: StateMachine,
   scripts: readonly string[],
@@ -78,7 +81,7 @@ function rehearse(
 }
 
 test.each([1, 2])(
-  'replicas come to the answers of the view, amid other commands: seed %s',
+  'replicas reproduce the results of the view among other commands: seed %s',
   (seed) => {
     const choose = seededChooser(seed);
     const trio = new Trio(seed);
@@ -95,7 +98,7 @@ test.each([1, 2])(
         { length: 1 + choose(12) },
         () => STATEMENTS[choose(STATEMENTS.length)]!,
       );
-      const operation = rehearse(view, trio.live, scripts);
+      const operation = runInView(view, trio.live, scripts);
       if (operation === null || choose(4) === 0) continue;
       const outcome = trio.apply(beside, { operation }, beside)[1]!;
       expect(outcome.ok || scripts[outcome.error.statement!], scripts.join('\n')).toBe(true);
@@ -107,12 +110,12 @@ test.each([1, 2])(
   120_000,
 );
 
-test('a transcript that is stale or damaged leaves nothing, and stops no replica', () => {
+test('a stale or corrupt transcript has no effect and stops no replica', () => {
   const machine = openTestMachine();
   raiseLevel(machine);
   applyNext(machine, execute('CREATE TABLE t (n)'));
   const view = new View(engineUnderTest(), new Pace(null));
-  const good = rehearse(view, machine, [
+  const good = runInView(view, machine, [
     'SAVEPOINT a;',
     'INSERT INTO t VALUES (1)',
     'SELECT n FROM t',
@@ -132,7 +135,7 @@ test('a transcript that is stale or damaged leaves nothing, and stops no replica
   machine.close();
 });
 
-test('steps are read back, and damaged ones are read or refused', () => {
+test('steps round-trip, and corrupt ones are decoded or rejected', () => {
   const statement = encodeStatement('SELECT ?', [1]);
   const step = {
     action: 'statement',
@@ -157,7 +160,7 @@ test('steps are read back, and damaged ones are read or refused', () => {
   }
 });
 
-test('statements that control a transaction are known, whatever their blanks and names', () => {
+test('controlOf parses transaction control with any white space and names', () => {
   const choose = seededChooser(1);
   const pick = (all: readonly string[]): string => all[choose(all.length)]!;
   for (let round = 0; round < 300; round++) {
@@ -177,24 +180,27 @@ test.each([
   'EXPLAIN SELECT * FROM t',
   'SELECT words FROM words',
   "SELECT 1; /* an address */ explain SELECT * FROM json_each('[1]')",
-])('what a connection did before decides no commit: %s', (sql) => {
+])('connection history does not affect a commit: %s', (sql) => {
   const trio = new Trio();
   const view = new View(engineUnderTest(), new Pace(null));
   trio.raise();
   trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
   for (let round = 0; round < 4; round++) {
-    const operation = rehearse(view, trio.live, ['INSERT INTO t (n) VALUES (random())', sql])!;
+    const operation = runInView(view, trio.live, ['INSERT INTO t (n) VALUES (random())', sql])!;
     expect(trio.apply({ operation })).toMatchObject([{ ok: true }]);
   }
   trio.close();
 });
 
-test.runIf(fts5).each([1, 2, 3])('nor what a plain write stores, at level %i', (level) => {
-  const trio = new Trio();
-  if (level > 1) trio.raise(level);
-  trio.apply({ op: 'batch', sql: `${SCHEMA}; CREATE TABLE seen (n)`, atomic: true });
-  const sql = "INSERT INTO words VALUES ('a'); INSERT INTO seen SELECT words FROM words";
-  for (let round = 0; round < 4; round++)
-    expect(trio.apply({ op: 'batch', sql, atomic: true })).toMatchObject([{ ok: true }]);
-  trio.close();
-});
+test.runIf(fts5).each([1, 2, 3])(
+  'connection history does not affect a plain write at level %i',
+  (level) => {
+    const trio = new Trio();
+    if (level > 1) trio.raise(level);
+    trio.apply({ op: 'batch', sql: `${SCHEMA}; CREATE TABLE seen (n)`, atomic: true });
+    const sql = "INSERT INTO words VALUES ('a'); INSERT INTO seen SELECT words FROM words";
+    for (let round = 0; round < 4; round++)
+      expect(trio.apply({ op: 'batch', sql, atomic: true })).toMatchObject([{ ok: true }]);
+    trio.close();
+  },
+);

@@ -3,7 +3,7 @@ import { applyNext, execute, openTestMachine, run } from '../../../test/kit/entr
 import { explain } from '../../node/reports/explain.ts';
 import type { SchemaSource } from '../contract.ts';
 
-test('names table and columns also when the first look at a new schema takes too long', () => {
+test('a constraint error names its table and columns even if the first schema query times out', () => {
   const machine = openTestMachine();
   run(machine, 'CREATE TABLE t ("a.b" INTEGER PRIMARY KEY, b)');
   const [outcome] = applyNext(machine, execute('INSERT INTO t VALUES (1, 2), (1, 2)'));

@@ -13,7 +13,7 @@ function read(sql: string, more: Partial<ReadRequest> = {}): ReadRequest {
   return { sql, deadlineMs: 1000, maxRows: 100_000, maxBytes: 1e8, ...more };
 }
 
-/** A clock that moves by one millisecond each time it is looked at. */
+/** A clock that advances one millisecond on each read. */
 function movingHost(): EngineHost {
   let now = 0;
   return { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => now++ };
@@ -33,7 +33,7 @@ beforeEach(() => {
 afterEach(() => machine.close());
 
 describe('readNow', () => {
-  it('gives rows, columns and the index they are as of', () => {
+  it('returns rows, columns and their log index', () => {
     expect(machine.readNow(read('SELECT x, n + 1 AS m FROM t'))).toEqual({
       columns: [
         { name: 'x', decltype: 'TEXT' },
@@ -49,7 +49,7 @@ describe('readNow', () => {
     });
   });
 
-  it('sees whole entries only: from inside the listener, the entry', () => {
+  it('sees the whole entry from inside its outcome listener', () => {
     const seen: unknown[] = [];
     machine.apply(
       entry(machine, "INSERT INTO t VALUES ('a', 1)", "INSERT INTO t VALUES ('b', 1)"),
@@ -89,7 +89,7 @@ describe('readNow', () => {
     expect(machine.readNow(read('SELECT n FROM t'))?.rows).toEqual([[1]]);
   });
 
-  it('gives up early on a text that keeps missing its slice, and tries it again', () => {
+  it('shortens the slice of a query that repeatedly misses it, and retries later', () => {
     const sql = `${ENDLESS} count(*) FROM (SELECT i FROM n LIMIT ?)`;
     const fits = (rows: number): boolean => machine.readNow(read(sql, { params: [rows] })) !== null;
     expect([300, -1, 300, -1, -1].map(fits)).toEqual([true, false, true, false, false]);
@@ -106,7 +106,7 @@ describe('readNow', () => {
     expect(machine.readNow(read('SELECT n FROM t', { maxRows: 1 }))?.rows).toEqual([[1]]);
   });
 
-  it('many texts with large parameters do not use the readers up', () => {
+  it('does not exhaust reader memory with many large parameters', () => {
     const big = 'x'.repeat(2_000_000);
     for (let i = 0; i < 300; i++) {
       expect(
@@ -149,7 +149,7 @@ describe('cursors', () => {
     expect(machine.readNow(read('SELECT n FROM t'))?.rows).toEqual([[1]]);
   });
 
-  it('a step may be bounded while it runs inline', () => {
+  it('can limit the time of a single step', () => {
     const cursor = machine.openRead(
       read(`${ENDLESS} count(*) FROM n`, { deadlineMs: Infinity, maxStepMs: 3 }),
     );
@@ -159,7 +159,7 @@ describe('cursors', () => {
     cursor.close();
   });
 
-  it('live on when limits change and readers start anew', () => {
+  it('survive a change of limits that replaces the readers', () => {
     const cursor = machine.openRead(read(ROWS));
     applyNext(machine, { op: 'settings', patch: { valueBytes: 1024 } });
     expect(() => machine.readNow(read('SELECT zeroblob(2000)'))).toThrow(/too big/);
@@ -169,7 +169,7 @@ describe('cursors', () => {
     cursor.close();
   });
 
-  it('errors at opening give the connection back', () => {
+  it('return their connection if opening fails', () => {
     for (let i = 0; i < 20; i++)
       expect(() => machine.openRead(read('SELECT nope'))).toThrow(/no such column/);
     const cursor = machine.openRead(read('SELECT n FROM t'));
@@ -178,7 +178,7 @@ describe('cursors', () => {
   });
 });
 
-describe('a readers instance that dies', () => {
+describe('a reader instance that crashes', () => {
   it('is replaced, and the read repeated', () => {
     machine.close();
     let deaths = 1;

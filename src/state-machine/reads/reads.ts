@@ -18,7 +18,6 @@ import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash } from '../database/errors.ts';
-import { selectAllOf } from '../database/names.ts';
 import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 import { columnsOf } from '../database/texts.ts';
@@ -26,6 +25,7 @@ import { answerAlone, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
+import { selectAllOf } from '../sql-text.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
@@ -41,6 +41,11 @@ export const READ_SLICE_MS = 20;
  */
 const SHORT_SLICE_MS = 0.5;
 const RETRY_EVERY = 32;
+
+const CACHED_QUERIES = 1024;
+/** Longer queries are not cached. */
+const CACHED_SQL_LENGTH = 4096;
+const NO_COLUMNS: readonly Column[] = [];
 
 export interface ReadResult {
   readonly columns: readonly Column[];
@@ -261,11 +266,6 @@ export class Reads {
 function sliceFor({ misses }: QueryInfo): number {
   return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : SHORT_SLICE_MS;
 }
-
-const CACHED_QUERIES = 1024;
-/** Longer queries are not cached. */
-const CACHED_SQL_LENGTH = 4096;
-const NO_COLUMNS: readonly Column[] = [];
 
 /** Cached facts about a query. */
 class QueryInfo {

@@ -7,9 +7,8 @@
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { sourceOf } from '../../wire/full-text.ts';
-import { selectAllOf } from '../database/names.ts';
 import { pragmaAt } from '../pragmas.ts';
-import { firstTokens, skipBlank } from '../sql-text.ts';
+import { firstTokens, selectAllOf, skipBlank } from '../sql-text.ts';
 
 export interface Footprint {
   readonly read: Set<string>;

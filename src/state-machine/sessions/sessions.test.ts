@@ -49,7 +49,7 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('a retry in the same entry, also of a command that another one undoes and redoes', () => {
+  it('a retry in the same entry gets the first outcome, even after a redo', () => {
     const trio = start();
     trio.apply(command(1));
     const outcomes = trio.apply(
@@ -65,7 +65,7 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('tells the listener which outcomes are duplicates', () => {
+  it('the listener learns which outcomes are duplicates', () => {
     const machine = openTestMachine();
     applyNext(machine, TABLE, { op: 'openSession', session: 5 });
     const entry = entryOf({ index: 2 }, [command(1), command(1), command(2)]);
@@ -94,7 +94,7 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('using a session prolongs it, and nextExpiry says when it ends', () => {
+  it('using a session extends it, and nextExpiry reports its expiry', () => {
     const trio = start();
     const half = SETTINGS.sessionMs.default / 2;
     for (let i = 1; i <= 4; i++) {
@@ -110,7 +110,7 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('the acknowledgement floor lets results go and refuses what lies below', () => {
+  it('acknowledging discards results and rejects earlier sequences', () => {
     const trio = start();
     trio.apply(command(1), command(2), command(3));
     trio.apply(command(4, INSERT, 3));
@@ -150,7 +150,7 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('a result that is too big is delivered once and then known to be applied', () => {
+  it('an oversized result is delivered once, and its retry reports it as applied', () => {
     const trio = start();
     const big = execute('INSERT INTO t (x) VALUES (zeroblob(70000)) RETURNING x');
     const [first] = trio.apply(command(1, big));
@@ -210,7 +210,7 @@ describe('idempotency keys', () => {
     key: k,
   });
 
-  it('a second request with the key gets the first outcome, through another sequence as well', () => {
+  it('a repeated key gets the first outcome, even with another sequence', () => {
     const trio = start();
     const [first] = trio.apply(keyed(key('k')));
     const later = trio.apply(keyed(key('k')), keyed(key('k')));
@@ -233,7 +233,7 @@ describe('idempotency keys', () => {
     trio.close();
   });
 
-  it('are kept for a day of replicated time', () => {
+  it('expire after a day of replicated time', () => {
     const trio = start();
     const operation = operationBytes(INSERT);
     const bare = (k: IdempotencyKey): TestCommand => ({ operation, key: k });
@@ -270,7 +270,7 @@ describe('idempotency keys', () => {
   });
 });
 
-it('the greatest sequence goes through checkpoints, and takes effect once', () => {
+it('the largest sequence survives checkpoints and takes effect once', () => {
   const trio = start();
   const last = command(Number.MAX_SAFE_INTEGER, INSERT, Number.MAX_SAFE_INTEGER);
   for (let i = 0; i < 5; i++) expect(trio.apply(last)).toMatchObject([{ ok: true }]);

@@ -12,7 +12,6 @@ import { IdleQueue } from '../idle-queue.ts';
 import type { KeptBytes } from '../kept.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
-import { Session } from './sessions.ts';
 
 export class Sessions implements StateModule {
   readonly section = 'sessions';

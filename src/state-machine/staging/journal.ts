@@ -2,7 +2,6 @@
  * The journal of an unfinished import. It is stored in tables, so it survives failovers and
  * restarts.
  */
-
 import { SqlError } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { QuorliteError } from '../../wire/error.ts';

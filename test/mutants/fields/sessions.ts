@@ -19,7 +19,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     name: 'outcomes are not read from a checkpoint',
-    file: 'src/state-machine/sessions/session.ts',
+    file: 'src/state-machine/sessions/sessions.ts',
     find: 'session.set(base + step - 1, readOutcome(input));',
     put: 'readOutcome(input);',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'] }),

@@ -33,7 +33,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'what modules did stays when SQL fails',
-    file: 'src/state-machine/database/commands.ts',
+    file: 'src/state-machine/database/database.ts',
     find: 'settle(outcome.ok)',
     put: 'settle(true)',
     runs: nodes({ workloads: ['counters'] }),
@@ -61,7 +61,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'random() goes on from what the replica drew before',
-    file: 'src/state-machine/database/commands.ts',
+    file: 'src/state-machine/database/database.ts',
     find: 'host.entropy.start(ordinal);',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'] }),

@@ -1,4 +1,4 @@
-/** Checkpoints under a cached store: what they hold is read in place, whatever was pinned, written or merged meanwhile. */
+/** A cached store reads checkpoint pages in place, despite concurrent pins, writes and merges. */
 import { describe, expect, test } from 'vitest';
 import { createSnapshotStore } from '../../../src/storage/checkpoint/snapshot-store.ts';
 import type { CheckpointMeta, SnapshotStore } from '../../../src/storage/contract.ts';
@@ -24,7 +24,7 @@ class World {
   /** Index and epoch of the checkpoint that the next one builds on. */
   base: { index: number; epoch: number } = { index: 0, epoch: 0 };
   readonly #later: (() => void)[] = [];
-  /** Slices of a merge that goes on beside checkpoints. */
+  /** Slices of a merge that runs concurrently with checkpoints. */
   readonly #merging: (() => void)[] = [];
 
   #options(): Parameters<typeof createCachedPageStore>[0] {
@@ -207,7 +207,7 @@ describe('a cached store over checkpoints', () => {
     world.store.close();
   });
 
-  test('a checkpoint takes pages out of scratch, and gives the room back', () => {
+  test('a checkpoint frees the scratch space', () => {
     const world = new World();
     for (let page = 1; page <= PAGES; page++) world.put(page, page);
     world.store.commit();
@@ -218,7 +218,7 @@ describe('a cached store over checkpoints', () => {
     world.store.close();
   });
 
-  test('a checkpoint whose files do not add up is refused', () => {
+  test('a checkpoint with a wrong hash is rejected', () => {
     const world = new World();
     for (let page = 1; page <= PAGES; page++) world.put(page, page);
     world.store.commit();
@@ -235,7 +235,7 @@ describe('a cached store over checkpoints', () => {
     world.store.close();
   });
 
-  /** A file of images, all with the same hash: nothing but their order tells them apart. */
+  /** A file of images with equal hashes, so that only their order distinguishes them. */
   function images(name: string, pageCount: number, pages: Record<number, number>): PageImages {
     const numbers = Object.keys(pages).map(Number);
     const index = numbers.flatMap((page, i) => [page, i + 1, 1, 1]);
@@ -261,7 +261,7 @@ describe('a cached store over checkpoints', () => {
     return { cacheBytes: 4 * PAGE_SIZE, backing: openFileBacking(createMemoryFolder()) };
   }
 
-  test('opens: a later file wins, and a shorter one hides what was behind its end', () => {
+  test('on opening, a later file wins, and a shorter one truncates earlier pages', () => {
     const files = [
       images('base', 6, { 1: 1, 2: 2, 3: 3, 6: 6 }),
       images('shorter', 2, { 2: 22 }),
@@ -272,7 +272,7 @@ describe('a cached store over checkpoints', () => {
     store.close();
   });
 
-  test('adopts: of several new files the newest wins', () => {
+  test('on adoption, the newest of several new files wins', () => {
     const store = createCachedPageStore(scratch());
     for (let page = 1; page <= 3; page++) {
       store.write(page, new Uint8Array(PAGE_SIZE).fill(page), 1, 1);
@@ -288,7 +288,7 @@ describe('a cached store over checkpoints', () => {
     store.close();
   });
 
-  test('a file that is not what was written stops the store', () => {
+  test('a file with unexpected pages fails the store', () => {
     const store = createCachedPageStore(scratch());
     store.write(1, new Uint8Array(PAGE_SIZE).fill(5), 8, 9);
     store.commit();

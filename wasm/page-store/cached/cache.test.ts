@@ -4,7 +4,7 @@ import { Frames } from './frames.ts';
 import { Places } from './places.ts';
 
 describe('frames', () => {
-  test('free ones go first, then those not used since the hand came by', () => {
+  test('free frames are used first, then those that the clock finds unused', () => {
     const frames = new Frames(4);
     expect([1, 2, 3, 4].map(() => frames.takeFree())).toEqual([1, 2, 3, 4]);
     expect(frames.takeFree()).toBe(0);
@@ -18,7 +18,7 @@ describe('frames', () => {
     expect(frames.takeFree()).toBe(4);
   });
 
-  test('a scan does not take away what is used again and again', () => {
+  test('a scan does not evict frequently used frames', () => {
     const frames = new Frames(8);
     for (let i = 0; i < 8; i++) frames.takeFree();
     const evicted = new Set<number>();
@@ -31,7 +31,7 @@ describe('frames', () => {
     expect([...evicted].sort()).toEqual([1, 2, 3, 4, 6, 7, 8]);
   });
 
-  test('memory is taken as it is needed, and no more than asked for', () => {
+  test('memory is allocated on demand, up to the limit', () => {
     const frames = new Frames(300);
     expect(frames.bytes).toBe(0);
     frames.view(1);
@@ -44,7 +44,7 @@ describe('frames', () => {
 });
 
 describe('places', () => {
-  test('agree with a set: the lowest free one is taken, the end is behind the last', () => {
+  test('allocate the lowest free place, and track the end, like a model', () => {
     const places = new Places();
     const model = new Set<number>();
     let state = 7;
