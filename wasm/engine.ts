@@ -125,21 +125,20 @@ export interface Engine {
   openReaders(store: PageStore, host: EngineHost, limits: EngineLimits): ReaderHost;
 }
 
-/** What a writer and a reader connection share. */
 export interface Connection {
   /**
-   * Compiles one statement, or returns it from the connection's statement cache. `null` for text that holds only
-   * white space and comments. Throws `SqlError` (also when forbidden: `not-allowed`; too much to plan: `steps`, for a
-   * reader `timeout`; too large: `memory`).
-   * A second statement behind the first is an error unless `prepareNext` is used.
+   * Compiles exactly one statement, or returns it from the statement cache. Returns null if the SQL
+   * has only white space and comments. Throws `SqlError`: `not-allowed` if it is forbidden, `steps`
+   * (for a reader, `timeout`) if planning takes too long, and `memory` if it is too large.
    */
   prepare(sql: string): Statement | null;
   /**
-   * Compiles the first statement of `sql` from UTF-16 offset `from`, not cached; for scripts. `next` is the offset
-   * just behind it. `statement` is null when only white space and comments were left. The caller finalizes it.
+   * Compiles the first statement of a script from UTF-16 offset `from`, without caching. `next` is
+   * the offset after it. `statement` is null if only white space and comments were left. The caller
+   * finalizes it.
    */
   prepareNext(sql: string, from: number): { statement: Statement | null; next: number };
-  /** Runs trusted SQL of our own (pragmas, BEGIN, COMMIT, savepoints), bypassing the authorizer. */
+  /** Runs internal SQL (PRAGMAs, BEGIN, COMMIT, savepoints), bypassing the authorizer. */
   exec(sql: string): void;
   /** Finalizes all cached statements. */
   clearStatements(): void;
@@ -152,13 +151,13 @@ export interface Writer extends Connection {
   autocommit(): boolean;
   /** Rows changed by the last statement (`sqlite3_changes64`). */
   changes(): number;
-  /** `sqlite3_total_changes64` since the connection was opened: moves whenever a row was changed. */
+  /** Rows changed since the connection was opened, modulo 2^32. */
   totalChanges(): number;
-  /** `sqlite3_last_insert_rowid`; since `beginStatement` 0 until a row is inserted. */
+  /** `sqlite3_last_insert_rowid`. After `beginStatement`, it is 0 until a row is inserted. */
   lastInsertRowid(): number | bigint;
   /**
-   * From here on `lastInsertRowid()` tells what the next statement inserted, while `last_insert_rowid()` in SQL remembers
-   * the ones before.
+   * Makes `lastInsertRowid()` report only the next statement's insert. SQL's `last_insert_rowid()`
+   * still sees earlier ones.
    */
   beginStatement(): void;
   /** Sets what `last_insert_rowid()` and `changes()` return, until a statement changes them. */
@@ -166,8 +165,8 @@ export interface Writer extends Connection {
   /** `SQLITE_DBSTATUS_DEFERRED_FKS`: true when a COMMIT would fail on a deferred foreign key. */
   deferredForeignKeysPending(): boolean;
   /**
-   * Starts a command: resets SQLite's generator so that it draws again from `host.random`, `last_insert_rowid()`,
-   * and arms `budget`. `changes()` as seen by SQL is reset when a statement of the command uses it.
+   * Starts a command and arms `budget`. Resets `last_insert_rowid()`, `changes()`, and SQLite's
+   * random generator, which reseeds from `host.random`.
    */
   beginCommand(budget: Budget): void;
   /** Disarms the budget; returns what was used since `beginCommand`. */
@@ -178,7 +177,7 @@ export interface Writer extends Connection {
   schemaVersion(): number;
   /** True when the command since `beginCommand` wrote to a `sqlite_stat*` table or changed the schema cookie. */
   schemaOrStatisticsChanged(): boolean;
-  /** After such an entry: finalizes cached statements, forgets the schema and statistics and loads them again. */
+  /** Finalizes cached statements, and reloads the schema and statistics. */
   reloadSchema(): void;
   /** Lets `ANALYZE`, `PRAGMA optimize`, `VACUUM`, `REINDEX` pass the authorizer while `run` runs. */
   privileged<T>(run: () => T): T;

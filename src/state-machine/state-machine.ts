@@ -332,7 +332,7 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   #assertBetweenEntries(): void {
-    assert(!this.#pace.busy, 'the state can be captured only between entries');
+    assert(!this.#pace.busy, 'the state can be captured only between two entries');
   }
 
   #meta(): FrozenState['meta'] {

@@ -110,6 +110,17 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
+  it('a shorter sessionMs applies to open sessions from the next entry', () => {
+    const trio = start();
+    const sessionMs = SETTINGS.sessionMs.min;
+    trio.applyAt(0, [{ op: 'settings', patch: { sessionMs } }, command(1)]);
+    trio.applyAt(sessionMs - 1, [{ op: 'tick' }]);
+    expect(trio.live.hasSession(5)).toBe(true);
+    trio.applyAt(1, [{ op: 'tick' }]);
+    expect(trio.live.hasSession(5)).toBe(false);
+    trio.close();
+  });
+
   it('acknowledging discards results and rejects earlier sequences', () => {
     const trio = start();
     trio.apply(command(1), command(2), command(3));
