@@ -15,7 +15,6 @@ import {
   Op,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
-import type { OutcomeListener } from './contract.ts';
 import type { KeyRecord, Keys } from './keys.ts';
 import type { Session, Sessions } from './sessions/sessions.ts';
 import type { Settings } from './settings-module.ts';
@@ -64,6 +63,16 @@ export interface AdmittedEntry {
   readonly outcomes: CommandOutcome[];
   hasCalls(start: number): boolean;
 }
+
+/**
+ * Called for each command of an applied entry, in order. `ordinal` counts from 0. `duplicate` means
+ * that the outcome is that of an earlier attempt.
+ */
+export type OutcomeListener = (
+  ordinal: number,
+  outcome: CommandOutcome,
+  duplicate: boolean,
+) => void;
 
 interface AdmissionDeps {
   readonly sessions: Sessions;

@@ -3,7 +3,6 @@
  * outcome, and has no clock, randomness or I/O of its own. Applying completes by callback, so that
  * it can yield or move to a thread. Readers see only whole entries.
  */
-
 import type { Engine, EngineHost, EngineLimits } from '../../wasm/engine.ts';
 import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { HashHalves, PageBacking, Pin } from '../../wasm/page-store.ts';
@@ -17,12 +16,13 @@ import type {
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { Steps } from '../wire/long-result.ts';
 import type { Membership } from '../wire/membership.ts';
-import type { Column, CommandOutcome, StatementResult } from '../wire/result.ts';
+import type { Column, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
+import type { OutcomeListener } from './admission.ts';
 import type { EntryThread } from './database/entry-work.ts';
 import type { DatabaseExport } from './export.ts';
-import type { ApplyTurns } from './pace.ts';
 import type { Modules } from './modules.ts';
+import type { ApplyTurns } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
 
 export interface StateMachineOptions {
@@ -54,15 +54,7 @@ export interface PagePlaces {
   images(): CheckpointImages | null;
 }
 
-/**
- * Called for each command of an applied entry, in order. `ordinal` counts from 0. `duplicate` means
- * that the outcome is that of an earlier attempt.
- */
-export type OutcomeListener = (
-  ordinal: number,
-  outcome: CommandOutcome,
-  duplicate: boolean,
-) => void;
+export type { OutcomeListener };
 
 export interface ReadRequest {
   readonly sql: string;

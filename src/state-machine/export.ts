@@ -1,7 +1,5 @@
 /** Exports the database as a plain SQLite file: the pages of one snapshot, in order. */
-
 import type { Engine } from '../../wasm/engine.ts';
-import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import type { PageStore, Pin } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { isCrash } from './database/errors.ts';
@@ -23,8 +21,6 @@ export interface DatabaseExport {
   pin: Pin;
   readers: Pick<ReaderPool, 'take'>;
   engine: Engine;
-  /** Passed in, so that the lazily loaded export code shares no chunk with the core. */
-  createStore: typeof createMemoryPageStore;
   /** Converts a reader's error to a public one. */
   explain(error: unknown): unknown;
 }
@@ -46,7 +42,6 @@ export function exportDatabase(
     pin,
     readers,
     engine,
-    createStore: createMemoryPageStore,
     explain: (error) => (isCrash(error) ? lost(error) : readError(error)),
     bytes: pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {

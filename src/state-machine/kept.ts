@@ -69,7 +69,7 @@ function errorBytes(error: QuorliteError): number {
 }
 
 /** Tracks the total size of retained outcomes. */
-export class KeptBytes {
+export class RetainedResults {
   total = 0;
 
   /**

@@ -8,7 +8,7 @@ import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../wire/result.ts';
-import type { KeptBytes } from './kept.ts';
+import type { RetainedResults } from './kept.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
 
@@ -28,14 +28,14 @@ export interface KeyRecord {
 export class Keys implements StateModule {
   readonly section = 'keys';
   readonly #map = new VersionedMap<string, KeyRecord>();
-  readonly #retained: KeptBytes;
+  readonly #retained: RetainedResults;
   readonly #settings: { readonly current: ClusterSettings };
   readonly #perScope = new Map<string, number>();
   /** Records from oldest to newest. Those before `#first` have expired. */
   #order: KeyRecord[] = [];
   #first = 0;
 
-  constructor(kept: KeptBytes, settings: { readonly current: ClusterSettings }) {
+  constructor(kept: RetainedResults, settings: { readonly current: ClusterSettings }) {
     this.#retained = kept;
     this.#settings = settings;
   }

@@ -34,7 +34,7 @@ const OFF: ReadonlySet<string> = new Set(['0', 'OFF', 'NO', 'FALSE']);
 const NOTHING = 'PRAGMA no_answer';
 
 /** A statement that returns nothing. */
-export function noAnswer(): string {
+export function noOpSql(): string {
   return NOTHING;
 }
 /** PRAGMAs without a value that SQLite itself evaluates. */
@@ -154,7 +154,7 @@ export function switchOf({ value }: Pragma): boolean | null {
  * The substitute SQL for a PRAGMA, or null to let SQLite run or reject it. The substitute must be
  * compiled with privilege. Throws `SQL_NOT_ALLOWED` with a hint.
  */
-export function answerTo(
+export function emulatePragma(
   { name, value }: Pragma,
   { maxPageCount }: Pick<ClusterSettings, 'maxPageCount'>,
 ): string | null {
@@ -186,7 +186,7 @@ export function isLoosening(pragma: Pragma): boolean {
  * The error for such a PRAGMA that no statement follows. A DROP TABLE in a later command would
  * still delete child rows.
  */
-export function refusedAlone(pragma: Pragma): QuorliteError {
+export function lonePragmaError(pragma: Pragma): QuorliteError {
   return refusedPragma(
     pragma,
     'it holds for the statements behind it in the same command, and there are none',
@@ -194,14 +194,14 @@ export function refusedAlone(pragma: Pragma): QuorliteError {
   );
 }
 
-/** Like `answerTo`, for a PRAGMA that is a whole command. Also handles those of foreign keys. */
-export function answerAlone(
+/** Like `emulatePragma`, for a PRAGMA that is a whole command. Also handles those of foreign keys. */
+export function emulateLonePragma(
   pragma: Pragma,
   settings: Pick<ClusterSettings, 'maxPageCount'>,
 ): string | null {
   const { name, value } = pragma;
-  if (!FOREIGN_KEYS.has(name)) return answerTo(pragma, settings);
-  if (isLoosening(pragma)) throw refusedAlone(pragma);
+  if (!FOREIGN_KEYS.has(name)) return emulatePragma(pragma, settings);
+  if (isLoosening(pragma)) throw lonePragmaError(pragma);
   return value === null ? `SELECT ${name === 'foreign_keys' ? 1 : 0} AS ${name}` : NOTHING;
 }
 

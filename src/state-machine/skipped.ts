@@ -12,7 +12,7 @@ const MAX_BYTES = 4 * 1024 * 1024;
 const NOTE_BYTES = 64;
 
 /** One bit per command, oldest entry first. */
-export class SkippedNotes implements SkippedCommands {
+export class SkippedCommandLog implements SkippedCommands {
   #since: LogIndex;
   readonly #notes = new Map<LogIndex, Uint8Array>();
   #bytes = 0;

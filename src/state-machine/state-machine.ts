@@ -41,14 +41,14 @@ import type {
 import { Database } from './database/database.ts';
 import { TableMarks } from './database/tables.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
-import { KeptBytes } from './kept.ts';
+import { RetainedResults } from './kept.ts';
 import { Keys } from './keys.ts';
 import { Modules } from './modules.ts';
 import { Pace, type Sliced } from './pace.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-module.ts';
-import { SkippedNotes } from './skipped.ts';
+import { SkippedCommandLog } from './skipped.ts';
 import type { StateModule } from './state-module.ts';
 import { validateOperation } from './validate.ts';
 
@@ -100,7 +100,7 @@ class ReplicatedStateMachine implements StateMachine {
     whenStill: (run) => this.whenStill(() => run()),
   };
   readonly #pace: Pace;
-  readonly skipped: SkippedNotes;
+  readonly skipped: SkippedCommandLog;
   /** The newest durable checkpoint. The log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
   #index: LogIndex = 0;
@@ -119,7 +119,7 @@ class ReplicatedStateMachine implements StateMachine {
     this.#engine = engine;
     this.#store = store;
     const settings = () => this.#settings.current;
-    const kept = new KeptBytes();
+    const kept = new RetainedResults();
     this.#sessions = new Sessions(kept, this.#settings);
     this.#keys = new Keys(kept, this.#settings);
     const [sessions, keys] = [this.#sessions, this.#keys];
@@ -141,7 +141,7 @@ class ReplicatedStateMachine implements StateMachine {
     this.#useSettings(0);
     this.#checkpoints = new Checkpoints(store, modules, pages?.images);
     this.#reads = new Reads(options, this.#database, settings, () => this.#index);
-    this.skipped = new SkippedNotes(checkpoint?.meta.index ?? 0);
+    this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
     if (checkpoint === null) return;
     const { index, term, wall, elapsed } = checkpoint.meta;
     this.#index = index;

@@ -15,7 +15,7 @@ export interface PinnedEpoch {
 }
 
 /** A pin's access to its store. */
-export interface PinHost {
+export interface PinDeps {
   readonly slots: SlotTable;
   slotAt(page: PageNumber, epoch: number): number;
   release(pinned: PinnedEpoch): void;
@@ -26,10 +26,10 @@ export class StorePin implements Pin {
   readonly epoch: number;
   readonly pageCount: number;
   readonly #pinned: PinnedEpoch;
-  readonly #store: PinHost;
+  readonly #store: PinDeps;
   #released = false;
 
-  constructor(pinned: PinnedEpoch, store: PinHost) {
+  constructor(pinned: PinnedEpoch, store: PinDeps) {
     this.epoch = pinned.epoch;
     this.pageCount = pinned.pageCount;
     this.#pinned = pinned;

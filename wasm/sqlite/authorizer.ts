@@ -45,7 +45,7 @@ export const AUTHORIZER_MASK: readonly [number, number] = [0, 1].map((half) =>
 ) as [number, number];
 
 /** Whether an action may be refused. */
-export function isAsked(action: number): boolean {
+export function mayBeRefused(action: number): boolean {
   return !ALWAYS_ALLOWED.includes(action);
 }
 
@@ -77,7 +77,7 @@ export const ALLOWED_MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree']
 const MODULE_PRAGMAS: readonly string[] = ['data_version', 'page_size'];
 
 /**
- * Read-only PRAGMAs and the no-op substitute. A connection with `mayAsk` compiles exactly these
+ * Read-only PRAGMAs and the no-op substitute. A connection with `allowsReadOnlyPragmas` compiles exactly these
  * strings without checks.
  */
 const READ_ONLY_PRAGMAS: ReadonlySet<string> = new Set([

@@ -55,12 +55,12 @@ export abstract class Compiler implements Authorized, StatementOwner {
   }
 
   /** Whether read-only PRAGMAs such as `page_count` are allowed. */
-  protected get mayAsk(): boolean {
+  protected get allowsReadOnlyPragmas(): boolean {
     return this.isPrivileged;
   }
 
   /** Whether to collect tables on every compilation, because most statements will need them. */
-  protected get hearsTables(): boolean {
+  protected get collectsTables(): boolean {
     return false;
   }
 
@@ -71,7 +71,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
   compile(script: Script, from: number, trusted: boolean, persistent: boolean): Compiled {
     const { instance } = this;
     const head = headOf(script.sql, from);
-    const asking = this.mayAsk && head === script.sql;
+    const asking = this.allowsReadOnlyPragmas && head === script.sql;
     const rights = trusted
       ? trustedRights(head, 0)
       : statementRights(head, 0, this.isPrivileged, asking);
@@ -90,7 +90,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     try {
       const compile = () => this.#compileAny(script, from, rights, trusted, persistent);
       const compiled =
-        this.hearsTables && !rights.schema && !trusted
+        this.collectsTables && !rights.schema && !trusted
           ? this.#compileCollecting(compile)
           : compile();
       if (generated > 0) this.#checkAltered(compiled.statement);
@@ -116,7 +116,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     if (this.altered === null || statement === null) return;
     const table = this.altered.replaceAll("'", "''");
     const { rights, refusal } = this;
-    const generated = this.ownInteger(
+    const generated = this.queryInteger(
       `SELECT count(*) FROM pragma_table_xinfo('${table}') WHERE hidden IN (2, 3)`,
     );
     this.rights = rights;
@@ -258,7 +258,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
   }
 
   /** Runs an internal query and returns its first value as a number. */
-  protected ownInteger(sql: string): number {
+  protected queryInteger(sql: string): number {
     const script = new Script(this.instance, sql);
     try {
       const { statement } = this.compile(script, 0, true, false);

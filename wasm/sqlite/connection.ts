@@ -85,7 +85,7 @@ export abstract class Connection extends Compiler implements Contract {
    * Whether many named parameters may be compiled as numbered ones. That is faster, but uses
    * slightly different memory.
    */
-  protected get numbersNames(): boolean {
+  protected get mayNumberParameters(): boolean {
     return true;
   }
 
@@ -104,7 +104,7 @@ export abstract class Connection extends Compiler implements Contract {
     let compiled: Compiled | null = null;
     try {
       const { named } = script;
-      if (named >= NUMBERED_MIN && named <= NAMED_PARAMETERS_MAX && this.numbersNames) {
+      if (named >= NUMBERED_MIN && named <= NAMED_PARAMETERS_MAX && this.mayNumberParameters) {
         compiled = this.#compileNumbered(sql);
       }
       compiled ??= this.compile(script, 0, false, true);

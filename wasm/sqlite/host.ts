@@ -62,13 +62,13 @@ export function hostImports(
 }
 
 /** The implemented imports, by name. */
-export type HostAnswers = Readonly<Record<string, (...args: never[]) => number>>;
+export type ImportTable = Readonly<Record<string, (...args: never[]) => number>>;
 
 /**
  * The implementation of the import `name`. An unimplemented system call fails with `ENOSYS`, so
  * SQLite finds no files, sockets or processes.
  */
-export function hostAnswer(answers: HostAnswers, name: string): (...args: never[]) => number {
+export function hostAnswer(answers: ImportTable, name: string): (...args: never[]) => number {
   return answers[name] ?? (() => ENOSYS);
 }
 
@@ -77,7 +77,7 @@ export function hostAnswers(
   host: EngineHost,
   memory: () => WebAssembly.Memory,
   maxPages: number,
-): HostAnswers {
+): ImportTable {
   return {
     emscripten_date_now: () => host.wallMs(),
     emscripten_get_now: () => host.wallMs(),

@@ -6,7 +6,7 @@ import { must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
-import { ACTION, isAsked, refuse, type StatementRights } from './authorizer.ts';
+import { ACTION, mayBeRefused, refuse, type StatementRights } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
@@ -106,7 +106,7 @@ export class LinkedInstance {
       refuse(connection.rights, action, name, other, instance.text(database) ?? '') ??
       refusePrograms(connection.programs, action, name, trigger);
     if (refusal === null) return SQLITE.OK;
-    if (collector?.lenient && !isAsked(action)) {
+    if (collector?.lenient && !mayBeRefused(action)) {
       collector.isCertain = false;
       return SQLITE.OK;
     }

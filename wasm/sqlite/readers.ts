@@ -55,7 +55,7 @@ export class ReaderConnection extends Connection implements Reader {
     return Math.min(this.#heapLimit >>> 0, used + PREPARE_BYTES.hard);
   }
 
-  protected override get mayAsk(): boolean {
+  protected override get allowsReadOnlyPragmas(): boolean {
     return true;
   }
 

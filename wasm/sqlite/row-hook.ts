@@ -48,7 +48,7 @@ export interface RowShape {
 
 export class RowHook {
   /** False for a build of SQLite without the hook. The listener is then never called. */
-  readonly hearsRows: boolean;
+  readonly reportsRows: boolean;
   readonly #writer: WriterConnection;
   readonly #instance: Instance;
   readonly #block: Pointer;
@@ -64,8 +64,8 @@ export class RowHook {
     const { instance, linked, db } = this.#writer;
     this.#instance = instance;
     this.#block = instance.allocate(BLOCK.bytes);
-    this.hearsRows = 'sqlite3_preupdate_hook' in instance.x;
-    if (!this.hearsRows) return;
+    this.reportsRows = 'sqlite3_preupdate_hook' in instance.x;
+    if (!this.reportsRows) return;
     instance.i32[(this.#block + BLOCK.callback) >> 2] = linked.functions.length;
     linked.functions.push((action, table) =>
       listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE),

@@ -66,7 +66,7 @@ function isAs(sql: string, at: number): boolean {
   return sql.slice(at, at + 2).toUpperCase() === 'AS';
 }
 
-/** Parameters with a name in `sql`, up to one more than `most`; texts inside quotes are counted too. */
+/** Counts named parameters, up to one more than `most`. Matches inside quotes count too. */
 export function countNamedParameters(sql: string, most: number): number {
   let found = 0;
   for (const _ of sql.matchAll(/[:@$#][\w$\u0080-\uffff]/g)) if (++found > most) break;

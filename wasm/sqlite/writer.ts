@@ -142,7 +142,7 @@ export class WriterConnection extends Connection implements Writer {
     return this.instance.i32[this.#counters.totalChanges]! >>> 0;
   }
 
-  protected override get hearsTables(): boolean {
+  protected override get collectsTables(): boolean {
     return true;
   }
 
@@ -251,7 +251,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   /** False in a canonical attempt, whose memory use decides the result. */
-  protected override get numbersNames(): boolean {
+  protected override get mayNumberParameters(): boolean {
     return this.#prepareBytes < PREPARE_BYTES.hard;
   }
 
@@ -266,7 +266,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   schemaVersion(): number {
-    return this.ownInteger('PRAGMA schema_version');
+    return this.queryInteger('PRAGMA schema_version');
   }
 
   schemaOrStatisticsChanged(): boolean {

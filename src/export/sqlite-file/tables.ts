@@ -5,6 +5,7 @@
  */
 
 import type { EngineHost, Writer } from '../../../wasm/engine.ts';
+import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
 import { PAGE_SIZE, type Pin } from '../../../wasm/page-store.ts';
 import type { DatabaseExport } from '../../state-machine/export.ts';
 import { assert } from '../../wire/assert.ts';
@@ -58,11 +59,11 @@ export function* fileChunks(
 }
 
 function* skeletonOf(
-  { engine, createStore }: DatabaseExport,
+  { engine }: DatabaseExport,
   objects: readonly SchemaObject[],
   counters: readonly string[],
 ): Generator<Uint8Array, Skeleton> {
-  const store = createStore({ maxBytes: 2 ** 30 });
+  const store = createMemoryPageStore({ maxBytes: 2 ** 30 });
   const writer = engine.openWriter(store, HOST, LIMITS);
   try {
     // A virtual table creates its own shadow tables.

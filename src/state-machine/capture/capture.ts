@@ -90,7 +90,7 @@ export class Capture extends Items {
 
   /** Called after a statement succeeds. `written` lists the tables that it may have written. */
   after(written: readonly string[], hasChanged: boolean): void {
-    if (!this.#hook.hearsRows && this.#isCapturing && hasChanged) {
+    if (!this.#hook.reportsRows && this.#isCapturing && hasChanged) {
       this.#all ??= definitions(this.#hook);
       for (const { name } of this.#all) if (written.includes(name.toLowerCase())) this.reset(name);
     }
@@ -112,12 +112,12 @@ export class Capture extends Items {
   }
 
   /** Records that an import is about to replace a table. */
-  tableGoes(table: string): void {
+  tableReplaced(table: string): void {
     for (const { name } of definitions(this.#hook, named(table))) this.#note(Item.drop, name);
   }
 
   /** Records that an import published a table. Its rows are not captured. */
-  tableCame(table: string): void {
+  tablePublished(table: string): void {
     for (const { name, sql } of definitions(this.#hook, named(table))) {
       this.#note(Item.create, name, sql);
       this.reset(name);

@@ -1,4 +1,4 @@
-/** The apply thread's side of `entry-work.ts`: applies one long entry on a temporary `Database`. */
+/** The apply thread's side of `offload.ts`: applies one long entry on a temporary `Database`. */
 
 import type { Engine } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';

@@ -23,7 +23,7 @@ import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
 import type { Pace, Sliced } from '../pace.ts';
-import { noAnswer, type Pragma, refuseMore } from '../pragmas.ts';
+import { noOpSql, type Pragma, refuseMore } from '../pragmas.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
 import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from '../sql-text.ts';
 import type { Effect } from './effect.ts';
@@ -104,7 +104,7 @@ export class CommandContext {
   /** Whether this is the attempt whose limits decide the result. */
   canonical = false;
   /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
-  hasPassed = false;
+  isRedo = false;
   /** Whether a long entry may move to a thread. */
   mayLeave = false;
   /** Set when a failed command was rolled back to its savepoint. */
@@ -143,7 +143,7 @@ export class CommandContext {
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
     if (counters === null) return this.keys.obey(pragma);
     this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
-    return noAnswer();
+    return noOpSql();
   }
 
   /** Resolves the tables that guards must watch under the current schema. */
@@ -205,7 +205,7 @@ export class CommandContext {
   }
 
   /** Starts a new result with its own size limits, for an operation with these flags. */
-  answerAnew(flags: number): void {
+  startResult(flags: number): void {
     this.#distinct = (flags & FLAG_DISTINCT) !== 0;
     this.#rows = 0;
     this.#bytes = 0;
@@ -373,7 +373,7 @@ export function runBound(
 export function prepareText(context: CommandContext, text: SqlText): Statement {
   const { writer } = context;
   const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
-  if (mayBeLong || text.hasVerticalTab) refuseLong(context, text.sql, 0);
+  if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
   if (context.level > 1) {
     const answer = text.pragma === null ? null : context.obey(text.pragma);
     if (answer !== null) {
@@ -401,7 +401,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
  * the compile limits. If a thread is available, a statement that is slow to compile is interrupted
  * like one that is slow to run.
  */
-export function refuseLong(context: CommandContext, sql: string, from: number): void {
+export function refuseOversized(context: CommandContext, sql: string, from: number): void {
   if (context.level > 1) {
     refuseLongStatement(sql, from, context.settings.sqlBytes);
     refuseVerticalTab(sql, from);

@@ -20,9 +20,9 @@ import type { Maintenance } from '../sql-text.ts';
 import { runBatch } from './batch.ts';
 import { startCalls } from './calls.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './context.ts';
-import { EntryTransaction, type Past } from './entry-transaction.ts';
+import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import type { EntryThread } from './entry-work.ts';
-import { isCrash, isLimit, PartFailed, publicError, TakesLong } from './errors.ts';
+import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
 import { runMigrate } from './migrations.ts';
 import { PartialFailures } from './partial-failure.ts';
 import { slicedSavepoint } from './savepoint.ts';
@@ -100,7 +100,7 @@ export class Database {
   /** Takes effect from the next entry. */
   setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
     // Compiled statements depend on whether the row hook is installed.
-    if (capture !== this.context.capture) this.#transaction.renewBare();
+    if (capture !== this.context.capture) this.#transaction.dropInstance();
     this.context.capture = capture;
     this.context.settings = settings;
     this.context.level = level;
@@ -127,7 +127,7 @@ export class Database {
       if (admission.runs === 0) {
         if (admission.calls > 0) yield* this.#runCommands(admission);
       } else if (context.mayLeave && admission.input.bytes.length >= LONG_ENTRY_BYTES) {
-        throw new TakesLong();
+        throw new OffloadRequired();
       } else {
         const maintenance = this.#loneMaintenance(admission);
         context.alone = maintenance !== null;
@@ -145,7 +145,7 @@ export class Database {
         }
       }
     } catch (error) {
-      if (error instanceof TakesLong) return yield* this.#offload(admission, index);
+      if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
       throw error;
     }
     if (this.#schemaChanged) {
@@ -205,7 +205,7 @@ export class Database {
         transaction.crashed(error);
         yield* transaction.renew();
       } else if (isLimit(error) && !canonical) {
-        if (this.context.mayLeave) throw new TakesLong();
+        if (this.context.mayLeave) throw new OffloadRequired();
         transaction.stats.canonicalRuns++;
         if (this.context.pace.due()) yield;
         yield* transaction.renew();
@@ -222,7 +222,7 @@ export class Database {
           this.#leftTriggerRows(ordinal, failure)
         ) {
           yield* this.#undo(canonical);
-          transaction.leaveOut();
+          transaction.omit();
         } else {
           transaction.keep(ordinal, skip, false);
         }
@@ -286,7 +286,7 @@ export class Database {
     host.entropy.start(ordinal);
     context.skip = skip;
     context.canonical = canonical;
-    context.hasPassed = false;
+    context.isRedo = false;
     writer.beginCommand(this.#budgetOf(ordinal, canonical));
   }
 
@@ -309,11 +309,11 @@ export class Database {
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
-  *#runAgain({ ordinal, skip, ok }: Past): Sliced<void> {
+  *#runAgain({ ordinal, skip, ok }: FinishedCommand): Sliced<void> {
     const context = this.context;
     context.skip = skip;
     context.canonical = true;
-    context.hasPassed = ok;
+    context.isRedo = ok;
     yield* this.#run(ordinal);
   }
 
@@ -420,7 +420,7 @@ export class Database {
   /** Abandons the local attempt and applies the entry in a thread, or locally if no thread can. */
   *#offload(admission: AdmittedEntry, index: number): Sliced<boolean> {
     // The instance's page cache is about to become stale.
-    this.#transaction.renewBare();
+    this.#transaction.dropInstance();
     this.tables.revert();
     const result = yield* this.#thread!.apply(this.store, this.context, admission);
     if (result === null) return yield* this.apply(admission, index, 'local');
@@ -458,7 +458,7 @@ export class Database {
       if (isCrash(error)) {
         // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (this.store.epoch !== this.#epoch) {
-          transaction.renewBare();
+          transaction.dropInstance();
           return true;
         }
         transaction.crashed(error);
@@ -502,7 +502,7 @@ export class Database {
 
   #vacuum(admission: AdmittedEntry): void {
     const { index, mayLeave } = this.context;
-    if (mayLeave && this.store.pageCount > VACUUM_PAGES) throw new TakesLong();
+    if (mayLeave && this.store.pageCount > VACUUM_PAGES) throw new OffloadRequired();
     this.#schemaChanged = true;
     admission.outcomes[0] = vacuum({
       transaction: this.#transaction,
@@ -526,7 +526,7 @@ export class Database {
 
   /** Drops the writer after pages were changed directly in the store. */
   reopen(): void {
-    this.#transaction.renewBare();
+    this.#transaction.dropInstance();
   }
 
   #reloadSchema(): void {
@@ -536,7 +536,7 @@ export class Database {
     } catch (error) {
       if (!isCrash(error)) throw error;
       // The next instance loads the schema when it opens.
-      this.#transaction.renewBare();
+      this.#transaction.dropInstance();
     }
   }
 

@@ -25,7 +25,7 @@ import { CannotApply, isCrash, isLimit } from './errors.ts';
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
 
 /** A command that ran since BEGIN and left the transaction open. A redo repeats it. */
-export interface Past {
+export interface FinishedCommand {
   readonly ordinal: number;
   readonly skip: ReadonlyMap<number, QuorliteError> | null;
   /** A command that succeeded must succeed in every redo. */
@@ -46,8 +46,8 @@ export class EntryTransaction {
   readonly #store: PageStore;
   readonly #context: CommandContext;
   /** Reruns one command and discards its result. Throws the command's SQL errors. */
-  readonly #rerun: (past: Past) => Sliced<void>;
-  #finishedCommands: Past[] = [];
+  readonly #rerun: (past: FinishedCommand) => Sliced<void>;
+  #finishedCommands: FinishedCommand[] = [];
   /**
    * Whether the instance is fresh and has run only this entry's retained commands, in order. Its
    * state is then a function of the log, so an attempt on it is canonical.
@@ -64,7 +64,7 @@ export class EntryTransaction {
     store: PageStore,
     context: CommandContext,
     settings: ClusterSettings,
-    rerun: (past: Past) => Sliced<void>,
+    rerun: (past: FinishedCommand) => Sliced<void>,
   ) {
     this.#engine = engine;
     this.#store = store;
@@ -110,13 +110,13 @@ export class EntryTransaction {
   }
 
   /** Records a finished command that a redo must repeat. */
-  keep(ordinal: number, skip: Past['skip'], ok: boolean): void {
+  keep(ordinal: number, skip: FinishedCommand['skip'], ok: boolean): void {
     this.#finishedCommands.push({ ordinal, skip, ok });
     this.#finished++;
   }
 
   /** Records a finished command that a redo must omit. */
-  leaveOut(): void {
+  omit(): void {
     this.#finished++;
   }
 
@@ -149,7 +149,7 @@ export class EntryTransaction {
   }
 
   /** Drops the instance and its uncommitted pages. The next use opens a fresh one. */
-  renewBare(): void {
+  dropInstance(): void {
     this.#drop();
     this.#store.abort();
   }

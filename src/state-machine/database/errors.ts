@@ -17,8 +17,8 @@ export class CannotApply extends Error {
 }
 
 /** The entry would block the event loop for too long. A thread applies it from the start. */
-export class TakesLong extends Error {
-  override readonly name = 'TakesLong';
+export class OffloadRequired extends Error {
+  override readonly name = 'OffloadRequired';
 }
 
 /**

@@ -13,13 +13,13 @@ import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import {
-  answerAlone,
-  answerTo,
+  emulateLonePragma,
+  emulatePragma,
   isLoosening,
-  noAnswer,
+  lonePragmaError,
+  noOpSql,
   type Pragma,
   pragmaAt,
-  refusedAlone,
   switchOf,
 } from '../pragmas.ts';
 import { tableChangeAt } from '../rebuilds.ts';
@@ -115,21 +115,22 @@ export class ForeignKeys {
    */
   obey(pragma: Pragma): string | null {
     const { settings } = this.#context;
-    if (!this.#shared) return answerAlone(pragma, settings);
+    if (!this.#shared) return emulateLonePragma(pragma, settings);
     const { name } = pragma;
     const on = switchOf(pragma);
     if (name === 'legacy_alter_table') {
       this.#setLegacyAlter(on ?? this.#legacy);
-      return on === null ? `SELECT ${Number(this.#legacy)} AS ${name}` : noAnswer();
+      return on === null ? `SELECT ${Number(this.#legacy)} AS ${name}` : noOpSql();
     }
-    if (name !== 'foreign_keys' && name !== 'defer_foreign_keys') return answerTo(pragma, settings);
+    if (name !== 'foreign_keys' && name !== 'defer_foreign_keys')
+      return emulatePragma(pragma, settings);
     const enforces = name === 'foreign_keys';
     if (on === null)
       return `SELECT ${Number(enforces ? this.#enforced : this.#deferred)} AS ${name}`;
     if (isLoosening(pragma)) this.#unused = pragma;
     if (enforces) this.#enforced = on;
     else this.#defer(on);
-    return noAnswer();
+    return noOpSql();
   }
 
   #setLegacyAlter(on: boolean): void {
@@ -206,7 +207,7 @@ export class ForeignKeys {
   }
 
   #settle(): void {
-    if (this.#unused !== null) throw refusedAlone(this.#unused);
+    if (this.#unused !== null) throw lonePragmaError(this.#unused);
     if (this.#deferred) refuseDanglingKeys(this.#context);
     if (this.mustCheck) this.#check();
   }

@@ -6,7 +6,7 @@ import { atOnce, type Sliced } from '../pace.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement, maintenanceOf } from '../sql-text.ts';
-import { type CommandContext, refuseLong, refuseUnlessAlone } from './context.ts';
+import { type CommandContext, refuseOversized, refuseUnlessAlone } from './context.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
@@ -26,7 +26,7 @@ export function* runScriptStep(
   sql: string,
   from: number,
 ): Sliced<ScriptStep> {
-  refuseLong(context, sql, from);
+  refuseOversized(context, sql, from);
   const maintenance = maintenanceOf(sql, from);
   if (maintenance === null) return yield* step(context, sql, from);
   refuseUnlessAlone(context, maintenance);
@@ -35,7 +35,7 @@ export function* runScriptStep(
 
 function* step(context: CommandContext, sql: string, from: number): Sliced<ScriptStep> {
   if (context.level > 1) {
-    const result = runAnswer(context, sql, from);
+    const result = runEmulated(context, sql, from);
     if (result !== null) return { result, next: endOfStatement(sql, from) };
     context.keys.before(sql, from);
   }
@@ -51,7 +51,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
 }
 
 /** Runs the substitute for an emulated PRAGMA. Returns null for any other statement. */
-function runAnswer(context: CommandContext, sql: string, from: number): StatementResult | null {
+function runEmulated(context: CommandContext, sql: string, from: number): StatementResult | null {
   const pragma = pragmaAt(sql, from);
   const answer = pragma === null ? null : context.obey(pragma);
   if (answer === null) return null;

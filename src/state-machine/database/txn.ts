@@ -102,12 +102,8 @@ function checkGuard(context: CommandContext, { index, tables }: Guard): void {
   }
 }
 
-function refuseChanged(
-  { tables, hasPassed }: CommandContext,
-  table: string,
-  index: LogIndex,
-): void {
-  if (hasPassed) return;
+function refuseChanged({ tables, isRedo }: CommandContext, table: string, index: LogIndex): void {
+  if (isRedo) return;
   const changedAt = tables.changedAt(table);
   if (changedAt <= index) return;
   throw new QuorliteError(

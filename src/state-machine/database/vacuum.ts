@@ -42,13 +42,13 @@ function attempts({ transaction, store, index, attempt }: VacuumJob): CommandOut
     } catch (error) {
       if (isCrash(error)) {
         if (store.epoch === epoch) transaction.crashed(error);
-        transaction.renewBare();
+        transaction.dropInstance();
         // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (store.epoch !== epoch) return done(index);
       } else if (isLimit(error) && !canonical) {
         transaction.stats.canonicalRuns++;
         canonical = true;
-        transaction.renewBare();
+        transaction.dropInstance();
       } else {
         transaction.rollback();
         return { ok: false, index, error: publicError(error) };

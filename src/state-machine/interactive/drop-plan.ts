@@ -2,7 +2,7 @@
  * Decides which DROP TABLE statements of an interactive transaction keep their child rows.
  *
  * Replicas have the whole transcript, so for them these are exactly the drops that a later rename makes part of a rebuild. The
- * leader's view must answer a DROP TABLE before it knows what follows. It keeps the children provisionally, for as long as
+ * leader's view must run a DROP TABLE before it knows what follows. It keeps the children provisionally, for as long as
  * the statements that follow cannot see rows. When a statement overturns a decision, the view runs the transaction again.
  */
 import { ByteReader } from '../../wire/bytes.ts';
@@ -11,13 +11,13 @@ import { beginOfNext, endOfNext } from '../database/next-statement.ts';
 import type { Sliced } from '../pace.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { firstTokens } from '../sql-text.ts';
-import { type Circumstances, FLAG_SCRIPT } from './transcript.ts';
+import { FLAG_SCRIPT, type StatementInputs } from './transcript.ts';
 
 /** Together with a rename, the statements whose results do not depend on child rows. */
 const SEES_NO_ROWS = /^(?:DROP|SAVEPOINT|RELEASE|ROLLBACK)$/;
 
 /** Numbers the statement at offset `from` in the SQL of the step at `position`. */
-export function placeOf(position: number, from: number): number {
+export function statementKey(position: number, from: number): number {
   return position * 2 ** 28 + from;
 }
 
@@ -31,7 +31,7 @@ export class DropPlan {
   /** Adds the next step, encoded in `bytes`. Returns whether it overturns the decision for a DROP TABLE that has run. */
   *add(
     context: CommandContext,
-    { position, flags }: Circumstances,
+    { position, flags }: StatementInputs,
     bytes: Uint8Array,
   ): Sliced<boolean> {
     if (context.level < 3) return false;
@@ -39,11 +39,11 @@ export class DropPlan {
     const affected: number[] = [];
     if (flags & FLAG_SCRIPT) {
       for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
-        this.#addStatement(placeOf(position, from), sql, from, affected);
+        this.#addStatement(statementKey(position, from), sql, from, affected);
         from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
         if (context.pace.due()) yield;
       }
-    } else this.#addStatement(placeOf(position, 0), sql, 0, affected);
+    } else this.#addStatement(statementKey(position, 0), sql, 0, affected);
     return affected.some((place) => this.#used.get(place) === !this.#keeps(place));
   }
 

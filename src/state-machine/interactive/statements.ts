@@ -18,8 +18,8 @@ import { pragmaAt, refuseMore } from '../pragmas.ts';
 import { type TableChange, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement } from '../sql-text.ts';
 import { type Control, controlOf } from './control.ts';
-import { type DropPlan, placeOf } from './drop-plan.ts';
-import { type Answer, type Circumstances, FLAG_SCRIPT } from './transcript.ts';
+import { type DropPlan, statementKey } from './drop-plan.ts';
+import { type Answer, FLAG_SCRIPT, type StatementInputs } from './transcript.ts';
 
 /** Limit on open savepoints. SQLite visits each one for every page that it changes. */
 const SAVEPOINTS_MAX = 10_000;
@@ -52,13 +52,13 @@ export class Statements {
    * Runs the statement at `context.input`. Returns its error if the transaction survives it, and
    * throws it otherwise.
    */
-  *run({ position, flags, wall }: Circumstances): Sliced<Answer> {
+  *run({ position, flags, wall }: StatementInputs): Sliced<Answer> {
     const context = this.#context;
     const { host, input, writer } = context;
     host.wall = wall;
     host.entropy.start(position);
     forgetHistory(writer);
-    context.answerAnew(flags);
+    context.startResult(flags);
     const text = context.texts.read(input);
     if (input.u8() !== 0) throw malformed('statement of a transaction');
     const results: StatementResult[] = [];
@@ -68,7 +68,7 @@ export class Statements {
       else {
         const { at } = input;
         const attempt = (): Sliced<StatementResult> => this.#runOneAt(text, at);
-        results.push(yield* this.#dropParent(placeOf(position, 0), attempt));
+        results.push(yield* this.#dropParent(statementKey(position, 0), attempt));
       }
       return results;
     } catch (error) {
@@ -138,7 +138,7 @@ export class Statements {
       if (control === null) {
         const attempt = (): Sliced<ScriptStep> => this.#runStep(sql, from);
         const { result, next } = yield* this.#dropsParent(tableChangeAt(sql, from))
-          ? this.#dropParent(placeOf(position, from), attempt)
+          ? this.#dropParent(statementKey(position, from), attempt)
           : attempt();
         if (result === null) return;
         results.push(result);

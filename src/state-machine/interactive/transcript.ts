@@ -21,14 +21,14 @@ export const NOTE_BYTES = 17;
 const WORDS_PER_CLOCK_CHECK = 100_000;
 
 /** The inputs of a statement besides its SQL and parameters. */
-export interface Circumstances {
+export interface StatementInputs {
   /** Position in the transaction, which seeds its random numbers. */
   readonly position: number;
   readonly flags: number;
   readonly wall: number;
 }
 
-export interface Recorded extends Circumstances {
+export interface Recorded extends StatementInputs {
   /** SQL and parameters, encoded as in a `txn`. */
   readonly bytes: Uint8Array;
   /** Set when it begins to run. */

@@ -33,7 +33,7 @@ export function storageFailure(error: unknown): QuorliteError | null {
   return cause instanceof QuorliteError ? cause : null;
 }
 
-export function endedTwice(error: unknown): QuorliteError {
+export function crashedTwice(error: unknown): QuorliteError {
   const failure = storageFailure(error);
   if (failure !== null) return failure;
   return new QuorliteError('RESULT_TOO_LARGE', 'this read crashed the SQL engine twice', {

@@ -21,7 +21,7 @@ import { isCrash } from '../database/errors.ts';
 import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 import { columnsOf } from '../database/texts.ts';
-import { answerAlone, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
+import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
@@ -29,7 +29,7 @@ import { selectAllOf } from '../sql-text.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
-import { endedTwice, readError, tooLarge } from './read-errors.ts';
+import { crashedTwice, readError, tooLarge } from './read-errors.ts';
 
 /** Engine time that a read may use before it yields to the event loop. */
 export const READ_SLICE_MS = 20;
@@ -235,7 +235,7 @@ export class Reads {
       return tables;
     } catch (error) {
       if (isCrash(error)) this.pool.crashed();
-      throw isCrash(error) ? endedTwice(error) : readError(error);
+      throw isCrash(error) ? crashedTwice(error) : readError(error);
     }
   }
 
@@ -254,7 +254,7 @@ export class Reads {
     } catch (error) {
       if (!isCrash(error)) throw error;
       this.pool.crashed();
-      throw endedTwice(error);
+      throw crashedTwice(error);
     }
   }
 
@@ -299,7 +299,7 @@ function prepareRead(
   limits: () => EngineLimits,
 ): Statement {
   if (pragma?.name === 'optimize') throw readOnlyError();
-  const answer = pragma === null ? null : answerToRead(pragma, limits);
+  const answer = pragma === null ? null : emulateReadPragma(pragma, limits);
   if (answer !== null) refuseMore(sql);
   const statement = reader.prepare(answer ?? sql);
   if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the SQL contains no statement');
@@ -308,11 +308,11 @@ function prepareRead(
 }
 
 /** `module_list` depends on the connection's history, so only reads may use it. */
-function answerToRead(pragma: Pragma, limits: () => EngineLimits): string | null {
+function emulateReadPragma(pragma: Pragma, limits: () => EngineLimits): string | null {
   const { name, value } = pragma;
   return name === 'module_list' && value === null
     ? 'PRAGMA module_list'
-    : answerAlone(pragma, limits());
+    : emulateLonePragma(pragma, limits());
 }
 
 function readOnlyError(): QuorliteError {

@@ -9,21 +9,21 @@ import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { IdleQueue } from '../idle-queue.ts';
-import type { KeptBytes } from '../kept.ts';
+import type { RetainedResults } from '../kept.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 
 export class Sessions implements StateModule {
   readonly section = 'sessions';
   readonly #map = new VersionedMap<number, Session>();
-  readonly #retained: KeptBytes;
+  readonly #retained: RetainedResults;
   readonly #settings: { readonly current: ClusterSettings };
   readonly #idle = new IdleQueue((id) => this.#map.get(id)?.used ?? -Infinity);
   #generation = 1;
   /** The session of the previous command. A batch often comes from one client. */
   #last: Session | undefined;
 
-  constructor(kept: KeptBytes, settings: { readonly current: ClusterSettings }) {
+  constructor(kept: RetainedResults, settings: { readonly current: ClusterSettings }) {
     this.#retained = kept;
     this.#settings = settings;
   }

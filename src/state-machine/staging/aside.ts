@@ -18,14 +18,14 @@ export type SchemaRow = [
   sql: string | null,
 ];
 
-export function nameAside(prefix: string, name: string): string {
+export function hiddenName(prefix: string, name: string): string {
   return name.startsWith(AUTOINDEX)
     ? AUTOINDEX + prefix + name.slice(AUTOINDEX.length)
     : prefix + name;
 }
 
-export function rowAside(prefix: string, [type, name, table, root, sql]: SchemaRow): SchemaRow {
-  const row: SchemaRow = [type, nameAside(prefix, name), prefix + table, root, null];
+export function hiddenRow(prefix: string, [type, name, table, root, sql]: SchemaRow): SchemaRow {
+  const row: SchemaRow = [type, hiddenName(prefix, name), prefix + table, root, null];
   if (sql === null) return row;
   const tokens = new Tokens(sql);
   const unique = tokens.take('CREATE', 'UNIQUE') ? 'UNIQUE ' : '';
@@ -61,7 +61,7 @@ function takeForeignKey(tokens: Tokens): boolean {
   return true;
 }
 
-/** A cursor over the tokens of a text, in the frozen `APPLY_DIALECT`. */
+/** A cursor over the tokens of SQL, in the frozen `APPLY_DIALECT`. */
 export class Tokens extends AnyTokens {
   constructor(sql: string, from: number = 0) {
     super(sql, from, APPLY_DIALECT);

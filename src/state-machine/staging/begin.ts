@@ -7,16 +7,16 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import { type CommandContext, refuseLong } from '../database/context.ts';
+import { type CommandContext, refuseOversized } from '../database/context.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import type { Sliced } from '../pace.ts';
 import { firstTokens } from '../sql-text.ts';
-import { rowAside, type SchemaRow } from './aside.ts';
+import { hiddenRow, type SchemaRow } from './aside.ts';
 import {
   ADD_TO_SCHEMA,
   createJournal,
   importConflict,
-  leaveIfLarge,
+  offloadIfLarge,
   readJournal,
 } from './journal.ts';
 
@@ -33,7 +33,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
   if (journal?.id === request.id) return;
   if (journal !== null) throw importConflict('another import is under way');
   const live = sql.run<SchemaRow>(`SELECT * FROM ${OBJECTS}`);
-  leaveIfLarge(context, live.length + request.schema.length);
+  offloadIfLarge(context, live.length + request.schema.length);
   sql.editSchema(() => sql.run(`DELETE FROM ${OBJECTS}`));
   yield* createAll(context, request.schema);
   if (request.isTrial) {
@@ -48,7 +48,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
   sql.editSchema(() => {
     sql.run(`DELETE FROM ${OBJECTS}`);
     for (const row of live) sql.run(ADD_TO_SCHEMA, ...row);
-    for (const row of created) if (row[3] > 0) sql.run(ADD_TO_SCHEMA, ...rowAside(STAGED, row));
+    for (const row of created) if (row[3] > 0) sql.run(ADD_TO_SCHEMA, ...hiddenRow(STAGED, row));
   });
   createJournal(sql, request);
   for (const [at, [type, name, table, , text]] of created.entries()) {
@@ -86,7 +86,7 @@ function* createAll(context: CommandContext, schema: readonly StatementStep[]): 
 
 function create(context: CommandContext, text: string): void {
   if (firstTokens(text, 0, 1)[0] !== 'CREATE') throw badRequest('it creates nothing');
-  refuseLong(context, text, 0);
+  refuseOversized(context, text, 0);
   const { statement } = context.writer.prepareNext(text, 0);
   try {
     statement?.step();

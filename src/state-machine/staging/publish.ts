@@ -13,9 +13,9 @@ import {
 } from '../../wire/import-steps.ts';
 import type { CommandContext } from '../database/context.ts';
 import type { Sliced } from '../pace.ts';
-import { nameAside, rowAside, type SchemaRow } from './aside.ts';
+import { hiddenName, hiddenRow, type SchemaRow } from './aside.ts';
 import { runDeferred } from './deferred.ts';
-import { ADD_TO_SCHEMA, importConflict, journalOf, leaveIfLarge, REPLACED } from './journal.ts';
+import { ADD_TO_SCHEMA, importConflict, journalOf, offloadIfLarge, REPLACED } from './journal.ts';
 import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
 
 /** Returns the counts of deferred rows by table. A repeated request returns the same counts. */
@@ -34,16 +34,16 @@ export function* publish(
   const isWithheld = isAmong(request.withheld);
   const outgoing = live.filter((row) => isReplaced(row) && !/^(sqlite|quorlite)_/i.test(row[2]));
   const incoming = stagedRows(sql, live).filter((row) => !isWithheld(row));
-  leaveIfLarge(context, live.length + incoming.length);
+  offloadIfLarge(context, live.length + incoming.length);
 
   for (const table of tablesIn(outgoing)) {
-    context.capture?.tableGoes(table);
+    context.capture?.tableReplaced(table);
     forgetTable(sql, table);
   }
   exchange(sql, live, outgoing, incoming);
   context.schema++;
   context.tables.schemaChanged(context.index);
-  for (const table of tablesIn(incoming)) context.capture?.tableCame(table);
+  for (const table of tablesIn(incoming)) context.capture?.tablePublished(table);
   takeSystemRows(sql, incoming, request);
   if (context.pace.due()) yield;
 
@@ -69,7 +69,7 @@ function stagedRows(sql: Trusted, live: readonly SchemaRow[]): SchemaRow[] {
   const roots = new Map(live.map(([, name, , root]) => [name, root]));
   const rows = sql.run<SchemaRow>(`SELECT type, name, tbl_name, 0, sql FROM ${STAGED_SCHEMA}`);
   for (const row of rows)
-    if (row[0] !== 'trigger') row[3] = roots.get(nameAside(STAGED, row[1])) ?? 0;
+    if (row[0] !== 'trigger') row[3] = roots.get(hiddenName(STAGED, row[1])) ?? 0;
   return rows;
 }
 
@@ -86,7 +86,7 @@ function exchange(
   const taken = new Set(staying.map(([type, name]) => objectKey(type, name)));
   const twice = incoming.find(([type, name]) => taken.has(objectKey(type, name)));
   if (twice) throw importConflict(`the name of ${twice[0]} ${twice[1]} was taken meanwhile`);
-  const aside = outgoing.filter(([, , , root]) => root > 0).map((row) => rowAside(REPLACED, row));
+  const aside = outgoing.filter(([, , , root]) => root > 0).map((row) => hiddenRow(REPLACED, row));
   sql.editSchema(() => {
     sql.run('DELETE FROM sqlite_schema');
     for (const row of [...staying, ...incoming, ...aside]) sql.run(ADD_TO_SCHEMA, ...row);

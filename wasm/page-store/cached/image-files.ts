@@ -24,7 +24,7 @@ export class ImageFiles {
     this.#first = first;
   }
 
-  /** Opens a file and holds a reference until `letGo`. */
+  /** Opens a file and holds a reference until `release`. */
   hold(file: PageImages): { number: number; images: OpenPageImages } {
     const images = file.open();
     let at = this.#files.indexOf(undefined);
@@ -36,7 +36,7 @@ export class ImageFiles {
     return { number, images };
   }
 
-  letGo(number: number): void {
+  release(number: number): void {
     this.remove(number);
   }
 

@@ -118,14 +118,14 @@ export class CachedSlots extends SlotTable {
   }
 
   /**
-   * Opens a file of images for `place`. It stays open until `letGo`, and while slots point into it.
+   * Opens a file of images for `place`. It stays open until `release`, and while slots point into it.
    */
   hold(file: PageImages): { number: number; images: OpenPageImages } {
     return this.#files.hold(file);
   }
 
-  letGo(number: number): void {
-    this.#files.letGo(number);
+  release(number: number): void {
+    this.#files.release(number);
   }
 
   /** Number of the open file with this name, -1 when there is none. */

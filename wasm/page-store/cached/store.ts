@@ -99,7 +99,7 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
         const slot = this.placed(page, index[at + 2]!, index[at + 3]!);
         this.slots.place(slot, number, index[at + 1]! - 1);
       }
-      this.slots.letGo(number);
+      this.slots.release(number);
     }
     this.filled(pageCount, hash);
     this.#known = new Set(files.map(({ name }) => name));
@@ -121,7 +121,7 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
         newer.add(number);
         fresh.push(number);
       }
-      for (const number of fresh) slots.letGo(number);
+      for (const number of fresh) slots.release(number);
       this.#known = new Set(files.map(({ name }) => name));
       slots.trim();
     } catch (error) {
