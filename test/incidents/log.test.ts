@@ -325,7 +325,7 @@ test('12 the second of two appends completes first → neither counts before bot
 
 test('13 an entry is replaced and comes back while its first write is under way → only the last write vouches for it (etcd, async_storage_writes_append_aba_race)', () => {
   const run = played(
-    'd11-the-aba-of-overlapping-writes',
+    'd11-aba-race-of-overlapping-writes',
     [
       '> deliver 4>2 append',
       '3/2 "a"\n> disk 2\nterm=2 vote=1 commit=1 last=2 checkpoint=0 unsynced=4',

@@ -37,7 +37,7 @@ test.each(['leader', 'follower'])(
 );
 
 test('49 a snapshot replaces a log whose last change of members was never committed → the change is gone with it (openraft #1808)', () => {
-  const run = played('s03-a-stale-tail-goes-with-the-snapshot', [
+  const run = played('s03-a-snapshot-discards-a-stale-tail', [
     '3/2 change learner:4',
     '1 follower t3 leader=2 last=8/3 first=9 commit=8 applied=8 voters 1 2 3\n',
   ]);
@@ -98,7 +98,7 @@ test('53 a voter comes back under its number with an empty disk → it is a new 
 });
 
 test('54 a learner is added while it cannot be reached, and the leader forgets all its log → it gets a snapshot when it answers (openraft #1828)', () => {
-  played('r14-the-log-is-gone', [
+  played('r14-the-log-is-compacted', [
     '4 probe match=0 next=9 inactive learner',
     '4 installs checkpoint 8',
     '4 replicate match=8 next=9 learner',

@@ -44,7 +44,7 @@ test('34 a leader is cut off, and another one has written while it still believe
 });
 
 test('35 reads come while leadership is handed over → they are refused at once', () => {
-  played('l05-no-reads-while-leadership-moves', [
+  played('l05-no-reads-during-a-transfer', [
     '> transfer 1 3\n> read 1 1\n1 drops read 1',
     '2 drops read 2',
     '3 is leader t3',

@@ -15,7 +15,7 @@ test('38 an old, short append comes after a longer one → nothing is deleted', 
 });
 
 test('39 a new leader’s heartbeat comes before the append that replaces a stale tail → nothing of that tail is committed (openraft)', () => {
-  played('r02-a-commit-index-vouches-for-nothing-unseen', [
+  played('r02-a-stale-tail-is-not-committed', [
     '4/2 "stale"',
     '2>3 heartbeat t3 commit=4',
     '1 follower t3 leader=2 last=5/2 commit=2 applied=2',
@@ -43,7 +43,7 @@ test('40 two logs diverge over 100,000 entries → at most one probe for each te
 });
 
 test('41 a refusal comes after the follower has caught up → nothing moves back', () => {
-  played('r06-stale-answers', [
+  played('r06-stale-responses', [
     '2>1 appendReply t2 no=3',
     '2 replicate match=4 next=5',
     '> release\n> deliver 2>1 appendReply\n> progress 1',
@@ -52,7 +52,7 @@ test('41 a refusal comes after the follower has caught up → nothing moves back
 });
 
 test('41 acknowledgements come after a snapshot has replaced the log → no second snapshot is sent', () => {
-  const run = played('s07-a-late-answer-costs-no-second-snapshot', [
+  const run = played('s07-a-delayed-response-causes-no-second-snapshot', [
     '3 installs checkpoint 6',
     '> release\n> deliver 3>1 must nothing',
   ]);
@@ -136,14 +136,14 @@ test('45 one entry is larger than every limit, and one has no bytes → both are
 });
 
 test('46 a follower hears of a commit before its own sync, and then of nothing → it applies after the sync (Redpanda #31642)', () => {
-  played('r13-a-flush-behind-the-commit', [
+  played('r13-commit-index-before-the-sync', [
     'commit=3 applied=2 voters 1 2 3\n> apply 2\n> drop\n> sync 2 1',
     '2 applies 3/2 "a"',
   ]);
 });
 
 test('47 a majority holds an entry of an earlier term → it commits only with one of the leader’s own (the Raft paper, figure 8)', () => {
-  played('e09-only-entries-of-the-own-term-commit', [
+  played('e09-only-entries-of-the-current-term-commit', [
     '3 replicate match=3 next=5\n4 replicate match=3 next=5',
     '1 leader t4 leader=1 last=4/4 commit=2 ',
     '3/2 "old"',

@@ -6,6 +6,7 @@ import { moduleOperation } from '../../modules/operations.ts';
 import type { Metric, QueryRequest, WriteRequest } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../../wire/operation.ts';
+import { type CommandOutcome, failureOf } from '../../wire/result.ts';
 import { Histogram } from './histogram.ts';
 
 /** The operation name of a request that was rejected before it was parsed. */
@@ -31,6 +32,17 @@ export class RequestMeter {
     else series.failed.set(error.code, (series.failed.get(error.code) ?? 0) + 1);
     series.durations?.observe(ms);
   }
+
+  // Bound, so that they can be passed as statement hooks.
+  readonly countWrite = (request: WriteRequest, ms: number, outcome: CommandOutcome): void =>
+    this.count(writeName(request), ms, failureOf(outcome));
+
+  /** `request` is null for a row stream. */
+  readonly countRead = (
+    request: QueryRequest | null,
+    ms: number,
+    error: QuorliteError | null,
+  ): void => this.count(request ? readName(request) : 'stream', ms, error);
 
   /**
    * Counts an early rejection, such as a wrong token, a malformed body or an overloaded connection.
