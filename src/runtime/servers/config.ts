@@ -113,7 +113,7 @@ function findDataFolder(dataDir: string, origins: Origins | undefined): string {
 
 function damageOf(name: string): { readonly problem: string; readonly hint: string } | null {
   const shown = JSON.stringify(name);
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what nobody means
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the check is for control characters
   if (/[\u0000-\u001f\u007f]/.test(name)) {
     return {
       problem: `contains a line break or another control character: ${shown}`,

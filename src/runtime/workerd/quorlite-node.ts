@@ -187,9 +187,10 @@ export class QuorliteNode {
    * Sets an alarm for the next backup if the database hibernates with writes that are not backed
    * up.
    */
-  async #wakeForBackup({ service, naps }: ObjectNode): Promise<void> {
+  async #wakeForBackup(node: ObjectNode): Promise<void> {
+    const { service } = node;
     const backup = service.backups?.status();
-    if (backup === undefined || naps || backup.index >= service.status().index) return;
+    if (backup === undefined || node.naps || backup.index >= service.status().index) return;
     const dueAt = backup.continuous || backup.problem ? 0 : Date.parse(backup.nextCopyAt ?? '');
     if (dueAt >= 0) await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
   }

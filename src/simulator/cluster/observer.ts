@@ -112,9 +112,9 @@ export class ObserverMachine {
   }
 
   #open(runtime: VirtualRuntime, engine: Engine): void {
-    const { run, swarm, founders, secret } = this.#cluster;
+    const { run, swarm, secret } = this.#cluster;
     const service = openVirtualObserver(runtime, {
-      urls: founders.map(({ id }) => urlOf(id)),
+      urls: this.#cluster.founders.map(({ id }) => urlOf(id)),
       engine,
       token: secret ?? null,
       limits: { ...DEFAULT_LIMITS, ...swarm.limits },

@@ -59,8 +59,10 @@ function rejoin(machine: Machine, role: 'voter' | 'learner'): void {
 }
 
 /** Re-adds the initial machines that churn removed, because clients know no others. */
-export function recallFounders({ founders }: Cluster): void {
-  for (const founder of founders) if (founder.wanted === 'out') rejoin(founder, 'learner');
+export function recallFounders(cluster: Cluster): void {
+  for (const machine of cluster.founders) {
+    if (machine.wanted === 'out') rejoin(machine, 'learner');
+  }
 }
 
 const transfer: Fault = {
