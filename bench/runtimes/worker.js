@@ -1,5 +1,6 @@
 /**
- * The Worker for `durable-objects.mjs`: one node per Durable Object, driven by node 1's embedded client.
+ * The Worker for `durable-objects.mjs`: one node per Durable Object, driven by node 1's
+ * embedded client.
  */
 import { durableObject, startNode } from '../../dist/src/exports/worker.js';
 import { loadModuleEngine } from '../../dist/wasm/load/worker.js';

@@ -1,4 +1,5 @@
-//! One hiqlite node of three on loopback. Node 1 measures closed loops through its embedded client, as `../client-protocol.mjs` describes.
+//! One hiqlite node of three on loopback. Node 1 measures closed loops through its embedded client, as
+//! `../client-protocol.mjs` describes.
 //!
 //!     hiqlite-node ID FOLDER synced|unsynced RAFT_PORT API_PORT RAFT_PORT API_PORT RAFT_PORT API_PORT
 
