@@ -35,7 +35,7 @@ function codesOfInserts(): unknown[] {
   return lines.filter(({ sql }) => String(sql).includes('INSERT')).map(({ code }) => code);
 }
 
-test('a statement of an interactive transaction', async () => {
+test('logs a failed statement of an interactive transaction', async () => {
   const transaction = await db.begin();
   await codeOf(transaction.execute(DUPLICATE));
   await transaction.execute(VALID);
@@ -44,7 +44,7 @@ test('a statement of an interactive transaction', async () => {
   expect(lines.at(-1)).toMatchObject({ op: 'transaction.commit', code: 'OK' });
 });
 
-test('a statement of a transaction over the libSQL protocol', async () => {
+test('logs a failed statement of a transaction over the libSQL protocol', async () => {
   const requests = ['BEGIN', DUPLICATE, VALID, 'COMMIT'].map((sql) => ({
     type: 'execute',
     stmt: { sql },
@@ -53,7 +53,7 @@ test('a statement of a transaction over the libSQL protocol', async () => {
   expect(codesOfInserts()).toEqual(['SQL_CONSTRAINT', 'OK']);
 });
 
-test('a statement of an rqlite request', async () => {
+test('logs a failed statement of an rqlite request', async () => {
   await (await ask(node.url, SECRET, '/db/execute', [VALID, DUPLICATE])).text();
   expect(codesOfInserts()).toContain('SQL_CONSTRAINT');
 });
@@ -61,7 +61,7 @@ test('a statement of an rqlite request', async () => {
 test.each([
   ['the client', (sql: string) => db.batch(sql, { atomic: false })],
   ['HTTP', (sql: string) => ask(node.url, SECRET, '/v1/batch', { sql, atomic: false })],
-])('the statements of a non-atomic batch, from %s', async (_, batch) => {
+])('logs the failed statements of a non-atomic batch sent through %s', async (_, batch) => {
   await batch(`${VALID}; ${DUPLICATE}; INSERT INTO missing VALUES (1)`);
   await batch(DUPLICATE);
   expect(lines.filter(({ op }) => op === 'batch')).toMatchObject([
@@ -79,7 +79,7 @@ test('the rate limit for rejected requests drops no batch that was partly applie
   expect(codesOfInserts()).toEqual(Array(300).fill('FORBIDDEN'));
 }, 60_000);
 
-test('a stream that fails after it was opened', async () => {
+test('logs a stream that fails after it was opened', async () => {
   expect(await codeOf(all(db.stream("SELECT json('{' || id) FROM t")))).toBe('SQL_ERROR');
   expect(lines.at(-1)).toMatchObject({ op: 'query', code: 'SQL_ERROR' });
 });

@@ -1,4 +1,4 @@
-/** JWTs of an identity provider. */
+/** Authentication with JWTs from an identity provider. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { jwksVerifier } from '../../src/api/access/credentials/jwks.ts';
 import type { NodeConfig } from '../../src/config/node-config.ts';
@@ -27,7 +27,7 @@ async function start(more: NodeConfig = {}) {
   return { provider, url: node.url, status };
 }
 
-test('only what the provider has signed for this node, and no more than the node allows', async () => {
+test('a JWT must be signed by the provider for this node, and stay within the rights that the node allows', async () => {
   const { provider, status } = await start();
   const right = provider.issue();
   expect(await status(right)).toBe(200);
@@ -52,7 +52,7 @@ test('only what the provider has signed for this node, and no more than the node
   expect(await Promise.all(wrong.map(status))).toEqual(wrong.map(() => 401));
 });
 
-test('a provider that is away is spared, and a new key is fetched', async () => {
+test('key fetches from an unavailable provider are throttled, and a new key is fetched', async () => {
   const { provider, status } = await start();
   provider.isAway = true;
   for (let n = 0; n < 30; n++) expect(await status(provider.issue())).toBe(503);
@@ -63,7 +63,7 @@ test('a provider that is away is spared, and a new key is fetched', async () => 
   await eventually(async () => (await status(provider.issue())) === 200);
 });
 
-test('forged ones keep no valid one out, and a connection has one place in the line', async () => {
+test('forged JWTs do not block valid ones, and a connection has one slot in the verification queue', async () => {
   const provider = new Provider();
   onTestFinished(() => provider.close());
   const config = await provider.listen();
@@ -81,7 +81,7 @@ test('forged ones keep no valid one out, and a connection has one place in the l
   expect(await codeOf(admit(provider.issue(), connection))).toBe('OK');
 });
 
-test('its connection ends when it expires', async () => {
+test('a connection closes when its JWT expires', async () => {
   const { provider, url } = await start();
   const db = connect(url, { token: provider.issue() });
   onTestFinished(() => db.close());
@@ -92,7 +92,7 @@ test('its connection ends when it expires', async () => {
   expect(await ended).toBe('UNAUTHENTICATED');
 });
 
-test('at feature level 1 no scope goes into the log', async () => {
+test('at feature level 1 no scope is written to the log', async () => {
   const { provider, url } = await start({ featureLevel: 1 });
   const jwt = provider.issue({ quorlite: { rights: ['write'], tables: ['t'] } });
   expect((await ask(url, jwt, '/v1/query', { sql: 'SELECT * FROM t' })).status).toBe(200);
@@ -100,7 +100,7 @@ test('at feature level 1 no scope goes into the log', async () => {
   expect((await ask(url, SECRET, '/v1/tokens', { name: 'a', rights: ['read'] })).status).toBe(501);
 });
 
-test('a client does not send one unencrypted', async () => {
+test('a client does not send a JWT unencrypted', async () => {
   const { cluster } = await secured('plain');
   await expect(
     cluster.connect([1], { token: new Provider().issue() }).query('SELECT 1'),
@@ -112,12 +112,12 @@ test.each([
   [{ jwksUrl: 'ftp://127.0.0.1/' }, 'https'],
   [{ isuer: 'x' }, 'issuer'],
   [{ rights: ['root'] }, 'rights'],
-])('the option refuses %j', async (more: object, reason) => {
+])('the jwt option rejects %j', async (more: object, reason) => {
   const jwt = { jwksUrl: 'http://127.0.0.1:1/', issuer: 'a', audience: 'b', ...more };
   await expect(startNode({ ...NODE, jwt })).rejects.toThrow(reason);
 });
 
-test('an API secret that looks like one still works unencrypted', async () => {
+test('an API secret that looks like a JWT still works unencrypted', async () => {
   const token = new Provider().issue();
   const { cluster } = runningCluster('lookalike', { token });
   expect(await cluster.connect([1], { token }).queryValue('SELECT 1')).toBe(1);

@@ -1,4 +1,4 @@
-/** What the tests of tokens share. */
+/** Shared helpers for the access control tests. */
 import { NodeGate } from '../../src/api/access/gate.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
@@ -6,7 +6,7 @@ import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
 import type { VirtualMember } from '../kit/virtual-cluster.ts';
 
-/** The API secret of every cluster here. */
+/** The API secret of every cluster in these tests. */
 export const SECRET = 'the-secret-of-these-tests';
 
 /** `OK`, or the code of the error. */
@@ -17,27 +17,26 @@ export function codeOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-/** All that comes. */
 export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = [];
   for await (const item of items) found.push(item);
   return found;
 }
 
-/** The first that comes. */
 export async function first<T>(items: AsyncIterable<T>): Promise<T> {
   for await (const item of items) return item;
   throw new Error('nothing came');
 }
 
-/** A virtual cluster that asks for tokens. */
+/** A virtual cluster that requires tokens. */
 export interface Secured extends RunningCluster {
   readonly admin: Client;
-  /** A client with a new token; with `node`, of that node alone. */
+  /**
+   * Creates a token and a client that uses it. With `node`, the client connects only to that node.
+   */
   holder(name: string, what: TokenOptions, node?: number): Promise<Client>;
 }
 
-/** Starts one, with a schema. */
 export async function secured(seed: string, schema = 'CREATE TABLE t (a)'): Promise<Secured> {
   const running = runningCluster(seed, { token: SECRET });
   const admin = running.cluster.connect([1, 2, 3], { token: SECRET });
@@ -52,12 +51,12 @@ export async function secured(seed: string, schema = 'CREATE TABLE t (a)'): Prom
   };
 }
 
-/** A gate of its own before a member. */
+/** Creates a separate gate for a member. */
 export function gateAt({ service, process: { platform } }: VirtualMember): NodeGate {
   return new NodeGate({ service, platform, limits: DEFAULT_LIMITS, secret: SECRET });
 }
 
-/** A request with a token; with a body it is a POST unless `route` begins with a method. */
+/** Sends a request with a token. With a body it is a POST, unless `route` begins with a method. */
 export function ask(
   url: string,
   token: string | null,
@@ -74,7 +73,7 @@ export function ask(
   return fetch(url + path, { method, headers, body: JSON.stringify(body) });
 }
 
-/** A query whose rows never end. */
+/** A query that returns rows forever. */
 export const ENDLESS =
   'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, zeroblob(9000) FROM n';
 

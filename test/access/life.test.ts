@@ -1,4 +1,4 @@
-/** When tokens begin and end, with bad luck, in virtual time. */
+/** Token creation, revocation and expiry under faults, in virtual time. */
 
 import { expect, test } from 'vitest';
 import { TRUST_MS } from '../../src/api/access/credentials/token-table.ts';
@@ -25,7 +25,7 @@ function write(
   );
 }
 
-test('a node that lags takes a new token, and lets nothing through with a revoked one', async () => {
+test('a lagging node accepts a new token, and rejects all requests with a revoked one', async () => {
   const { cluster } = await secured('lag');
   const leader = cluster.leader()!;
   const late = cluster.alive.find((one) => one !== leader)!;
@@ -55,7 +55,7 @@ test('a node that lags takes a new token, and lets nothing through with a revoke
   expect(await admin.query('SELECT * FROM t')).toEqual([]);
 });
 
-test('a revocation ends rows, listeners, live queries and observers', async () => {
+test('revoking a token closes its row streams, listeners, live queries and observers', async () => {
   const { cluster, admin, pass } = await secured('streams');
   const { token } = await admin.tokens.create('app', { rights: ['observe'] });
   const observer = new VirtualObserver(cluster, { token });
@@ -72,7 +72,7 @@ test('a revocation ends rows, listeners, live queries and observers', async () =
   expect(observer.rows('SELECT * FROM t')).toEqual([]);
 });
 
-test('a node that is cut off stops trusting tokens, and goes on afterwards', async () => {
+test('a partitioned node stops trusting tokens until it reconnects', async () => {
   const { cluster, admin, pass } = await secured('cut');
   const { token } = await admin.tokens.create('app', WRITER);
   const gate = gateAt(cluster.member(1));
@@ -90,7 +90,7 @@ test('a node that is cut off stops trusting tokens, and goes on afterwards', asy
   expect(await read()).toBeNull();
 });
 
-test('a token expires on time at a node whose clock is a year behind; one a year ahead says its time', async () => {
+test('a token expires on time on a node whose clock is a year behind; a node a year ahead reports its time', async () => {
   const { cluster, admin, pass } = await secured('clock');
   const [behind, ahead] = cluster.alive.filter((one) => one !== cluster.leader());
   behind!.process.clock.jumpWall(-YEAR_MS);
@@ -103,7 +103,7 @@ test('a token expires on time at a node whose clock is a year behind; one a year
   expect(await admin.tokens.list()).toEqual([]);
 });
 
-test('a ticket holds at every node, for a minute, unchanged, and not beyond its token', async () => {
+test('a ticket is valid on every node for a minute, unless it is altered or its token is revoked', async () => {
   const { cluster, admin } = await secured('ticket');
   const [here, there] = cluster.alive.map(gateAt);
   const caller = await here!.admit((await admin.tokens.create('app', WRITER)).token);
@@ -119,7 +119,7 @@ test('a ticket holds at every node, for a minute, unchanged, and not beyond its 
   expect(await codeOf(here!.redeem(token))).toBe('UNAUTHENTICATED');
 });
 
-test('the sessions and keys of a token give nothing to another, also of the same name', async () => {
+test('sessions and idempotency keys are not shared between tokens, even of the same name', async () => {
   const { cluster, admin } = await secured('replay');
   const gate = gateAt(cluster.leader()!);
   const read = { op: 'execute', sql: 'SELECT * FROM t' } as const;
@@ -141,7 +141,7 @@ test('the sessions and keys of a token give nothing to another, also of the same
   }
 });
 
-test('what is no token is refused with a reason', async () => {
+test('invalid token definitions are rejected with a reason', async () => {
   const { admin } = await secured('bad');
   await admin.tokens.create('taken', WRITER);
   const cases: [string, object, string][] = [

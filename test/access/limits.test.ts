@@ -1,4 +1,4 @@
-/** Limits of tokens, and their turns, in virtual time. */
+/** Token limits and fair scheduling between tokens, in virtual time. */
 import { expect, test } from 'vitest';
 import { operationBytes } from '../kit/entries.ts';
 import { all, codeOf, ENDLESS, first, gateAt, secured } from './kit.ts';
@@ -10,7 +10,7 @@ function times(count: number, work: () => Promise<unknown>): Promise<string[]> {
   return Promise.all(Array.from({ length: count }, () => codeOf(work())));
 }
 
-test('each kind of work has its rate, which comes back', async () => {
+test('writes, reads and calls have separate rate limits, which refill', async () => {
   const { admin, holder, pass } = await secured('rates');
   const limits = { writesPerSecond: 1, readsPerSecond: 2, callsPerSecond: 3 };
   const db = await holder('app', { rights: ['write'], limits }, 1);
@@ -28,7 +28,7 @@ test('each kind of work has its rate, which comes back', async () => {
   expect(await admin.query('SELECT * FROM t')).toHaveLength(2);
 });
 
-test('rows and bytes hold by every way to read', async () => {
+test('row and byte limits apply to every kind of read', async () => {
   const { holder } = await secured('rows');
   const db = await holder('app', {
     rights: ['write'],
@@ -53,7 +53,7 @@ test('rows and bytes hold by every way to read', async () => {
   expect(await codeOf(all(db.export()))).toBe('FORBIDDEN');
 });
 
-test('a flood keeps its order, and waits behind itself only', async () => {
+test('a flood of writes stays in order and does not delay other tokens', async () => {
   const { admin, holder } = await secured('flood');
   const greedy = await holder('greedy', { rights: ['write'] });
   const modest = await holder('modest', { rights: ['write'] });
@@ -67,7 +67,7 @@ test('a flood keeps its order, and waits behind itself only', async () => {
   );
 });
 
-test('a flood is paced while another token uses the node, and only then', async () => {
+test('a flood is throttled only while another token uses the node', async () => {
   const { cluster, admin, pass } = await secured('paced');
   const leader = cluster.leader()!;
   const gate = gateAt(leader);
@@ -81,7 +81,7 @@ test('a flood is paced while another token uses the node, and only then', async 
   const request = { sql: 'SELECT 1', consistency: 'stale', timeoutMs: 5000 } as const;
   const read = (service = greedy!): Promise<unknown> =>
     new Promise((done) => service.query(request, done));
-  /** Virtual milliseconds. */
+  /** Returns the duration in virtual milliseconds. */
   async function flood(count: number): Promise<number> {
     const from = clock.monotonicMs();
     const errors = await Promise.all(Array.from({ length: count }, () => read()));
@@ -96,7 +96,7 @@ test('a flood is paced while another token uses the node, and only then', async 
   expect(await flood(2000)).toBeLessThan(alone + 10);
 });
 
-test('a flood of refusals is answered late, at a pace, and holds half of the connections at most', async () => {
+test('a flood of rejections is delayed and paced, and holds at most half of the connections', async () => {
   const { cluster, pass } = await secured('holdback');
   const member = cluster.leader()!;
   const gate = gateAt(member);
@@ -115,7 +115,7 @@ test('a flood of refusals is answered late, at a pace, and holds half of the con
   expect(gate.refusalTurn()).toBeUndefined();
 });
 
-test('requests that are given up leave their places', async () => {
+test('abandoned requests release their concurrency slots', async () => {
   const { holder, pass } = await secured('places');
   const db = await holder('app', { rights: ['write'], limits: { concurrency: 1 } });
   await db.execute(INSERT, [1]);
@@ -127,7 +127,7 @@ test('requests that are given up leave their places', async () => {
   expect(await db.query('SELECT 1')).toHaveLength(1);
 });
 
-test('giving up a write that is on its way makes no room for the next one', async () => {
+test('abandoning an in-flight write does not release its concurrency slot', async () => {
   const { cluster, admin, pass } = await secured('impatient');
   const { token } = await admin.tokens.create('app', {
     rights: ['write'],
@@ -152,7 +152,7 @@ test('giving up a write that is on its way makes no room for the next one', asyn
 });
 
 test.each([[[MIB]], [{ a: MIB }]])(
-  'parameters count towards the bytes of reads that wait (%#)',
+  'parameters count towards the bytes of queued reads (%#)',
   async (params) => {
     const { cluster, admin } = await secured('bytes');
     const { token } = await admin.tokens.create('app', {

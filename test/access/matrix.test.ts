@@ -1,4 +1,7 @@
-/** Every route, frame and protocol against every kind of token, at a real process. A new route fails here until it has a row. */
+/**
+ * Checks every route, frame and protocol against every kind of token, on a real process. A new
+ * route fails this test until it has a row.
+ */
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import WebSocket from 'ws';
@@ -16,12 +19,17 @@ import { startProxy } from '../proxy/kit.ts';
 import { all, ask, first, inTransaction, SECRET } from './kit.ts';
 import { Provider } from './provider.ts';
 
-/** What a row needs. `+` is beyond what is narrowed. A row with `NAME` runs for `mine`, and with `+` for `other`. */
+/**
+ * The right that a row requires. `+` means access outside a restricted token's scope. A row with
+ * `NAME` runs for `mine`, and with `+` for `other`.
+ */
 type Need = 'nothing' | 'read' | 'read+' | 'write' | 'write+' | 'observe' | 'admin';
 
 const READER = ['read', 'read+'] as const;
 const WRITER = [...READER, 'write', 'write+'] as const;
-/** What each kind of token passes; those with nothing are not let in. */
+/**
+ * The requirements that each kind of token meets. An empty list means that authentication fails.
+ */
 const KINDS = {
   none: [],
   wrong: [],
@@ -61,7 +69,10 @@ function hranaRows(need: Need, sql: string): Row[] {
   ];
 }
 
-/** `TX` is a new transaction of the caller. Rows for admins name what is not there, or lack their bodies. */
+/**
+ * `TX` is a new transaction of the caller. Admin rows name resources that do not exist, or omit
+ * their bodies.
+ */
 const HTTP: readonly Row[] = [
   ...rows(
     'nothing',
@@ -124,7 +135,7 @@ const HTTP: readonly Row[] = [
   ...hranaRows('write', DELETE),
 ];
 
-/** Frames `query`, `write` and `call`. A function that takes a name runs for both. */
+/** The frames `query`, `write` and `call`. A function that takes a name runs for both names. */
 const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<unknown>])[] = [
   ['read', (db, name) => db.query(named(SELECT, name))],
   ['read', (db, name) => db.query(named(SELECT, name), [], { consistency: 'stale' })],
@@ -200,7 +211,10 @@ function named<T>(value: T, name: string): T {
   return value && JSON.parse(JSON.stringify(value).replaceAll('NAME', name));
 }
 
-/** Protocols differ in where an error stands, not in its words; rqlite's says 401 for a lack of rights, too. */
+/**
+ * Protocols put an error in different places, but use the same message. The rqlite protocol also
+ * returns 401 for missing rights.
+ */
 function verdictOf(answer: string): string {
   const lacksRight =
     /this token may not|requires the \w+ right|not available to a restricted token|limit cannot|a read-only transaction/;
@@ -208,7 +222,7 @@ function verdictOf(answer: string): string {
   return /^(401|429|"UNAUTHENTICATED) |hello_error/.test(answer) ? 'not let in' : 'passes';
 }
 
-/** Holds one way to ask against what a kind of token should get. */
+/** Checks one request against the expected verdict for a kind of token. */
 async function hold(
   kind: string,
   need: Need,
@@ -236,7 +250,8 @@ async function overHttp(
   const begun =
     route.includes('TX') && (await (await ask(at, token, 'POST /v1/transactions')).json());
   const response = await ask(at, token, route.replace('TX', begun.id), body);
-  // Streams have no end, and documents have all words.
+  // Skip the body: event streams never finish, and the OpenAPI document contains every error
+  // message.
   const isPassed =
     /event-stream/.test(response.headers.get('content-type') ?? '') || route.includes('openapi');
   const text = isPassed ? await response.body?.cancel() : await response.text();
@@ -252,7 +267,7 @@ async function holdFrames(
 ): Promise<void> {
   const db = patientClient(at, { token: token ?? undefined, ...more });
   const isLetIn = KINDS[kind as keyof typeof KINDS].length > 0;
-  // Who fails the handshake gets to send no frame.
+  // A client that fails the handshake cannot send any frame.
   for (const [need, run] of isLetIn ? FRAMES : FRAMES.slice(0, 1)) {
     await hold(kind, need, String(run), run.length > 1, (name) =>
       run(db, name).then(
@@ -333,7 +348,7 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])('%s', async (kind) => {
   await hold(kind, 'write', 'Hrana', true, (name) => overHranaSocket(token, named(DELETE, name)));
 });
 
-test('a ticket in a URL opens events as its token does, and nothing else', async () => {
+test('a ticket in a URL opens the event streams of its token, and nothing else', async () => {
   const { token } = await (await ask(url, tokens.narrowJwt, 'POST /v1/tokens/sse')).json();
   for (const [need, route, body] of HTTP) {
     const kind = /^GET .*(live\?|changes|events)/.test(route) ? 'narrowJwt' : 'none';
@@ -344,7 +359,7 @@ test('a ticket in a URL opens events as its token does, and nothing else', async
   }
 });
 
-test('a proxy with a copy of its own changes nothing of that', async () => {
+test('a proxy with a local replica enforces the same rights', async () => {
   const proxy = await startProxy(
     [url],
     ['--copy', `${cluster.directory}/copy`, '--token', tokens.observe!],

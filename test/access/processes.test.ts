@@ -1,4 +1,4 @@
-/** Tokens on three real processes: from the command line to the disk. */
+/** Tokens on three real processes, from the CLI to the disk. */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ function everywhere(token: string): Promise<number[]> {
   );
 }
 
-test('the command line makes, lists and revokes, for all nodes at once', async () => {
+test('the CLI creates, lists and revokes tokens, with immediate effect on all nodes', async () => {
   const run = (words: string) => runHere(['token', ...words.split(' '), url, '--token', SECRET]);
   const token = (
     await run('create reports --tables mine --expires 30d --limits bytes=1KiB')
@@ -61,7 +61,7 @@ test('the command line makes, lists and revokes, for all nodes at once', async (
   expect((await run('revoke reports')).stderr).toContain('no token named reports');
 });
 
-test('a ticket opens events at another node, which end with its token, as an export does', async () => {
+test('a ticket opens an event stream on another node; revoking its token closes streams and exports', async () => {
   await admin.execute(`CREATE VIEW endless AS ${ENDLESS}`);
   const { token } = await (
     await ask(url, SECRET, '/v1/tokens', { name: 'page', rights: ['read'] })
@@ -78,7 +78,7 @@ test('a ticket opens events at another node, which end with its token, as an exp
   await admin.execute('DROP TABLE large');
 });
 
-test('a rate says when to come back, and a query ends at its time', async () => {
+test('a rate-limited request gets Retry-After, and a query stops at its time limit', async () => {
   const [token] = await holder('rated', { limits: { readsPerSecond: 1 } });
   const answers = await Promise.all(
     Array.from({ length: 40 }, () => ask(url, token, '/v1/query', { sql: 'SELECT 1' })),
@@ -90,7 +90,7 @@ test('a rate says when to come back, and a query ends at its time', async () => 
   expect(await Promise.all(ways.map(codeOf))).toEqual(['OK', 'SQL_TIMEOUT', 'SQL_TIMEOUT']);
 });
 
-test('connections of all protocols count together, and a flood of wrong tokens keeps nobody out', async () => {
+test('the connection limit spans all protocols, and a flood of wrong tokens does not block valid ones', async () => {
   const { token } = await admin.tokens.create('single', {
     rights: ['read'],
     limits: { connections: 1 },
@@ -116,7 +116,7 @@ test('connections of all protocols count together, and a flood of wrong tokens k
   for (const { status } of await Promise.all(wrong)) expect([401, 429]).toContain(status);
 });
 
-test('tables hold in a write that moves to a thread', async () => {
+test('table restrictions apply to a write that moves to a thread', async () => {
   const [, db] = await holder('long', { tables: ['mine'] });
   const long = {
     sql: `INSERT INTO mine SELECT max(i) FROM (${ENDLESS.replace('9000', '0')} LIMIT 30000)`,
@@ -128,7 +128,7 @@ test('tables hold in a write that moves to a thread', async () => {
   await db.txn([long]);
 });
 
-test('the audit says who did what, without values', async () => {
+test('the audit log records the token and the operation, but no values', async () => {
   const [token] = await holder('audited', { tables: ['mine'] });
   await ask(url, token, '/v1/execute', {
     sql: "INSERT INTO mine VALUES ('private'), (?)",
@@ -153,7 +153,7 @@ test('clients of 0.1 work with the secret, and with tokens over HTTP', async () 
   }
 }, 180_000);
 
-test('tokens and revocations outlive a crash, and the disks hold nothing that opens a node', async () => {
+test('tokens and revocations survive a crash, and no usable credential is stored on disk', async () => {
   const [[kept], [revoked]] = [await holder('kept', {}), await holder('revoked', {})];
   await Promise.all(cluster.urls.map((one) => ask(one, SECRET, '/v1/snapshot', {})));
   await admin.tokens.revoke('revoked');

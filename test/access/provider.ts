@@ -1,11 +1,13 @@
-/** An identity provider on loopback. It signs with Node's own cryptography, not with the library that checks. */
+/**
+ * An identity provider on loopback. It signs with Node's crypto module, independently of the
+ * library that verifies.
+ */
 import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { JwtConfig } from '../../src/config/jwt-config.ts';
 
-/** See the file's comment. */
 export class Provider {
   requests = 0;
   isAway = false;
@@ -37,7 +39,7 @@ export class Provider {
     this.#signer = { alg, kid, key };
   }
 
-  /** A reader's JWT for an hour, unless `claims` say otherwise. */
+  /** Issues a read-only JWT that is valid for an hour. `claims` override the defaults. */
   issue(claims: object = {}, header: object = {}): string {
     const { key, ...named } = this.#signer;
     const usual = {

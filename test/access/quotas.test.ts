@@ -1,4 +1,4 @@
-/** What one token may keep open, and how large its pages are, in virtual time. */
+/** Per-token quotas on open resources and on the size of result pages, in virtual time. */
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
@@ -10,7 +10,7 @@ import { codeOf, first, gateAt, SECRET, type Secured, secured } from './kit.ts';
 const INSERT = 'INSERT INTO t VALUES (1)';
 const SOON = { timeoutMs: 2000 };
 
-/** Clients of one token at the leader. */
+/** Creates clients that connect to the leader with one token. */
 async function clientsOf(seed: string, limits: object) {
   const running = await secured(seed);
   const { cluster, admin } = running;
@@ -25,7 +25,7 @@ async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   return found;
 }
 
-test('connections: one more gets in when one has left', async () => {
+test('connections: closing one frees its slot', async () => {
   const { client, other } = await clientsOf('connections', { connections: 2 });
   const [a, b, c] = [client(), client(), client()] as [Client, Client, Client];
   await Promise.all([a.query('SELECT 1'), b.query('SELECT 1')]);
@@ -38,7 +38,7 @@ test('connections: one more gets in when one has left', async () => {
   await c.query('SELECT 1');
 });
 
-test('sessions: they count until the cluster has let go of them', async () => {
+test('sessions: each counts until the cluster has removed it', async () => {
   const { client, other } = await clientsOf('sessions', { sessions: 2 });
   const [a, b, c] = [client(), client(), client()] as [Client, Client, Client];
   await Promise.all([a.execute(INSERT), b.execute(INSERT)]);
@@ -60,7 +60,7 @@ test('without a limit a token gets half of the sessions', async () => {
   await other.execute(INSERT);
 });
 
-test('live queries: those that are followed go on', async () => {
+test('live queries: exceeding the limit does not affect running ones', async () => {
   const { client, other, pass } = await clientsOf('live', { liveQueries: 1 });
   const db = client();
   const followed = take(db.live('SELECT * FROM t'), 2);
@@ -72,7 +72,7 @@ test('live queries: those that are followed go on', async () => {
   await first(db.live('SELECT 2'));
 });
 
-test('transactions: every way to end one frees its place', async () => {
+test('transactions: commit, rollback and idle timeout each free the slot', async () => {
   const { client, other, pass } = await clientsOf('transactions', { transactions: 1 });
   const db = client();
   for (const end of ['commit', 'rollback', 'idle']) {
@@ -91,7 +91,7 @@ test('transactions: every way to end one frees its place', async () => {
   await db.begin();
 });
 
-test('pages of a topic keep to rows and bytes, and no event is lost', async () => {
+test('result pages of a topic respect the row and byte limits, and lose no event', async () => {
   const { cluster, admin, client } = await clientsOf('topic', { rows: 3, bytes: 500 });
   const sent = Array.from({ length: 20 }, (_, n) => String(n).padEnd(n < 10 ? 1 : 200));
   await admin.txn([...sent, 'x'.repeat(600)].map((notify) => ({ topic: 'news', notify })));
@@ -105,7 +105,7 @@ test('pages of a topic keep to rows and bytes, and no event is lost', async () =
   expect(await pageOf(cluster, admin, 'topics.events', ['news', '0', 0])).toHaveLength(2);
 });
 
-test('so do pages of the change feed, where other tables do not count', async () => {
+test('result pages of the change feed respect the limits, and other tables do not count', async () => {
   const { cluster, admin, client } = await clientsOf('feed', { rows: 3 });
   await admin.execute('CREATE TABLE wide (a)');
   await admin.settings.set({ changeMs: 600_000 });
@@ -130,7 +130,7 @@ test('so do pages of the change feed, where other tables do not count', async ()
   expect(decodePage(page, null)).toEqual({ events: all.slice(0, 2), reached: all[1]!.id });
 });
 
-/** One page as a node gives it to a token with two rows. */
+/** Fetches one result page with a token that is limited to two rows. */
 async function pageOf(
   cluster: Secured['cluster'],
   admin: Client,

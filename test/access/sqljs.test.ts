@@ -1,4 +1,4 @@
-/** Narrowing holds on the second engine. */
+/** Table restrictions on the sql.js engine. */
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
 import { suitesOn } from '../kit/engine.ts';
 

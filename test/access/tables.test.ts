@@ -1,4 +1,7 @@
-/** A token that is narrowed to tables reaches no other, by whatever way, and all replicas agree on that. */
+/**
+ * A token that is restricted to some tables cannot reach others by any means, and all replicas
+ * agree on the result.
+ */
 import { expect, test } from 'vitest';
 import { engineUnderTest } from '../kit/engine.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
@@ -29,7 +32,7 @@ const GRANT = {
   readTables: ['prices'],
 } as const;
 
-/** `+` passes, `-` is refused. */
+/** `+` marks an allowed statement, `-` a forbidden one. */
 const PLAIN = `
   + SELECT * FROM mine JOIN prices USING (id)
   + SELECT count(*) FROM of_mine
@@ -91,7 +94,7 @@ const WITH_VIRTUAL = `
   - SELECT * FROM my_words
   - SELECT rtreecheck('boxes')`;
 
-test('statements, by every way to send them', async () => {
+test('table restrictions apply to every way of sending a statement', async () => {
   const { fts5 } = engineUnderTest().capabilities;
   const { cluster, admin, holder } = await secured('ways', SCHEMA + (fts5 ? VIRTUAL : ''));
   const observer = new VirtualObserver(
@@ -103,7 +106,7 @@ test('statements, by every way to send them', async () => {
     const sql = line.slice(2);
     const ways: Promise<unknown>[] = [];
     if (/^(SELECT|WITH|PRAGMA)/.test(sql)) {
-      // Compiled, and kept as a live query, for somebody who may.
+      // First let an admin put the statement into the statement cache and run it as a live query.
       await Promise.all([admin.execute(sql), first(admin.live(sql))]);
       ways.push(
         db.query(sql),
@@ -129,7 +132,7 @@ test('statements, by every way to send them', async () => {
   expect(observer.service.metrics().find(({ name }) => name === 'quorlite_tokens')?.value).toBe(0);
 });
 
-test('the schema counts that a statement meets when it runs', async () => {
+test('a statement is checked against the schema at the time that it runs', async () => {
   const { cluster, admin, holder } = await secured('schema', SCHEMA);
   const db = await holder('app', GRANT);
   const [write, read] = ['INSERT INTO mine (v) VALUES (1)', 'SELECT v FROM of_mine'];
@@ -151,7 +154,7 @@ test('the schema counts that a statement meets when it runs', async () => {
   cluster.converge();
 });
 
-test('exports and the change feed have its tables alone', async () => {
+test("exports and the change feed contain only the token's tables", async () => {
   const { admin, holder } = await secured('feed', SCHEMA);
   await admin.settings.set({ changeMs: 60_000 });
   const db = await holder('app', { rights: ['read'], tables: ['mine', 'my_view'] });
@@ -160,7 +163,7 @@ test('exports and the change feed have its tables alone', async () => {
   await Promise.all(
     [['other'], ['other', 'mine', 'other']].map((tables) => admin.txn(tables.map(into))),
   );
-  // A listener that names no tables shows all that it is sent.
+  // A listener without a table filter yields everything that the node sends.
   expect(await first(db.changes({ after }))).toEqual(
     await first(admin.changes({ after, tables: ['mine'] })),
   );
@@ -182,11 +185,11 @@ test.each([
   ['without deferred keys first', [false, true]],
   ['with deferred keys first', [true, false]],
 ] as const)(
-  'a replica that remembers a statement judges as a new one does: %s',
+  'a replica with a cached statement authorizes it as a new replica does: %s',
   async (seed, order) => {
     const { cluster, admin, holder } = await secured(seed, SCHEMA);
     const db = await holder('app', GRANT);
-    // SQLite looks at the children of a new parent only while keys are deferred.
+    // SQLite reads the children of a new parent only while foreign keys are deferred.
     const insert = { sql: 'INSERT INTO my_parents VALUES (NULL)' };
     const follower = cluster.alive.find((one) => one !== cluster.leader())!;
     for (const defers of order) {
@@ -200,7 +203,7 @@ test.each([
   },
 );
 
-test('foreign keys that were off, and the change feed, leave its writes as they were', async () => {
+test('disabled foreign keys and the change feed do not affect which writes a token may make', async () => {
   const { admin, holder } = await secured('switches', SCHEMA);
   const db = await holder('app', GRANT);
   const insert = { sql: 'INSERT INTO mine (v) VALUES (1)' };

@@ -1,9 +1,9 @@
-/** A token's rights reach each statement of an interactive transaction, which is its own. */
+/** Interactive transactions belong to one token, whose rights apply to each statement. */
 import { expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { ask, codeOf, SECRET, secured } from './kit.ts';
 
-test('rights, tables and steps hold for each statement, and a revoked token commits nothing', async () => {
+test('rights, tables and step limits apply to each statement, and a revoked token cannot commit', async () => {
   const { cluster, admin, holder } = await secured(
     'begin',
     'CREATE TABLE t (a); CREATE TABLE other (a)',
@@ -34,7 +34,7 @@ test('rights, tables and steps hold for each statement, and a revoked token comm
   cluster.converge();
 });
 
-test('its id is of no use to another token', async ({ onTestFinished }) => {
+test('another token cannot use a transaction id', async ({ onTestFinished }) => {
   const node = await startNode({
     listen: '127.0.0.1:0',
     storage: 'memory',

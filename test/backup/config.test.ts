@@ -1,4 +1,4 @@
-/** How `backup` is written, that no option of it is ignored, and what `doctor` says. */
+/** The `backup` option: syntax, validation and `doctor` checks. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -47,13 +47,13 @@ test.each([
   ['b,accessKeyId=a,secretAccessKey=HIDDEN', 'has no effect'],
   ['b,s3://other', 'single destination'],
   ['gs://b/p', 'unsupported backup location gs:'],
-])('--backup %s is refused', async (value, said) => {
+])('--backup %s is rejected', async (value, said) => {
   const { code, stderr } = await runHere(['config', 'check', '--backup', value]);
   expect([code, stderr]).toEqual([2, expect.stringContaining(said)]);
   expect(stderr).not.toContain('HIDDEN');
 });
 
-test('a private key that would not open the backups is refused', async () => {
+test('a private key that matches no public key is rejected', async () => {
   const [own, other] = [join(scratch(), 'key'), join(scratch(), 'key')];
   const publicKey = (await runHere(['backup', 'keygen', own])).stdout.trim();
   await runHere(['backup', 'keygen', other]);
@@ -63,7 +63,7 @@ test('a private key that would not open the backups is refused', async () => {
   expect((await check(other)).stderr).toContain('does not match');
 });
 
-test('where nobody would write backups the key is refused', () => {
+test('the backup option is rejected where no backups would be written', () => {
   expect(() => resolveConfig({ backup: 'b' })).toThrow('only on servers and in Workers');
   expect(() => resolveObjectConfig({ backup: 'b' }, 1)).toThrow('created with backups()');
   expect(() => resolveNodeConfig({ backup: 'b', observe: ['http://db.example'] })).toThrow(
@@ -71,14 +71,14 @@ test('where nobody would write backups the key is refused', () => {
   );
 });
 
-test('config show has no secret', async () => {
+test('config show hides secrets', async () => {
   const backup = 's3://b,accessKeyId=HIDDEN,secretAccessKey=HIDDEN';
   const { stdout } = await runHere(['config', 'show', '--json', '--backup', backup]);
   expect(JSON.parse(stdout)['backup.secretAccessKey'].value).toBe('(set)');
   expect(stdout).not.toContain('HIDDEN');
 });
 
-test('keygen overwrites no key; doctor warns of what would burn with the data', async () => {
+test('keygen never overwrites a key; doctor warns about backups that would be lost with the data', async () => {
   const folder = scratch();
   const file = join(folder, 'backup.key');
   const { publicKey, fingerprint } = JSON.parse(

@@ -1,4 +1,7 @@
-/** An S3 server that fails on purpose, and refuses all that any of the services refuses. It checks signatures with code of its own. */
+/**
+ * An S3 server with fault injection. It rejects everything that any supported service rejects, and
+ * verifies signatures with its own code.
+ */
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -8,10 +11,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 
 const REGION = 'test-1';
-/** Small, so that listings have pages. */
+/** Small, so that listings are paginated. */
 const PAGE_KEYS = 7;
 
-/** What is done to a request. */
+/** A fault to inject into a request. */
 export type Fault =
   | '500'
   | '429'
@@ -23,7 +26,7 @@ export type Fault =
   | 'half'
   | 'not stored';
 
-/** A request that came. */
+/** A received request. */
 export interface Seen {
   readonly method: string;
   readonly key: string;
@@ -32,7 +35,7 @@ export interface Seen {
 
 type Answer = [status: number, body: string | Buffer, headers?: { [name: string]: string }];
 
-/** One bucket, `backups`; it ends with its test. */
+/** Serves one bucket, `backups`, and closes when the test finishes. */
 export class FaultyS3 {
   readonly keys = { accessKeyId: 'test-id', secretAccessKey: 'test-secret-of-the-bucket' };
   readonly objects = new Map<string, Buffer>();
@@ -61,7 +64,7 @@ export class FaultyS3 {
     return `s3://backups/${path}?endpoint=${this.url}&region=${REGION}`;
   }
 
-  /** The next requests meet these. */
+  /** Injects these faults into the next requests. */
   failNext(...faults: Fault[]): void {
     this.fault = () => faults.shift();
   }

@@ -1,4 +1,7 @@
-/** What tests of backups share: a node in this process, and a replay that compares every recorded hash. */
+/**
+ * Shared helpers for the backup tests: an in-process node, and a replay that checks every recorded
+ * hash.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,19 +17,19 @@ import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
-/** The table of these tests; its rows depend on clock and chance. */
+/** The test table. Its rows depend on the clock and on random numbers. */
 export const CREATE =
   "CREATE TABLE IF NOT EXISTS t (a, at DEFAULT (unixepoch('subsec')), luck DEFAULT (random()))";
 export const INSERT = 'INSERT INTO t (a) VALUES (?)';
 
-/** A folder that goes with the test. */
+/** Creates a temporary directory that is removed after the test. */
 export function scratch(): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-backup-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   return folder;
 }
 
-/** A node on its own, with the table. */
+/** Starts a single node with the test table. */
 export async function nodeWith(
   backup: BackupConfig | undefined,
   dataDir: string = scratch(),

@@ -1,4 +1,7 @@
-/** Starts moto, an S3 server from PyPI, which checks signatures and rights. It is installed when first needed. */
+/**
+ * Starts moto, an S3 server from PyPI that checks signatures and permissions. It is installed on
+ * first use.
+ */
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -8,14 +11,17 @@ import { promisify } from 'node:util';
 import { works } from '../kit/small-disk.ts';
 import { lineOf } from '../support/cli.ts';
 
-/** Whether its tests are skipped; never in CI. */
+/** Whether the moto tests are skipped. Always false in CI. */
 export const NO_PYTHON: boolean = !process.env['CI'] && !works('python3', ['-c', 'import pip']);
-/** For the hook that starts it. */
+/** Timeout of the hook that installs and starts moto. */
 export const INSTALL_MS = 600_000;
 
 const REQUIREMENTS = join(import.meta.dirname, 'requirements.txt');
 
-/** Makes a bucket, and a key with the rights that the guide names. Ends with its standard input. */
+/**
+ * Creates a bucket, and a key with the permissions that the guide lists. Exits when its standard
+ * input closes.
+ */
 const SERVER = `
 import boto3, json, logging, sys
 from moto.server import ThreadedMotoServer
@@ -36,10 +42,10 @@ sys.stdin.read()
 
 /** A running server with the bucket `backups`. */
 export interface Moto {
-  /** The address of a path in it. */
+  /** Returns the backup URL of a path in the bucket. */
   to(path: string): string;
   readonly keys: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  /** The same, for processes. */
+  /** The keys as environment variables, for child processes. */
   readonly env: { readonly [name: string]: string };
   close(): void;
 }
@@ -55,13 +61,13 @@ export async function pythonEnvironment(
     const own = `${folder}-${process.pid}`;
     const flags = ['--quiet', '--no-compile', ...options, '--target', own, '-r', requirements];
     await promisify(execFile)('python3', ['-m', 'pip', 'install', ...flags]);
-    // Another test file may have been faster.
+    // Another test file may have installed it first.
     await rename(own, folder).catch(() => rm(own, { recursive: true }));
   }
   return { PATH: process.env['PATH'], PYTHONPATH: folder, AWS_EC2_METADATA_DISABLED: 'true' };
 }
 
-/** On a free port of this machine. */
+/** Starts moto on a free local port. */
 export async function startMoto(): Promise<Moto> {
   const env = { ...(await pythonEnvironment()), INITIAL_NO_AUTH_ACTION_COUNT: '4' };
   const child = spawn('python3', ['-c', SERVER], { env });

@@ -1,4 +1,7 @@
-/** Backups of real processes: to a real S3 server while leaders die, by command and route, to a disk that fills. */
+/**
+ * Backups of real processes: to an S3 server during failover, through the CLI and HTTP, and to a
+ * full disk.
+ */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,13 +53,13 @@ describe.skipIf(NO_PYTHON)('moto', () => {
   }, INSTALL_MS);
   afterAll(() => moto?.close());
 
-  test('keeps the contract with four rights, and refuses a wrong key', async () => {
+  test('the store meets the contract with four permissions, and a wrong key is rejected', async () => {
     await expectStore(openServerStore(moto.to('contract'), moto.keys));
     const wrong = openServerStore(moto.to('contract'), { ...moto.keys, secretAccessKey: 'wrong' });
     await expect(wrong.get('top')).rejects.toThrow('the secret key or the region');
   });
 
-  test('the next leader ships what a killed one had not, and any node serves the backup', async () => {
+  test('a new leader uploads the entries that a killed one had not, and any node serves the backup', async () => {
     const { publicKey, identities } = await keygen();
     const to = moto.to('three');
     const [cluster, db] = await clusterOf(3, [
@@ -132,7 +135,7 @@ describe.skipIf(NO_PYTHON)('moto', () => {
   }
 });
 
-test('a leader without backups is an alarm on the others', async () => {
+test('followers raise an alarm when the leader has no backup configuration', async () => {
   const [{ nodes }, db] = await clusterOf(2, []);
   await Promise.all([nodes[0]!.start(), nodes[1]!.start({ args: ['--backup', scratch()] })]);
   await db.execute(CREATE);
@@ -141,7 +144,7 @@ test('a leader without backups is an alarm on the others', async () => {
   expect(await runHere(['backup', 'status', nodes[1]!.url])).toMatchObject({ code: 1 });
 });
 
-test('a voter with a folder or a key of its own raises the alarm, and restores nothing outdated', async () => {
+test('a voter with a different directory or key raises an alarm, and restores no outdated data', async () => {
   const [{ nodes }, db] = await clusterOf(3, []);
   const to = scratch();
   const places = [to, scratch(), `${to},publicKey=${(await keygen()).publicKey}`];
@@ -163,7 +166,7 @@ test('a voter with a folder or a key of its own raises the alarm, and restores n
 });
 
 test.skipIf(!canMount())(
-  'a disk that fills fails the copy, and neither the node nor the log',
+  'a full disk fails the full backup, but neither the node nor continuous backup',
   async () => {
     const to = scratch();
     const disk = await mountSmallDisk(to, 1);

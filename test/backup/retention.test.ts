@@ -1,4 +1,4 @@
-/** What is deleted and what never is; what damage to a backup looks like. */
+/** Backup retention, and detection of damaged backups. */
 
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -15,7 +15,7 @@ import { INSERT, nodeWith, replayed, scratch } from './kit.ts';
 
 const VALUES = [1, 2, 3, 4];
 
-/** A cluster that has taken a copy behind each value, and has stopped. */
+/** Runs a cluster that takes a full backup after each value, then stops it. */
 async function history(to: string = scratch(), continuous = true) {
   const node = await nodeWith({ to, cron: 'off', continuous });
   for (const value of VALUES) {
@@ -29,7 +29,7 @@ async function history(to: string = scratch(), continuous = true) {
   return { to, store, clusterId, name: backup!.name!, bases, all: await bases() };
 }
 
-test('the copy that the oldest kept moment builds on stays, wherever deleting is interrupted', async () => {
+test('the full backup needed for the oldest retained time survives an interrupted prune', async () => {
   const { store, name, bases, all } = await history();
   const pieces = await collect(store.list(`${name}/log`));
   const remove = store.delete.bind(store);
@@ -51,7 +51,7 @@ test('the copy that the oldest kept moment builds on stays, wherever deleting is
   expect((await collect(store.list(`${name}/log`))).length).toBeLessThan(pieces.length);
 });
 
-test('the leader prunes by itself, and keeps two copies whatever its clock says', async () => {
+test('the leader prunes automatically, and retains two full backups regardless of its clock', async () => {
   const { client: db } = await nodeWith({ to: scratch(), cron: 'off', keep: '1h' });
   for (const _ of VALUES) await db.backups.create();
   const now = Date.now;
@@ -72,7 +72,7 @@ test('a new cluster on the path of an old one neither overwrites nor prunes it',
 });
 
 test.each([true, false])(
-  'nothing goes when the copy that would be left is damaged (continuous: %s)',
+  'nothing is pruned if the oldest remaining full backup is damaged (continuous: %s)',
   async (continuous) => {
     const { store, name, bases, all } = await history(scratch(), continuous);
     const heir = all.at(-2)!;
@@ -83,7 +83,7 @@ test.each([true, false])(
   },
 );
 
-test('what dead writers left goes; a copy that is under way and files of others stay', async () => {
+test('pruning removes abandoned uploads, but not a running backup or unrelated files', async () => {
   const { store, name, clusterId } = await history();
   const entropy = createSystemEntropy();
   const left = [
@@ -101,7 +101,7 @@ test('what dead writers left goes; a copy that is under way and files of others 
   for (const key of kept) expect(await store.get(key)).not.toBe(null);
 });
 
-test('a piece that is missing, cut off or misplaced is named', async () => {
+test('a missing, truncated or misplaced log piece is reported by key', async () => {
   const { store, name } = await history();
   const keys = await collect(store.list(`${name}/log`));
   for (const key of keys.slice(-2)) {
@@ -116,7 +116,7 @@ test('a piece that is missing, cut off or misplaced is named', async () => {
   }
 });
 
-test('no changed byte and no cut of an object goes unnoticed', async () => {
+test('any changed byte or truncation of an object is detected', async () => {
   const read = (bytes: Uint8Array) =>
     getObject({ get: async () => bytes } as unknown as BackupStore, 'k');
   const damage = [fc.uint8Array(), fc.nat(), fc.integer({ min: 1, max: 255 })] as const;

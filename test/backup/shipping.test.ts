@@ -1,4 +1,7 @@
-/** What one node writes, and what bad luck does to it. Every backup is replayed, and its hashes compared. */
+/**
+ * Continuous and full backups of one node under faults. Every backup is replayed and its hashes are
+ * compared.
+ */
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
@@ -29,7 +32,7 @@ async function metric(db: Client, name: string): Promise<number> {
   return (await db.metrics()).find((one) => one.name === `quorlite_backup_${name}`)!.value;
 }
 
-/** Writes a value, and waits until it is backed up without anybody asking for it. */
+/** Writes a value, and waits until it is backed up without an explicit flush. */
 async function shipped(db: Client, value: number): Promise<void> {
   const { index } = await db.execute(INSERT, [value]);
   await eventually(
@@ -37,7 +40,7 @@ async function shipped(db: Client, value: number): Promise<void> {
   );
 }
 
-test('copies that are taken amid writes all lead to the same end, modules and settings too', async () => {
+test('full backups taken during writes all replay to the same state, including modules and settings', async () => {
   const { db, store } = await onS3({ interval: 10 });
   const values: number[] = [];
   for (const round of [1, 2, 3]) {
@@ -55,7 +58,7 @@ test('copies that are taken amid writes all lead to the same end, modules and se
   expect(await metric(db, 'lag_ms')).toBe(0);
 });
 
-test('a stop ships the last writes, and a start those that were missed', async () => {
+test('shutdown uploads the last writes, and startup uploads those that were missed', async () => {
   const { node, db, store, config, dataDir } = await onS3({ interval: '1h' });
   await db.execute(INSERT, [1]);
   await node.shutdown();
@@ -69,7 +72,7 @@ test('a stop ships the last writes, and a start those that were missed', async (
   expect(await replayed(store)).toEqual([1, 2]);
 });
 
-test('cron alone takes copies when something has changed, and ships no log', async () => {
+test('cron alone takes full backups only after changes, and uploads no log', async () => {
   const { s3, db, store } = await onS3({ continuous: false, cron: '* * * * * *' });
   await shipped(db, 1);
   const { nextCopyAt, copiedAt } = (await db.status()).backup!;
@@ -79,7 +82,7 @@ test('cron alone takes copies when something has changed, and ships no log', asy
   expect([...s3.objects.keys()].filter((key) => key.includes('/log/'))).toEqual([]);
 });
 
-test('either private key opens a backup, and nothing else; new keys begin a new one', async () => {
+test('either private key decrypts a backup, and no other does; new keys start a new backup', async () => {
   const identities = await Promise.all([1, 2, 3].map(generateX25519Identity));
   const publicKey = await Promise.all(identities.slice(0, 2).map(identityToRecipient));
   const { s3, node, store, config, dataDir } = await onS3();
@@ -99,7 +102,7 @@ test('either private key opens a backup, and nothing else; new keys begin a new 
   await expect(replayed(store, { identities: [identities[2]!] })).rejects.toThrow(sealed!.keys[0]);
 });
 
-test('while S3 is away writes go on and the alarm is up; then it catches up without a gap', async () => {
+test('an S3 outage raises an alarm without blocking writes, and the backup then catches up without a gap', async () => {
   const { s3, db, store } = await onS3({ interval: 10 });
   s3.fault = () => 'cut';
   await db.execute(INSERT, [1]);
@@ -115,7 +118,7 @@ test('while S3 is away writes go on and the alarm is up; then it catches up with
   expect(await replayed(store)).toEqual([1, 2, 3]);
 });
 
-test('away for ten times what the spool holds: memory is bounded, a new backup begins, the old one stays', async () => {
+test('an outage that overflows the spool tenfold uses bounded memory, starts a new backup and retains the old one', async () => {
   const { s3, db, store } = await onS3({ interval: 10, spoolBytes: '1MiB' });
   await shipped(db, 1);
   s3.fault = () => '500';
@@ -134,7 +137,7 @@ test('away for ten times what the spool holds: memory is bounded, a new backup b
   expect((await replayed(store)).length).toBe(102);
 });
 
-test('a copy that is asked for while the store is away is of the moment when it is back', async () => {
+test('a full backup requested during an outage captures the state when the store returns', async () => {
   const { s3, db, store } = await onS3({ interval: '1h', spoolBytes: '1MiB' });
   const overflow = async () => {
     for (let i = 0; i < 15; i++)
@@ -155,7 +158,7 @@ test('a copy that is asked for while the store is away is of the moment when it 
   expect(later.map(({ bases }) => bases[0]!.index)).toEqual([index]);
 });
 
-test('a copy whose upload is cut again and again is not listed until it is whole', async () => {
+test('a full backup with interrupted uploads is not listed until it is complete', async () => {
   const { s3, db, store } = await onS3();
   await db.execute(INSERT, [1]);
   s3.fault = ({ key }) => (key.includes('/parts/') ? 'cut' : undefined);
@@ -169,7 +172,7 @@ test('a copy whose upload is cut again and again is not listed until it is whole
   expect(await replayed(store, { base })).toEqual([1]);
 });
 
-test('listings that lag hide nothing, from the next leader or from a restore', async () => {
+test('stale listings hide no data from the next leader or from a restore', async () => {
   const { s3, node, db, store, config, dataDir } = await onS3({ interval: 10 });
   s3.lists = () => false;
   for (const value of [1, 2]) await shipped(db, value);
@@ -183,7 +186,7 @@ test('listings that lag hide nothing, from the next leader or from a restore', a
 });
 
 test.each(['honoured', 'ignored'] as const)(
-  'a clone of the disk with the same path parts ways, where conditions are %s',
+  'a cloned data directory with the same backup path forks the backup, where conditional writes are %s',
   async (conditions) => {
     const { s3, node, store, config, dataDir } = await onS3({ interval: '1h' });
     await node.shutdown();
@@ -209,7 +212,7 @@ test.each(['honoured', 'ignored'] as const)(
   },
 );
 
-test('a piece of another writer in its way makes a node begin a new backup', async () => {
+test('a conflicting log piece from another writer starts a new backup', async () => {
   const { s3, db, store } = await onS3({ interval: 10 });
   const { name, index } = await db.backups.flush(PATIENT);
   const key = pieceKey(name, index + 1);
@@ -220,7 +223,7 @@ test('a piece of another writer in its way makes a node begin a new backup', asy
   expect(await replayed(store)).toEqual([1]);
 });
 
-test('a bucket that somebody emptied gets a new copy', async () => {
+test('an emptied bucket gets a new full backup', async () => {
   const { s3, db, store } = await onS3({ interval: 10 });
   s3.objects.clear();
   let writes = 0;
@@ -229,7 +232,7 @@ test('a bucket that somebody emptied gets a new copy', async () => {
   expect((await replayed(store)).length).toBe(writes);
 });
 
-test('downloads are bounded, and one that is given up makes room', async () => {
+test('concurrent downloads are limited, and an abandoned one frees its slot', async () => {
   const { db } = await onS3();
   const { name } = await db.backups.flush(PATIENT);
   await expect(collect(db.backups.download('../p'))).rejects.toMatchObject({ code: 'NOT_FOUND' });
@@ -241,7 +244,7 @@ test('downloads are bounded, and one that is given up makes room', async () => {
   expect(await collect(db.backups.download(name))).not.toEqual([]);
 });
 
-test('the lag of a day is never told too small', () => {
+test('a backup lag of up to a day is never underreported', () => {
   const lag = new BackupLag();
   for (let second = 1; second <= 86_400; second++) lag.measure(second * 1000, second, 0);
   expect(lag.measure(86_401_000, 86_400, 0)).toBe(86_400_000);
@@ -249,7 +252,7 @@ test('the lag of a day is never told too small', () => {
   expect(lag.measure(86_401_000, 86_400, 86_400)).toBe(0);
 });
 
-test('a late upload that replaces a piece is noticed', async () => {
+test('a delayed upload that overwrites a log piece is detected', async () => {
   const { db, store } = await onS3({ interval: 10 });
   await shipped(db, 1);
   const { name, bases } = (await listChains(store))[0]!;
@@ -259,7 +262,7 @@ test('a late upload that replaces a piece is noticed', async () => {
   expect(await replayed(store)).toEqual([1]);
 });
 
-test('a disk that fails amid a part fails the part, which is not stored cut off', async () => {
+test('a disk error within a part fails the part instead of storing it truncated', async () => {
   const recipients = [await identityToRecipient(await generateX25519Identity())];
   async function* failing() {
     yield new Uint8Array(randomBytes(200_000));

@@ -1,9 +1,9 @@
-/** What every store of backups does. */
+/** The contract of every backup store. */
 import { expect } from 'vitest';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { collect } from '../../src/backup/waiting.ts';
 
-/** Tries an empty store. */
+/** Checks the contract. The store must be empty. */
 export async function expectStore(store: BackupStore): Promise<void> {
   const bytes = Uint8Array.of(0, 255, 10, 3);
   expect(await store.get('a/none')).toBe(null);

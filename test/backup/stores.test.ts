@@ -1,4 +1,4 @@
-/** The stores, and the ways in which services that resemble S3 differ and fail. */
+/** Backup stores, including the differences and failures of S3-compatible services. */
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ async function open(options: Partial<S3Options> = {}): Promise<[FaultyS3, S3Stor
   return [s3, new S3Store({ address: addressOf(s3.to('p')), credentials: s3.keys, ...options })];
 }
 
-test('a folder keeps the contract, and its files to their owner', async () => {
+test('a directory store meets the contract, and only the owner can access its files', async () => {
   const folder = join(scratch(), 'new', 'backups');
   await expectStore(openServerStore(folder));
   expect(statSync(join(folder, 'top')).mode & 0o77).toBe(0);
@@ -28,7 +28,7 @@ test('a folder keeps the contract, and its files to their owner', async () => {
 });
 
 test.each(['honoured', 'ignored', 'refused'] as const)(
-  'S3 keeps it where conditions are %s',
+  'an S3 store meets the contract where conditional writes are %s',
   async (conditions) => {
     const s3 = await FaultyS3.start();
     s3.conditions = conditions;
@@ -41,7 +41,7 @@ test.each(['honoured', 'ignored', 'refused'] as const)(
   },
 );
 
-describe('addresses, of which nothing is asked', () => {
+describe('S3 URL parsing', () => {
   test.each([
     ['region=eu-west-1', 'https://b.s3.eu-west-1.amazonaws.com', 'eu-west-1'],
     ['endpoint=id.r2.cloudflarestorage.com', 'https://id.r2.cloudflarestorage.com/b', 'auto'],
@@ -76,7 +76,7 @@ describe('addresses, of which nothing is asked', () => {
     ['s3://b?endpoint=', 'a value without spaces'],
     ['s3://b/../c', 'in its path'],
     ['s3://b?style=virtual', 'style=path'],
-  ])('%s is refused', (text, said) => {
+  ])('%s is rejected', (text, said) => {
     expect(() => addressOf(text)).toThrow(new RegExp(`^(?!.*hidden).*${said}`));
   });
 
@@ -85,9 +85,9 @@ describe('addresses, of which nothing is asked', () => {
   });
 });
 
-describe('bad luck', () => {
+describe('S3 faults', () => {
   test.each(['500', '429', 'SlowDown', 'cut', 'answer lost'] as const)(
-    '%s passes',
+    'a request is retried after %s',
     async (fault) => {
       const [s3, store] = await open();
       s3.failNext(fault);
@@ -98,7 +98,7 @@ describe('bad luck', () => {
     },
   );
 
-  test('so does silence; what lasts is given up, and a signal ends it', async () => {
+  test('a hanging request is retried, a persistent error fails, and a signal aborts', async () => {
     const stop = new AbortController();
     const [s3, store] = await open({ silenceMs: 300, signal: stop.signal });
     s3.failNext('hang');
@@ -111,7 +111,7 @@ describe('bad luck', () => {
     await expect(waiting).rejects.toThrow('enough');
   });
 
-  test('a broken download goes on by range, unless the object has changed', async () => {
+  test('an interrupted download resumes by range, unless the object has changed', async () => {
     const [s3, store] = await open();
     await store.put('k', LARGE);
     s3.failNext('half', '500', 'half');
@@ -124,7 +124,7 @@ describe('bad luck', () => {
     expect(Buffer.compare((await store.get('k'))!, LARGE.toReversed())).toBe(0);
   });
 
-  test('a slow service gets two uploads at a time', async () => {
+  test('a slow service gets at most two concurrent uploads', async () => {
     const [s3, store] = await open();
     s3.fault = () => 'slow';
     await Promise.all([...'abcdef'].map((key) => store.put(key, SMALL)));
@@ -140,7 +140,7 @@ describe('bad luck', () => {
     expect(s3.seen.length).toBe(3);
   });
 
-  test('a wrong region, key or bucket is named at once', async () => {
+  test('a wrong region, key or bucket is reported without retries', async () => {
     const s3 = await FaultyS3.start();
     const to = s3.to('p');
     const ask = (at: string, keys = {}) =>
@@ -154,14 +154,14 @@ describe('bad luck', () => {
     expect(s3.seen.length).toBe(4);
   });
 
-  test('a server that says yes to everything is found out', async () => {
+  test('a server that acknowledges uploads without storing them is detected', async () => {
     const [s3, store] = await open();
     s3.fault = () => 'not stored';
     await expect(store.put('k', SMALL)).rejects.toThrow('S3-compatible');
     await expect(store.folders()).rejects.toThrow('S3-compatible');
   });
 
-  test('a storage class goes with each upload', async () => {
+  test('the storage class is sent with each upload', async () => {
     const s3 = await FaultyS3.start();
     await openServerStore(`${s3.to('p')}&storageClass=STANDARD_IA`, s3.keys).put('k', SMALL);
     expect(s3.seen[0]!.headers['x-amz-storage-class']).toBe('STANDARD_IA');

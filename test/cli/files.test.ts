@@ -1,4 +1,4 @@
-/** Configuration files as people and systems save them. */
+/** Configuration files: encodings, common mistakes and `config show`. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ describe('the TOML file', () => {
     });
   });
 
-  test('a legacy code page is refused with the place', async () => {
+  test('a legacy code page is rejected with the line and byte', async () => {
     const { code, stdout, stderr } = await shown(Buffer.from(TOML, 'latin1'));
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(JSON.parse(stderr).error).toMatchObject({
@@ -48,7 +48,7 @@ describe('the TOML file', () => {
     });
   });
 
-  test('quotes of a word processor are named', async () => {
+  test('typographic quotes are reported', async () => {
     const { stderr } = await shown('id = 1\nrole = “voter”\n');
     expect(JSON.parse(stderr).error).toMatchObject({
       message: expect.stringMatching(/my node\.toml:2: /),
@@ -56,13 +56,13 @@ describe('the TOML file', () => {
     });
   });
 
-  test('a Windows path in double quotes is no other folder', async () => {
+  test('a Windows path in double quotes is rejected instead of misread', async () => {
     const { code, stderr } = await shown('dataDir = "C:\\new"\n');
     expect(code).toBe(2);
     expect(stderr).toMatch(/dataDir contains a line break .*my node\.toml:1.*single quotes/);
   });
 
-  test('one that sets nothing is worth a warning', async () => {
+  test('an empty file causes a warning', async () => {
     const file = join(folder, 'empty.toml');
     writeFileSync(file, '\r\n');
     expect((await runHere(['config', 'check', file])).stdout).toContain(
@@ -70,7 +70,7 @@ describe('the TOML file', () => {
     );
   });
 
-  test('a missing file, and a folder instead of one', async () => {
+  test('a missing file and a directory are reported', async () => {
     const missing = await runHere(['config', 'check', 'my node.toml']);
     expect(missing.stderr).toBe(
       `error CONFIG_INVALID: my node.toml: there is no such file in ${process.cwd()}\n` +
@@ -82,7 +82,7 @@ describe('the TOML file', () => {
   });
 });
 
-describe('config show tells what was set, and by what', () => {
+describe('config show lists each value and its origin', () => {
   const TOML =
     'secretRaft = "env:RAFT_SECRET_OF_THE_TESTS"\nwakeMs = 5\n[limits]\nmaxNesting = 20\nmaxPendingReads = 8\n';
   let args: string[] = [];
@@ -109,7 +109,7 @@ describe('config show tells what was set, and by what', () => {
     expect(stdout).not.toContain('hidden');
   });
 
-  test('in JSON: keys as ever, and every limit by its name', async () => {
+  test('in JSON, with an entry for each key and each limit', async () => {
     const json = JSON.parse((await runHere([...args, '--json'])).stdout);
     expect(json.sync).toEqual({ value: 'os', origin: 'flag --sync' });
     expect(json.limits.value).toMatchObject({ maxNesting: 20, maxPendingReads: 7 });
@@ -119,7 +119,7 @@ describe('config show tells what was set, and by what', () => {
     expect(JSON.stringify(json)).not.toContain('hidden');
   });
 
-  test('a limit out of its range names its own line', async () => {
+  test('an out-of-range limit is reported with its line', async () => {
     const file = join(folder, 'wrong.toml');
     writeFileSync(file, '[limits]\n\nmaxNesting = -1\n');
     const { stderr } = await runHere(['config', 'check', file]);
@@ -127,7 +127,7 @@ describe('config show tells what was set, and by what', () => {
   });
 });
 
-test('what a first user types instead', async () => {
+test('common beginner mistakes get a hint', async () => {
   const script = join(folder, 'my schema.sql');
   writeFileSync(script, 'SELECT 1');
   const { stderr } = await runHere(['sql', script]);
@@ -143,7 +143,7 @@ test('what a first user types instead', async () => {
   );
 });
 
-test('line ends that came along with a value are seen', async () => {
+test('a line ending in a value is reported', async () => {
   expect((await runHere(['config', 'check', '--sync', 'os\r'])).stderr).toContain('not "os\\r"');
   const secret = ['--secret-raft', 'secret secret secret\r'];
   const { stdout } = await runHere(['config', 'check', ...secret]);

@@ -1,4 +1,4 @@
-/** `quorlite sim`: what it prints, how it is narrowed, and its exit codes. */
+/** `quorlite sim`: output, filters and exit codes. */
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Violation } from '../../src/simulator/contract.ts';
 import { Standstill } from '../../src/simulator/result.ts';
@@ -13,7 +13,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** Lets the first workload fail as soon as it is made. */
+/** Makes the first workload throw when it is created. */
 function failWith(error: Error): void {
   vi.spyOn(workload, 'create').mockImplementation(() => {
     throw error;
@@ -21,7 +21,7 @@ function failWith(error: Error): void {
 }
 
 test(
-  'one seed: its options, its counts and its trace hash, for people and as JSON',
+  'a single seed prints its options, counts and trace hash, as text and as JSON',
   LONG,
   async () => {
     const { code, stdout } = await runHere(['sim', '--seed', '2']);
@@ -35,7 +35,7 @@ test(
   },
 );
 
-test('a campaign sums up', LONG, async () => {
+test('a campaign prints a summary', LONG, async () => {
   const { code, stdout } = await runHere(['sim', '--kind', 'core', '--from', '5', '--seeds', '3']);
   expect(code).toBe(0);
   expect(stdout).toMatch(/^3 runs of Raft cores\n.*committed \d+.*seeds 5 to 7 .*all passed/s);
@@ -45,19 +45,23 @@ test.each([
   [5, 'crash', new TypeError('odd')],
   [6, 'safety', new Violation('odd')],
   [7, 'liveness', new Standstill('odd')],
-])('exit code %i is for %s, with the command that repeats it', LONG, async (exit, kind, error) => {
-  failWith(error);
-  const { code, stdout } = await runHere(['sim', '--from', '4', '--seeds', '1', ...NARROW]);
-  expect(code).toBe(exit);
-  expect(stdout).toMatch(new RegExp(`^seed 4 failed \\(${kind}\\) at [\\d.]+ ms: .*odd`));
-  const repeat = /^reproduce with: quorlite (.*)$/m.exec(stdout)![1]!;
-  const again = await runHere([...repeat.split(' '), '--log']);
-  expect(again.code).toBe(exit);
-  expect(again.stdout).toContain(stdout.split('\n')[0]);
-  expect(again.stderr).toMatch(/n1 node starts/);
-});
+])(
+  'exit code %i means %s, and the command to reproduce it is printed',
+  LONG,
+  async (exit, kind, error) => {
+    failWith(error);
+    const { code, stdout } = await runHere(['sim', '--from', '4', '--seeds', '1', ...NARROW]);
+    expect(code).toBe(exit);
+    expect(stdout).toMatch(new RegExp(`^seed 4 failed \\(${kind}\\) at [\\d.]+ ms: .*odd`));
+    const repeat = /^reproduce with: quorlite (.*)$/m.exec(stdout)![1]!;
+    const again = await runHere([...repeat.split(' '), '--log']);
+    expect(again.code).toBe(exit);
+    expect(again.stdout).toContain(stdout.split('\n')[0]);
+    expect(again.stderr).toMatch(/n1 node starts/);
+  },
+);
 
-test('a rejection that nobody handles is a crash of its seed', LONG, async () => {
+test('an unhandled rejection counts as a crash of its seed', LONG, async () => {
   const runners = process.listeners('unhandledRejection');
   process.removeAllListeners('unhandledRejection');
   onTestFinished(() => {
@@ -80,7 +84,7 @@ test.each([
   [['--faults', 'kill,meteor'], /"meteor" for --faults.*valid values: lossy/s],
   [['--workloads', ''], /--workloads/],
   [['--kind', 'core', '--faults', 'kill'], /cannot be combined with --kind core/],
-])('%j is wrong use', async (args, words) => {
+])('%j is a usage error', async (args, words) => {
   const { code, stderr } = await runHere(['sim', ...args]);
   expect(code).toBe(2);
   expect(stderr).toMatch(words);

@@ -25,7 +25,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('tables and views, whatever they are called', async () => {
+test('generates types for tables and views with any name', async () => {
   const { code, stdout, stderr } = await runHere(['types', node.url!]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/^skipped broken,/) });
   expect(transformSync(stdout, { loader: 'ts' }).code).toBe('');

@@ -1,4 +1,4 @@
-/** The command line as a process: help, wrong use, exit codes, configuration, doctor. */
+/** The CLI as a process: help, usage errors, exit codes, configuration and doctor. */
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe('help', () => {
-  test('--version is that of the package', async () => {
+  test('--version prints the package version', async () => {
     const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
       version: string;
     };
@@ -24,7 +24,7 @@ describe('help', () => {
     expect(JSON.parse((await run(['--version', '--json'])).stdout)).toEqual({ version });
   });
 
-  test('without a command: help, and exit code 2', async () => {
+  test('no command prints help and exits with code 2', async () => {
     const { code, stdout } = await run([]);
     expect(code).toBe(2);
     expect(stdout).toMatch(/Commands\n {2}serve/);
@@ -69,7 +69,7 @@ describe('help', () => {
     expect(stdout).toMatch(text);
   });
 
-  test('colours come when asked for, and NO_COLOR wins', async () => {
+  test('FORCE_COLOR enables colours, and NO_COLOR overrides it', async () => {
     const colour = '\u001b[';
     expect((await run(['--help'], { env: { FORCE_COLOR: '1' } })).stdout).toContain(colour);
     const both = { FORCE_COLOR: '1', NO_COLOR: '1' };
@@ -78,7 +78,7 @@ describe('help', () => {
   });
 });
 
-describe('wrong use is exit code 2 and says what would be right', () => {
+describe('a usage error exits with code 2 and suggests a fix', () => {
   test.each([
     [['sevre'], /unknown command "sevre"; did you mean serve\?/],
     [['help', 'sevre'], /unknown command "sevre"; did you mean serve\?/],
@@ -138,13 +138,13 @@ describe('wrong use is exit code 2 and says what would be right', () => {
     expect((await run(['config', 'check', '--sync', 'x', '--debug'])).stderr).toMatch(/\n\s+at /);
   });
 
-  test('an unknown variable is refused', async () => {
+  test('an unknown environment variable is rejected', async () => {
     const { code, stderr } = await run(['serve'], { env: { QUORLITE_DATADIR: 'x' } });
     expect(code).toBe(2);
     expect(stderr).toMatch(/did you mean QUORLITE_DATA_DIR/);
   });
 
-  test('cluster recover needs the folder of a member', async () => {
+  test("cluster recover requires a member's data directory", async () => {
     const dataDir = join(folder, 'no-member');
     const { code, stderr } = await run(['cluster', 'recover', '--data-dir', dataDir, '--yes']);
     expect(code).toBe(2);
@@ -153,8 +153,8 @@ describe('wrong use is exit code 2 and says what would be right', () => {
   });
 });
 
-describe('nobody there', () => {
-  test('is exit code 3', async () => {
+describe('an unreachable node', () => {
+  test('causes exit code 3', async () => {
     const url = 'http://127.0.0.1:9';
     const { code, stderr } = await run(['sql', url, '-c', 'SELECT 1', '--timeout', '500']);
     expect(stderr).toMatch(/^error [A-Z_]+: /);
@@ -240,7 +240,7 @@ describe('config', () => {
     expect(short.stderr).not.toMatch(/hush/);
   });
 
-  test('a mistyped key names its line', async () => {
+  test('a mistyped key is reported with its line', async () => {
     const file = join(folder, 'c.toml');
     writeFileSync(file, 'id = 1\nheartbeatMS = 100\n');
     const { code, stderr } = await run(['serve', '--config', file]);
@@ -255,7 +255,7 @@ describe('doctor', () => {
     readonly checks: readonly { readonly name: string; readonly status: string }[];
   }
 
-  test('checks everything and finds this machine fit', async () => {
+  test('runs every check, and none fails on this machine', async () => {
     const flags = ['--data-dir', join(folder, 'fit'), '--listen', '127.0.0.1:0'];
     const { code, stdout } = await run(['doctor', '--json', ...flags]);
     const report = JSON.parse(stdout) as Report;
@@ -274,7 +274,7 @@ describe('doctor', () => {
     expect(code).toBe(0);
   });
 
-  test('finds a wrong configuration, a busy port and peers that are not there', async () => {
+  test('reports an invalid configuration, a busy port and unreachable peers', async () => {
     const wrong = await run(['doctor', '--sync', 'never', '--listen', '127.0.0.1:0']);
     expect(wrong.code).toBe(1);
     expect(wrong.stdout).toMatch(/fail {2}configuration +sync must be/);
@@ -291,7 +291,7 @@ describe('doctor', () => {
     expect(busy.code).toBe(1);
   });
 
-  test('finds a data folder that cannot be', async () => {
+  test('reports a data directory that cannot be created', async () => {
     const file = join(folder, 'file');
     writeFileSync(file, '');
     const flags = ['--data-dir', join(file, 'data'), '--listen', '127.0.0.1:0'];

@@ -1,4 +1,4 @@
-/** The command line against a real cluster: `dev` starts it, everything else talks to it. */
+/** The CLI against a real cluster, which `quorlite dev` starts. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -28,7 +28,7 @@ beforeAll(() => {
 }, 120_000);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** The first of `count` ports in a row that are free. */
+/** Returns the first of `count` consecutive free ports. */
 async function portsInARow(count: number): Promise<number> {
   for (;;) {
     const [port] = await freePorts(1);
@@ -48,14 +48,13 @@ function processOf(text: string): number {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').includes(text);
     } catch {
-      return false; // It has ended meanwhile.
+      return false; // The process has exited.
     }
   });
   if (found === undefined) throw new Error(`no process has the argument ${text}`);
   return Number(found);
 }
 
-/** Whether a process exists. */
 function exists(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -67,7 +66,7 @@ function exists(pid: number): boolean {
 
 const python = spawnSync('python3', ['-c', 'import pty']).status === 0;
 
-/** Runs a command at a terminal, types a line's keys whenever it prompts, and gives what the terminal showed. */
+/** Runs a command in a terminal, types one line at each prompt, and returns the output. */
 async function atTerminal(args: readonly string[], keys: string, history: string): Promise<string> {
   const lines = keys.split(/(?<=\r)/);
   const script = `import pty, os, sys, json
@@ -157,7 +156,7 @@ describe('dev', () => {
     expect(JSON.parse(written.stdout)).toMatchObject({ rowsAffected: 1, lastInsertRowid: 9 });
   });
 
-  test('an SQL error names its place, ends the script, and is exit code 1', async () => {
+  test('an SQL error shows its position, stops the script and exits with code 1', async () => {
     const { code, stdout, stderr } = await run([
       'sql',
       urls[0]!,
@@ -237,7 +236,7 @@ describe('dev', () => {
     expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining('.counter NAME')]);
   });
 
-  test('locks in the shell: held until it ends, or somebody frees them', async () => {
+  test('a lock taken in the shell is held until the shell exits or the lock is released', async () => {
     const client = patientClient(urls);
     const { token } = await client.lock('a b', { owner: 'a <test>' });
     const held = await run(['sql', urls[0]!, '-c', '.lock "a b" waitMs=0']);
@@ -259,7 +258,7 @@ describe('dev', () => {
     expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining('.lock KEY')]);
   });
 
-  test('topics in the shell: published, listed, heard', async () => {
+  test('the shell publishes to, lists and listens to topics', async () => {
     const input = [`.notify "a b" '{"n": "<b>"}'`, '.notify "a b" 2', '.topics a'];
     const sent = await run(['sql', urls[0]!, '--format', 'json'], { input: input.join('\n') });
     const [first, second, list] = sent.stdout.trim().split('\n');
@@ -334,7 +333,7 @@ describe('dev', () => {
   });
 
   test.skipIf(!python)(
-    'the shell at a terminal: its history comes back with the arrow keys',
+    'the interactive shell recalls its history with the arrow keys',
     async () => {
       const history = join(folder, 'history');
       const session = (keys: string) => atTerminal(['sql', urls[0]!], keys, history);
@@ -349,7 +348,7 @@ describe('dev', () => {
   );
 
   test.skipIf(!python)(
-    'BEGIN at a terminal answers at once, and nothing escapes its end',
+    'BEGIN in a terminal returns results immediately, and no statement escapes an aborted transaction',
     async () => {
       const lines = [
         'CREATE TABLE typed (n UNIQUE);',
@@ -369,7 +368,7 @@ describe('dev', () => {
     },
   );
 
-  test.skipIf(!python)('a rebuild typed at a terminal keeps the children', async () => {
+  test.skipIf(!python)('a table rebuild in a terminal preserves child rows', async () => {
     const lines = [
       'CREATE TABLE team (id INTEGER PRIMARY KEY); CREATE TABLE player (team REFERENCES team ON DELETE CASCADE);',
       'INSERT INTO team VALUES (40);',
@@ -401,7 +400,7 @@ describe('dev', () => {
     );
   });
 
-  test('settings are shown, changed everywhere, and checked', async () => {
+  test('settings are shown, validated and changed on all nodes', async () => {
     const changed = await run([
       'settings',
       'resultRows=5000',
@@ -419,7 +418,7 @@ describe('dev', () => {
     const flags = ['--seconds', '0.2', '--rows', '500', '-c', '2', '--json'];
     for (const transport of [[urls[0]!], [urls[0]!, '--http'], ['--embedded', '--sync', 'os']]) {
       const { code, stdout, stderr } = await run(['bench', ...flags, ...transport]);
-      // The nodes of --embedded may say there that the machine is slow.
+      // With --embedded, nodes may log warnings about a slow machine to stderr.
       expect(stderr).not.toMatch(/^\{"error"|^error/m);
       const { results } = JSON.parse(stdout) as {
         results: {
@@ -447,7 +446,8 @@ describe('dev', () => {
         expect(row.p50Ms).toBeLessThanOrEqual(row.p99Ms);
         expect(row.p99Ms).toBeLessThanOrEqual(row.maxMs);
       }
-      // An INSERT takes its text and values there and a result back, be it to the cluster or between its nodes.
+      // An INSERT sends its SQL and values and receives a result, either from the client or between
+      // nodes.
       const [insert, txn] = results;
       expect(insert!.bytesSent).toBeGreaterThan(20);
       expect(insert!.bytesReceived).toBeGreaterThan(5);
@@ -458,7 +458,7 @@ describe('dev', () => {
     expect(tables.stdout).not.toMatch(/_bench/);
   }, 60_000);
 
-  test('doctor of a running node says that it runs', async () => {
+  test('doctor detects that the node is already running', async () => {
     const nodes = urls.map((url, i) => `${i + 1}=${url}`).join(',');
     const dataDir = join(folder, 'dev', 'node-1');
     const flags = ['--id', '1', '--nodes', nodes, '--data-dir', dataDir];
@@ -471,7 +471,7 @@ describe('dev', () => {
 });
 
 describe('serve', () => {
-  test('says when it is ready, stops at SIGTERM with exit code 0, keeps its data', async () => {
+  test('reports readiness, exits with code 0 on SIGTERM, and persists its data', async () => {
     const flags = ['serve', '--data-dir', join(folder, 'one'), '--listen', '127.0.0.1:0'];
     for (const statement of ['CREATE TABLE t (a); INSERT INTO t VALUES (7)', 'SELECT a FROM t']) {
       const node = start(flags);
@@ -512,7 +512,7 @@ describe('serve', () => {
     }
   }, 60_000);
 
-  test('two nodes on one folder: the second one refuses', async () => {
+  test('a second node on the same data directory fails to start', async () => {
     const flags = ['serve', '--data-dir', join(folder, 'shared'), '--listen', '127.0.0.1:0'];
     const first = start(flags);
     await lineOf(first, /^ready /);
@@ -524,7 +524,7 @@ describe('serve', () => {
     expect(await ended(first)).toBe(0);
   }, 60_000);
 
-  test('alone of three it says what it waits for, and stops when asked to', async () => {
+  test('one node of three logs what it is waiting for, and stops on request', async () => {
     const [own, ...others] = await freePorts(3);
     const nodes = [own, ...others].map((port, i) => `${i + 1}=http://127.0.0.1:${port}`).join(',');
     const dataDir = join(folder, 'alone');
@@ -543,7 +543,7 @@ describe('serve', () => {
 });
 
 test.skipIf(process.platform !== 'linux')(
-  'dev says how many nodes it stops: those that run',
+  'dev reports how many running nodes it stops',
   async () => {
     const port = await portsInARow(2);
     const dataDir = join(folder, 'fewer');
@@ -557,7 +557,7 @@ test.skipIf(process.platform !== 'linux')(
     await expect
       .poll(() => notes, { timeout: 20_000 })
       .toMatch(/node 2 exited .*; 1 of 2 still running/);
-    // What is printed can be pasted.
+    // The printed command can be pasted into a shell.
     const again = /restart it with: (.*)/.exec(notes)![1]!;
     const node = spawn('sh', ['-c', again], { cwd: ROOT, detached: true });
     await lineOf(node, /^ready http/);
@@ -570,7 +570,7 @@ test.skipIf(process.platform !== 'linux')(
   60_000,
 );
 
-test('dev hands settings to its nodes, and names variables that it does not read', async () => {
+test('dev passes settings to its nodes, and warns about variables that it ignores', async () => {
   const port = await portsInARow(1);
   const flags = ['--nodes', '1', '--port', String(port), '--data-dir', join(folder, 'origins')];
   const origin = 'http://localhost:5173';
@@ -590,7 +590,7 @@ test('dev hands settings to its nodes, and names variables that it does not read
 }, 60_000);
 
 test.skipIf(process.platform !== 'linux')(
-  'when dev is killed, its nodes end too',
+  'killing dev also stops its nodes',
   async () => {
     const port = await portsInARow(1);
     const dataDir = join(folder, 'killed');
@@ -599,7 +599,7 @@ test.skipIf(process.platform !== 'linux')(
     const child = processOf(join(dataDir, 'node-1'));
     expect(exists(child)).toBe(true);
     cluster.kill('SIGKILL');
-    // It has no parent left to tell: its lock and its port are what others see.
+    // The parent is gone and cannot report the exit, so check the process and its port.
     await expect.poll(() => exists(child), { timeout: 20_000 }).toBe(false);
     expect(await isFree(port)).toBe(true);
   },

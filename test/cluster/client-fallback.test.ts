@@ -1,4 +1,4 @@
-/** A client behind proxies that know nothing of WebSockets: plain requests, without anybody asking for them. */
+/** The client falls back to plain HTTP requests behind proxies that do not support WebSockets. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, request, type Server } from 'node:http';
@@ -15,7 +15,7 @@ import { freePorts } from '../kit/process-cluster.ts';
 
 const TOKEN = 'the API secret of this suite';
 
-/** What a proxy does with upgrades. */
+/** A proxy's handling of WebSocket upgrades. */
 type Upgrades = 'pass' | 'refuse' | 'ignore';
 
 /** A proxy in front of a node. */
@@ -24,9 +24,12 @@ class Middleman {
   readonly #sockets: Set<Socket> = new Set();
   readonly #target: URL;
   upgrades: Upgrades;
-  /** Bytes of answers are thrown away: what the node did, nobody hears. */
+  /** Discards responses, so the client never learns the outcome. */
   deaf = false;
-  /** Requests stay without an answer, and upgrades wait until one has come: all is slow. */
+  /**
+   * Simulates a slow proxy: requests get no response, and upgrades wait until a request has
+   * arrived.
+   */
   busy = false;
   seen = { upgrades: 0, posts: 0 };
 
@@ -73,7 +76,7 @@ class Middleman {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Ends all WebSockets. */
+  /** Closes all WebSockets. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
     this.#sockets.clear();
@@ -93,7 +96,7 @@ const open: { close(): Promise<void> }[] = [];
 
 beforeAll(async () => {
   dataDir = mkdtempSync(join(tmpdir(), 'quorlite-fallback-'));
-  // What the node tells clients about itself is of no use to them: the proxy is the only way.
+  // The advertised URL is unreachable, so clients must use the proxy.
   const advertise = 'http://127.0.0.1:9';
   const [port] = await freePorts(1);
   const settings = { dataDir, listen: `127.0.0.1:${port}`, advertise, secretApi: TOKEN };
@@ -140,8 +143,8 @@ async function uses(db: Client, name: string): Promise<void> {
 describe.each<[Upgrades, number]>([
   ['refuse', 1],
   ['ignore', 1],
-])('a proxy whose upgrades it will %s', (upgrades, attempts) => {
-  test('is asked once; then everything works over requests', async () => {
+])('a proxy that will %s upgrades', (upgrades, attempts) => {
+  test('the client falls back to HTTP requests and stops trying to upgrade', async () => {
     const { proxy, db } = await behind(upgrades);
     await uses(db, `over_${upgrades}`);
     expect(proxy.seen.upgrades).toBe(attempts);
@@ -149,26 +152,26 @@ describe.each<[Upgrades, number]>([
   });
 });
 
-test('an upgrade that is merely slow wins over the request that is tried beside it', async () => {
+test('a slow upgrade wins over the HTTP request that is tried in parallel', async () => {
   const { proxy, db } = await behind('pass');
   proxy.busy = true;
   await uses(db, 'over_slow');
   expect(proxy.seen.posts).toBe(proxy.seen.upgrades);
 });
 
-test('where upgrades pass there are no other requests', async () => {
+test('no HTTP requests are sent when upgrades succeed', async () => {
   const { proxy, db } = await behind('pass');
   await uses(db, 'over_pass');
   expect(proxy.seen).toEqual({ upgrades: 1, posts: 0 });
 });
 
-test('without WebSockets there are only requests', async () => {
+test('webSocket: false sends no upgrades', async () => {
   const { proxy, db } = await behind('pass', { webSocket: false });
   await uses(db, 'over_none');
   expect(proxy.seen.upgrades).toBe(0);
 });
 
-test('a write whose answer was lost with its WebSocket happens once, and is answered over a request', async () => {
+test('a write whose response was lost with its WebSocket is applied once, and its result arrives over HTTP', async () => {
   const { proxy, db } = await behind('pass');
   await db.execute('INSERT INTO t VALUES (0, 0)');
   const before = await node.client.status();
@@ -176,7 +179,7 @@ test('a write whose answer was lost with its WebSocket happens once, and is answ
   const writes = Array.from({ length: 50 }, (_, i) =>
     db.execute('INSERT INTO t (v) VALUES (?) RETURNING n', [i]),
   );
-  // The node has done them all, and nobody has heard of it.
+  // Wait until the node has applied all writes. The client has received no response.
   while ((await node.client.queryOne<{ n: number }>('SELECT count(*) AS n FROM t')).n < 51) {
     await node.client.execute('UPDATE t SET v = v WHERE n = 0');
   }
@@ -190,7 +193,7 @@ test('a write whose answer was lost with its WebSocket happens once, and is answ
   expect((await db.status()).term).toBe(before.term);
 });
 
-test('rows come as they are taken, and a loop that is left ends the read', async () => {
+test('rows stream on demand, and leaving the loop cancels the read', async () => {
   const { db } = await behind('refuse');
   const many =
     'WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 20000) ' +
@@ -200,7 +203,7 @@ test('rows come as they are taken, and a loop that is left ends the read', async
   expect(sum).toBe((20000 * 20001) / 2);
   for (let round = 0; round < 8; round++) {
     for await (const { i } of db.stream<{ i: number }>(many)) {
-      // Beside an open stream everything else goes on.
+      // An open stream does not block other calls.
       if (i === 3) await db.execute('UPDATE t SET v = v WHERE n = 0');
       if (i === 3) break;
     }
@@ -211,7 +214,7 @@ test('rows come as they are taken, and a loop that is left ends the read', async
   expect(bytes).toBeGreaterThan(0);
 });
 
-test('a large value goes there and back', async () => {
+test('a large value round-trips', async () => {
   const { db } = await behind('refuse');
   const large = crypto.getRandomValues(new Uint8Array(60_000));
   const all = new Uint8Array(1_500_000).map((_, i) => large[i % large.length]!);
@@ -223,7 +226,7 @@ test('a large value goes there and back', async () => {
   expect(found.map(({ v }) => Buffer.compare(v, all))).toEqual([0, 0]);
 });
 
-test('many calls at a time share requests', async () => {
+test('concurrent calls share requests', async () => {
   const { proxy, db } = await behind('refuse');
   await db.query('SELECT 1');
   const before = proxy.seen.posts;
@@ -234,12 +237,12 @@ test('many calls at a time share requests', async () => {
   expect(proxy.seen.posts - before).toBeLessThan(100);
 });
 
-test('a wrong token is refused at once', async () => {
+test('a wrong token is rejected immediately', async () => {
   const { db } = await behind('refuse', { token: 'x'.repeat(20) });
   await expect(db.query('SELECT 1')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
 });
 
-test('an aborted call is aborted, and the others go on', async () => {
+test('aborting a call does not affect other calls', async () => {
   const { db } = await behind('refuse');
   const life = new AbortController();
   const endless = 'WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT i FROM c';

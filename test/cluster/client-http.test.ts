@@ -1,4 +1,4 @@
-/** A client without WebSockets against real nodes: plain requests. */
+/** Clients that use plain HTTP requests, against real nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -30,7 +30,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     await cluster?.dispose();
   });
 
-  test('gives every value back', async () => {
+  test('round-trips every value type', async () => {
     const values = [null, 1, -1.5, 2n ** 62n, Infinity, 'zwölf', new Uint8Array([0, 255])];
     for (const value of values) {
       expect(await db.queryOne('SELECT ? AS v', [value])).toEqual({ v: value });
@@ -56,7 +56,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     expect(rows).toHaveLength(7);
   });
 
-  test('says what is wrong, with an honest outcome', async () => {
+  test('reports errors with the correct outcome', async () => {
     await expect(db.execute('INSERT INTO t (id) VALUES (1)')).rejects.toMatchObject({
       code: 'SQL_CONSTRAINT',
       outcome: 'not-applied',
@@ -92,7 +92,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     await connected.close();
   });
 
-  test('calls that fail together go on to the next node, not back to the one that failed', async () => {
+  test('calls that fail together all move to the next node, and not back to the failed one', async () => {
     const nobody = 'http://127.0.0.1:9';
     const asked: string[] = [];
     const two = connectSql([nobody, cluster.urls[0]!], {
@@ -107,7 +107,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     await two.close();
   });
 
-  test('goes on when a node dies, and writes exactly once', async () => {
+  test('survives a node crash, and writes exactly once', async () => {
     await db.execute('CREATE TABLE once (n INTEGER PRIMARY KEY)');
     const { leader } = await db.status();
     const writes = Array.from({ length: 60 }, (_, n) =>
@@ -120,7 +120,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     await cluster.nodes[leader! - 1]!.start();
   }, 60_000);
 
-  test('knows the cluster, its settings and metrics, and exports the database', async () => {
+  test('returns status, settings and metrics, and exports the database', async () => {
     expect((await db.status()).members).toHaveLength(3);
     expect(Object.keys(await db.settings.get()).length).toBeGreaterThan(3);
     const metrics = await db.metrics();
@@ -131,7 +131,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     expect(bytes).toBeGreaterThan(0);
   });
 
-  describe('the small client', () => {
+  describe('connectSql', () => {
     let small: SqlClient;
     beforeAll(async () => {
       small = connectSql(cluster.urls, { token: TOKEN });
@@ -139,7 +139,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     });
     afterAll(() => small?.close());
 
-    test('gives every value back', async () => {
+    test('round-trips every value type', async () => {
       const values = [null, 1, -0, -1.5, 2n ** 62n, Infinity, 'zwölf', new Uint8Array([0, 255])];
       for (const v of values) expect(await small.queryOne('SELECT ? AS v', [v])).toEqual({ v });
       expect(await small.queryOne(sql`SELECT ${true} AS v`)).toEqual({ v: 1 });
@@ -180,7 +180,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
       expect(await small.queryOne('SELECT count(*) AS n FROM s', [], session)).toEqual({ n: 7 });
     });
 
-    test('says what is wrong, with an honest outcome', async () => {
+    test('reports errors with the correct outcome', async () => {
       await expect(small.execute("INSERT INTO s (v) VALUES ('a')")).rejects.toMatchObject({
         code: 'SQL_CONSTRAINT',
         outcome: 'not-applied',
@@ -213,7 +213,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
       expect(() => connectSql([])).toThrow('at least one');
     });
 
-    test('writes through a follower are all there, also those that came while a long one was applied', async () => {
+    test('no write through a follower is lost, including those sent while a long write is applied', async () => {
       await small.execute('CREATE TABLE beside (n)');
       const { leader } = await db.status();
       const follower = connectSql(cluster.urls[leader! % 3]!, { token: TOKEN, timeoutMs: 30_000 });
@@ -229,7 +229,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
       expect(await small.queryOne('SELECT count(*) AS n FROM beside WHERE n > 0')).toEqual({ n });
     }, 60_000);
 
-    test('goes on when a node dies, and writes exactly once', async () => {
+    test('survives a node crash, and writes exactly once', async () => {
       const { leader } = await db.status();
       const node = cluster.nodes[leader! - 1]!;
       const writes = Array.from({ length: 60 }, (_, n) =>

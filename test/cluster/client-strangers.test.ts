@@ -1,4 +1,4 @@
-/** Clients whose URL names something else than a node are told so at once, on every runtime and by every way. */
+/** A client whose URL is not a Quorlite node fails immediately, on every runtime and transport. */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
@@ -26,7 +26,7 @@ interface Stranger {
   readonly asked: IncomingMessage[];
 }
 
-/** A server of somebody else. */
+/** Starts an HTTP server that is not a Quorlite node. */
 async function stranger(answer: RequestListener): Promise<Stranger> {
   const asked: IncomingMessage[] = [];
   const server = createServer((request, response) => {
@@ -46,7 +46,7 @@ const notFound: RequestListener = (_, response) => {
   response.writeHead(404, { 'content-type': 'text/html', server: 'nginx' }).end('<h1>Not Found');
 };
 
-/** Calls have a minute: who gives up after it would fail the test. */
+/** A client that retried until this timeout would fail the test. */
 const PATIENT = { timeoutMs: 60_000 };
 
 describe.each([
@@ -81,7 +81,7 @@ describe.each([
     expect(asked.length).toBeLessThan(6);
   });
 
-  test('a proxy whose node is away is asked until it is back', async () => {
+  test('a proxy whose node is down is retried until the node is back', async () => {
     const node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent' });
     undo.push(() => node.shutdown());
     let away = 3;
@@ -104,7 +104,7 @@ describe.each([
   });
 });
 
-test('a server that takes any WebSocket, and talks of other things', async () => {
+test('a WebSocket server with another protocol is rejected', async () => {
   const { url, server } = await stranger(notFound);
   const sockets = new WebSocketServer({ server });
   sockets.on('connection', (socket) => socket.send('{"type":"connected"}'));
@@ -116,7 +116,7 @@ test('a server that takes any WebSocket, and talks of other things', async () =>
   });
 });
 
-test('one wrong URL beside a right one does no harm, also when the right one comes later', async () => {
+test('a wrong URL beside a correct one is harmless, even if the node starts later', async () => {
   const { url } = await stranger(notFound);
   const [port] = await freePorts(1);
   const db = connect([url, `http://127.0.0.1:${port}`], PATIENT);
@@ -127,7 +127,7 @@ test('one wrong URL beside a right one does no harm, also when the right one com
   expect(await answer).toEqual([{ n: 1 }]);
 });
 
-test('a path below which there is no node', async () => {
+test('a wrong URL path fails with NOT_FOUND', async () => {
   const node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent' });
   undo.push(() => node.shutdown());
   const db = connect(`${node.url}/db`, PATIENT);

@@ -1,4 +1,7 @@
-/** The client suite over real sockets: remote clients of three processes, and clients inside of three nodes. */
+/**
+ * The client suite over real sockets: remote clients of three processes, and embedded clients of
+ * three nodes.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +14,7 @@ import { freePorts, ProcessCluster } from '../kit/process-cluster.ts';
 
 const TOKEN = 'the API secret of this suite';
 const RAFT_SECRET = 'the Raft secret of this suite';
-/** Nothing here loses power: hundreds of small writes need not wait for a disk. */
+/** These tests simulate no power loss, so their many small writes can skip fsync. */
 const SYNC = 'os';
 
 async function remote(): Promise<ClientUnderTest> {
@@ -19,7 +22,7 @@ async function remote(): Promise<ClientUnderTest> {
   const cluster = await ProcessCluster.create(3, args);
   await cluster.start();
   const client = connect(cluster.urls, { token: TOKEN });
-  // The other one stays with a node that need not lead.
+  // The second client stays on one node, which may be a follower.
   const secondClient = connect(cluster.urls[2]!, { token: TOKEN, followLeader: false });
   return {
     client,
@@ -55,7 +58,7 @@ async function embedded(): Promise<ClientUnderTest> {
 }
 
 testClient('remote, three processes', remote);
-// What differs between engines is the same for both: on the second one, one of them is enough.
+// Engine differences affect both kinds of client equally, so the second engine tests only one.
 if (engineUnderTest().id.name === 'sqlite') {
   testClient('embedded, three nodes of one process', embedded);
 }

@@ -155,7 +155,7 @@ const SESSIONS: readonly (readonly [string, Run])[] = [
 ];
 
 describe.each(SCRIPTS)('%s', (_, run) => {
-  test('a rebuild keeps the children', async () => {
+  test('a table rebuild preserves child rows', async () => {
     expect(await run(rebuild('next'))).toBe(true);
     expect([await isRebuilt(), await children()]).toEqual([true, [1, 2]]);
   });
@@ -195,7 +195,7 @@ describe.each([...SCRIPTS, ...SESSIONS])('%s', (_, run) => {
 });
 
 describe.each(SESSIONS)('%s', (_, run) => {
-  test('foreign_keys = OFF lasts until it is turned on, and only there', async () => {
+  test('foreign_keys = OFF lasts until it is turned on, and affects only its session', async () => {
     const replace = "REPLACE INTO p VALUES (1, 'new')";
     expect(await run([OFF, replace, ...rebuild('new_p')])).toBe(true);
     expect([await isRebuilt(), await children()]).toEqual([true, [1, 2]]);
@@ -222,7 +222,7 @@ describe('Hrana', () => {
     expect(firstValue(await alone(execute('SELECT last_insert_rowid()')))).toBe('0');
   });
 
-  test('a rebuild in a transaction keeps the children without a PRAGMA', async () => {
+  test('a rebuild in a transaction preserves child rows without a PRAGMA', async () => {
     expect(await inOrder(httpStream(), ['BEGIN', ...rebuild('next'), 'COMMIT'])).toBeUndefined();
     expect([await isRebuilt(), await children()]).toEqual([true, [1, 2]]);
   });
@@ -255,11 +255,14 @@ describe('Hrana', () => {
   test.each([
     ['next', 'true', 'SQLITE_AUTH'],
     ['new_p', 'id = 1', 'SQLITE_CONSTRAINT'],
-  ])('such a rebuild through %s with the rows %s is refused', async (copy, rows, code) => {
-    const error = await separately(OFF, ...rebuild(copy, rows));
-    expect(error).toMatchObject({ code, message: expect.stringContaining('in one transaction') });
-    expect([await isRebuilt(), await children()]).toEqual([false, [1, 2]]);
-  });
+  ])(
+    'a stream-per-statement rebuild through %s with the rows %s is rejected',
+    async (copy, rows, code) => {
+      const error = await separately(OFF, ...rebuild(copy, rows));
+      expect(error).toMatchObject({ code, message: expect.stringContaining('in one transaction') });
+      expect([await isRebuilt(), await children()]).toEqual([false, [1, 2]]);
+    },
+  );
 
   test('a lone DROP TABLE cascades beside a backup and a similar table', async () => {
     const others = [

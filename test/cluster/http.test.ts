@@ -1,6 +1,6 @@
 /**
- * The HTTP suite over one node alone, and over three real processes with secrets, at a follower: what it cannot do itself
- * goes to the leader.
+ * The HTTP suite against a single node, and against a follower of three real processes with
+ * secrets, which forwards requests to the leader.
  */
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { testHttpApi } from '../conformance/http.ts';

@@ -1,4 +1,4 @@
-/** The doors of an import: HTTP, pipes, and `quorlite sql < dump.sql`. */
+/** Entry points of an import: HTTP, pipes, and `quorlite sql < dump.sql`. */
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { checkWrite } from '../../src/api/access/guard/rights.ts';
@@ -19,7 +19,7 @@ import { run } from '../support/cli.ts';
 
 beforeAll(ensureBuilt, 120_000);
 
-test('POST /v1/import answers its result, or lines as it goes', async () => {
+test('POST /v1/import returns its result, or streams progress lines', async () => {
   const { db, url } = await nodeWith();
   const post = (query: string, body: Uint8Array, accept: string = '*/*'): Promise<Response> =>
     fetch(`${url}/v1/import?${query}`, {
@@ -46,7 +46,7 @@ test('POST /v1/import answers its result, or lines as it goes', async () => {
   ]);
   expect((await lines('')).at(-1)).toMatchObject({ error: { code: 'CONFLICT' } });
   expect(await lines('dryRun=maybe')).toMatchObject([{ status: 400 }]);
-  // More than any other body may have.
+  // Larger than the body limit of other routes.
   const long = bytes(`-- ${'x'.repeat(1000)}\n`.repeat(34_000).concat('CREATE TABLE long (a)'));
   expect((await post('', long)).status).toBe(200);
 
@@ -57,12 +57,12 @@ test('POST /v1/import answers its result, or lines as it goes', async () => {
   expect(await names(db)).toEqual(['big', 'long']);
 });
 
-test('it is for admins', () => {
+test('an import requires the admin right', () => {
   const request = operationBytes({ op: 'txn', statements: [], calls: true, imports: true });
   expect(() => checkWrite({ rights: ['write'] }, request)).toThrow(/admin/);
 });
 
-test('wrong options, and streams that break, are refused', async () => {
+test('invalid options and failing streams are rejected', async () => {
   const { db, cli } = await nodeWith();
   async function* breaking(): AsyncGenerator<Uint8Array> {
     yield bytes('CREATE TABLE t (a);');
@@ -81,7 +81,7 @@ test('wrong options, and streams that break, are refused', async () => {
   expect(await names(db)).toEqual([]);
 });
 
-test('CSV from a pipe is shown before it is written, without its control characters', async () => {
+test('CSV from a pipe is previewed before it is written, with control characters escaped', async () => {
   const { db, url } = await nodeWith();
   const input = '\ufeffid,name\r\n1,"a, \u001b[2J"\r\n2,\r\n3,NA\r\n';
   const { stderr } = await run(['import', '-', url, '--table', 't', '--null', 'NA'], { input });
@@ -89,14 +89,14 @@ test('CSV from a pipe is shown before it is written, without its control charact
   expect(await values(db, 'SELECT name FROM t')).toEqual(['a, \u001b[2J', '', null]);
 });
 
-test.skipIf(NO_SQLITE)('quorlite sql takes a dump with virtual tables from a pipe', async () => {
+test.skipIf(NO_SQLITE)('quorlite sql imports a piped dump with virtual tables', async () => {
   const input = sqlite3(fileWith(AWKWARD), '.dump');
   const { db, url } = await nodeWith();
   expect(await run(['sql', url], { input })).toMatchObject({ code: 0 });
   await expectEqual(db, fileWith(`.dbconfig defensive off\n${input}`));
 });
 
-test('quorlite sql takes a dump that no log entry holds', async () => {
+test('quorlite sql imports a dump that is larger than a log entry', async () => {
   const inputFile = scratch()('dump.sql');
   writeFileSync(inputFile, bigDump(2000, 600));
   const { db, url } = await nodeWith();

@@ -1,4 +1,4 @@
-/** Reads of several seconds on nodes of a cluster: it goes on as if there were none. */
+/** Reads that take several seconds do not disturb a cluster. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('leader and term stay, writes are answered', { timeout: 60_000 }, async () => {
+test('a long read causes no election and does not block writes', { timeout: 60_000 }, async () => {
   const leader = await eventually(() => cluster.leader());
   const client = patientClient(cluster.urls);
   const reader = patientClient([leader.url]);

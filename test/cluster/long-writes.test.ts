@@ -1,4 +1,4 @@
-/** Writes that take long on a cluster of processes: every node goes on answering. */
+/** Every node of a cluster of processes stays responsive during a long write. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
@@ -39,22 +39,26 @@ test.each<[string, number, (client: Client) => Promise<unknown>]>([
     20_000,
     (client) => client.batch('INSERT INTO t VALUES (1); '.repeat(20_000)),
   ],
-])('%s: all nodes read what was there before', { timeout: 120_000 }, async (_, rows, write) => {
-  const before = (await count(clients[0]!, 'linearizable')) as number;
-  let running = true;
-  const writing = write(clients[0]!).finally(() => {
-    running = false;
-  });
-  writing.catch(() => {});
-  const meanwhile = clients.map(() => 0);
-  async function read(which: number): Promise<void> {
-    while (running) {
-      if ((await count(clients[which]!, 'stale')) === before && running) meanwhile[which]!++;
+])(
+  '%s: all nodes serve the previous state meanwhile',
+  { timeout: 120_000 },
+  async (_, rows, write) => {
+    const before = (await count(clients[0]!, 'linearizable')) as number;
+    let running = true;
+    const writing = write(clients[0]!).finally(() => {
+      running = false;
+    });
+    writing.catch(() => {});
+    const meanwhile = clients.map(() => 0);
+    async function read(which: number): Promise<void> {
+      while (running) {
+        if ((await count(clients[which]!, 'stale')) === before && running) meanwhile[which]!++;
+      }
     }
-  }
-  await Promise.all(clients.map((_client, which) => read(which)));
-  await writing;
-  // Blocked nodes answer the first read, and the next one afterwards.
-  expect(Math.min(...meanwhile)).toBeGreaterThan(5);
-  for (const client of clients) expect(await count(client, 'linearizable')).toBe(before + rows);
-});
+    await Promise.all(clients.map((_client, which) => read(which)));
+    await writing;
+    // A blocked node would serve only one read before the write finishes.
+    expect(Math.min(...meanwhile)).toBeGreaterThan(5);
+    for (const client of clients) expect(await count(client, 'linearizable')).toBe(before + rows);
+  },
+);

@@ -1,4 +1,4 @@
-/** Observers in Node.js: the client suite through one, and what its owner has beside a client. */
+/** Observers in Node.js: the client suite through an observer, and the observer's own API. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeConfig } from '../../src/config/node-config.ts';
@@ -30,7 +30,7 @@ async function underTest(): Promise<ClientUnderTest> {
   const cluster = await startGuardedCluster();
   const observer = await observe(cluster, 'observer', { listen: '127.0.0.1:0', secretApi: TOKEN });
   const client = observer.client;
-  // The other one is connected to the observer as it would be to a node.
+  // The second client connects to the observer as it would to a member.
   const secondClient = connect(observer.url, { token: TOKEN, followLeader: false });
   return {
     client,
@@ -61,7 +61,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     await cluster?.close();
   });
 
-  /** The observer and a node at the same index. */
+  /** Waits until the observer and a member have the same hash at the same index. */
   async function sameHash(): Promise<{ index: number; hash: string }> {
     return eventually(async () => {
       await cluster.nodes[0]!.client.query('SELECT 1');
@@ -72,7 +72,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     });
   }
 
-  test('reads its own writes locally, and hears of those of others', async () => {
+  test('reads its own writes locally, and is notified of other writes', async () => {
     const changes: unknown[] = [];
     const stop = observer.observing!.onApplied((change) => changes.push(change), ['t']);
     const { index } = await observer.client.execute("INSERT INTO t (v) VALUES ('here')");
@@ -94,7 +94,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     await sameHash();
   });
 
-  test('says what it is', async () => {
+  test('reports its role and feeder', async () => {
     const status = await observer.client.status();
     expect(status.role).toBe('observer');
     expect(status.members).toHaveLength(3);
@@ -104,11 +104,12 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     ).toBe(1);
   });
 
-  test('a reload goes on where it was, though the cluster is away at first', async () => {
+  test('resumes from its stored state after a restart, even while the cluster is unreachable', async () => {
     const before = await sameHash();
     await observer.shutdown();
     await cluster.nodes[0]!.client.execute("INSERT INTO t (v) VALUES ('meanwhile')");
-    // Nobody there: what is kept serves, what is not says why.
+    // With the cluster unreachable, stale reads use the stored data and other calls fail with a
+    // reason.
     const alone = await observe(cluster, 'observer', { observe: ['http://127.0.0.1:9'] });
     expect(alone.service.databaseHash()).toEqual(before);
     expect(
@@ -123,7 +124,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     expect(observer.observing!.state().counters.snapshots).toBe(0);
   });
 
-  test('its feeder and its leader stop, one after the other', async () => {
+  test('survives repeated shutdowns of its feeder', async () => {
     for (let round = 0; round < 2; round++) {
       const { feeder } = observer.observing!.state();
       const id = cluster.urls.indexOf(feeder!) + 1;
@@ -137,13 +138,13 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     await sameHash();
   }, 60_000);
 
-  test('a wrong token is not let in, and said', async () => {
+  test('reports that its token was rejected', async () => {
     const stranger = await observe(cluster, 'stranger', { token: 'a wrong one of some length' });
     await expect(stranger.client.ready({ timeoutMs: 1500 })).rejects.toMatchObject({
       code: 'NO_QUORUM',
       message: expect.stringContaining('the token is invalid'),
     });
-    // Whose token it is: not that of who asks the observer.
+    // The error must blame the observer's token, not the caller's.
     const refused = { code: 'NOT_READY', message: expect.stringMatching(/rejected this observer/) };
     await expect(stranger.client.query('SELECT 1')).rejects.toMatchObject(refused);
     const write = stranger.client.execute('DELETE FROM t');
@@ -151,7 +152,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     await stranger.shutdown();
   });
 
-  test('a folder belongs to an observer or to a member', async () => {
+  test("observers and members cannot use each other's data directories", async () => {
     const own = { dataDir: join(cluster.directory, 'alone'), engine: engineUnderTest() };
     const member = await startNode({ ...own, log: 'silent' });
     await member.shutdown();

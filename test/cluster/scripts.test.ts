@@ -1,4 +1,6 @@
-/** Scripts of SQL as people save them, run by the command against a node: places, sums, encodings, file names. */
+/**
+ * SQL scripts run by the CLI against a node: error positions, summaries, encodings and file names.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +28,7 @@ function sql(args: readonly string[], options: RunOptions = {}): Promise<Command
   return run(['sql', node.url, ...args], { cwd: folder, ...options });
 }
 
-/** The same in this process, whose folder is another one. */
+/** Runs `quorlite sql ARGS` in this process, which has a different working directory. */
 function sqlHere(args: readonly string[]): Promise<CommandResult> {
   return runHere(['sql', node.url, ...args]);
 }
@@ -40,7 +42,7 @@ function utf16(text: string): Buffer {
   return Buffer.from(`\ufeff${text}`, 'utf16le');
 }
 
-test('a script prints rows, and one sum for all that it changed', async () => {
+test('a script prints its rows and one summary of all changes', async () => {
   const inserts = Array.from({ length: 40 }, (_, i) => `INSERT INTO many VALUES (${i}, 'a;\nb');`);
   const script = `CREATE TABLE many (a, b);\n${inserts.join('\n')}\nSELECT count(*) AS n FROM many;`;
   expect(await sql([], { input: script })).toEqual({
@@ -74,7 +76,7 @@ describe('an error names file and line', () => {
     );
   });
 
-  test('of a file that another one reads, also in JSON', async () => {
+  test('of a file included with .read, also in JSON', async () => {
     save('inner.sql', SCRIPT);
     const args = ['--json', '-f', save('outer.sql', "SELECT 1;\n.read 'inner.sql'\n")];
     const { stderr } = await sql(args);
@@ -116,7 +118,7 @@ describe('encodings', () => {
     ['two files put together', `\ufeff${SCRIPT}\ufeffSELECT 1;`],
   ])('%s', async (_, bytes) => {
     const file = save('towns.sql', bytes);
-    // A pipe is decoded as it comes, and needs a process; a file does not.
+    // A pipe is decoded incrementally and needs a child process; a file does not.
     const path = join(folder, file);
     const ways = [
       sqlHere(['-f', path]),
@@ -132,7 +134,7 @@ describe('encodings', () => {
     await node.client.execute('DELETE FROM towns');
   });
 
-  test('a file that is not UTF-8 anywhere is refused before its first statement', async () => {
+  test('a file with invalid UTF-8 anywhere is rejected before its first statement runs', async () => {
     const text = `CREATE TABLE half (a);\n${'SELECT 1;\n'.repeat(20_000)}`;
     const file = join(folder, 'legacy.sql');
     save('legacy.sql', Buffer.concat([Buffer.from(text), latin]));
@@ -174,7 +176,7 @@ describe('BEGIN … COMMIT is one transaction', () => {
   const tables = () =>
     node.client.query("SELECT name FROM sqlite_schema WHERE name IN ('whole', 'gone')");
 
-  test('all of it or nothing; ROLLBACK and a missing COMMIT leave nothing', async () => {
+  test('it is atomic; ROLLBACK and a missing COMMIT apply nothing', async () => {
     const input = `BEGIN;\nCREATE TABLE gone (a);\nROLLBACK;
 BEGIN IMMEDIATE;\nCREATE TABLE whole (a UNIQUE);\nINSERT INTO whole VALUES (1);\nEND TRANSACTION;
 begin;\nCREATE TABLE gone (a);\nINSERT INTO whole VALUES (2)`;
@@ -203,7 +205,7 @@ before the error: 2 statements, 1 row changed; these changes remain applied
     expect(await tables()).toEqual([{ name: 'whole' }]);
   });
 
-  test('more than a log entry holds is refused, with the setting that bounds it', async () => {
+  test('a transaction larger than a log entry is rejected, and the error names the setting', async () => {
     const row = `INSERT INTO gone VALUES ('${'x'.repeat(500_000)}');\n`;
     const input = `BEGIN;\nCREATE TABLE gone (a);\n${row.repeat(34)}COMMIT;`;
     const { code, stderr } = await sql([], { input });
@@ -217,7 +219,7 @@ before the error: 2 statements, 1 row changed; these changes remain applied
   });
 });
 
-test('counters of AUTOINCREMENT in a dump of SQLite', async () => {
+test('AUTOINCREMENT counters in a SQLite dump are restored', async () => {
   const dump = `PRAGMA foreign_keys=OFF;
 BEGIN TRANSACTION;
 CREATE TABLE strict(id integer primary key autoincrement, a text not null check(length(a)>1));
@@ -231,7 +233,7 @@ INSERT INTO sqlite_sequence VALUES('it''s free',9);
 CREATE TRIGGER tr after insert on strict begin insert into seen values(new.id); end;
 COMMIT;
 `;
-  // Python writes the counters behind the triggers.
+  // Python writes the counters after the triggers.
   const [head, counters = '', trigger] = dump.split(/(DELETE FROM(?:.*\n){3})/);
   const python = `${head}${trigger}`.replace('COMMIT;', `${counters}COMMIT;`);
   for (const text of [dump, python]) {
@@ -256,7 +258,7 @@ COMMIT;
   }
 });
 
-test('files that are none, and names with spaces', async () => {
+test('invalid script files are reported, and file names may contain spaces', async () => {
   expect(await sql(['-f', 'nowhere.sql'])).toMatchObject({
     code: 2,
     stderr: `error nowhere.sql: there is no such file in ${folder}\n`,
@@ -281,7 +283,7 @@ test('files that are none, and names with spaces', async () => {
   expect((await sqlHere(['-f', round])).stderr).toMatch(/round\.sql:2: .*reads itself/);
 });
 
-test('a table rebuilt with foreign keys off keeps what refers to it; an error names its line', async () => {
+test('a table rebuild with foreign keys off preserves child rows; an error names its line', async () => {
   const rebuild = (copy: string) => `PRAGMA foreign_keys=OFF;
 BEGIN;
 CREATE TABLE parent_new (id INTEGER PRIMARY KEY, name);

@@ -1,4 +1,4 @@
-/** What the public surface promises when things go wrong, tried from outside: retries, exit codes, logs, exports. */
+/** Black-box tests of public guarantees under failure: retries, exit codes, logs and exports. */
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster?.dispose());
 
-test('an Idempotency-Key holds on every node, and when the leader is killed', async () => {
+test('an Idempotency-Key is honoured on every node, and after the leader is killed', async () => {
   const key = { 'idempotency-key': 'surface 1' };
   const body = { sql: 'INSERT INTO t (a) VALUES (hex(randomblob(8))) RETURNING id, a' };
   const first = await post(cluster.nodes[0]!, '/v1/execute', body, key);
@@ -56,7 +56,7 @@ test('an Idempotency-Key holds on every node, and when the leader is killed', as
   expect(count.body.rows).toEqual([[1]]);
 }, 60_000);
 
-test('--log-statements logs what comes over HTTP and over the client protocol', async () => {
+test('--log-statements logs statements from HTTP and from the client protocol', async () => {
   const [node] = cluster.nodes;
   await post(node!, '/v1/query', { sql: "SELECT 'over HTTP'" });
   const { code } = await run(['sql', node!.url, '-c', "SELECT 'over the protocol'"]);
@@ -104,20 +104,21 @@ describe('without a majority', () => {
         printed += text;
       });
     }
-    // What a script changed is told at its end; rows come at once.
+    // A script prints its summary of changes at the end, but rows immediately.
     shell.stdin!.write("INSERT INTO t (a) VALUES ('before'); SELECT 'it is ' || 'in';\n");
     await eventually(() => printed.includes('it is in'));
-    // Stopped, not killed: the leader sends and hears nothing.
+    // Pause the followers instead of killing them, so that the leader can send but gets no
+    // response.
     for (const node of cluster.nodes) if (node !== left) node.signal('SIGSTOP');
   }, 60_000);
 
-  test('a write that was sent ends with exit code 4: nobody knows', async () => {
+  test('a write that was already sent exits with code 4 (outcome unknown)', async () => {
     shell.stdin!.end("INSERT INTO t (a) VALUES ('in doubt');\n");
     expect(await ended(shell)).toBe(4);
     expect(printed).toContain('the write may or may not have been applied');
   }, 30_000);
 
-  test('what no leader takes ends with exit code 3, over HTTP with 503 and a time to retry', async () => {
+  test('without a leader the CLI exits with code 3, and HTTP returns 503 with Retry-After', async () => {
     await eventually(async () => (await left.status())?.leader === null);
     for (const sql of ["INSERT INTO t (a) VALUES ('refused')", 'SELECT 1']) {
       const refused = await run(['sql', left.url, '--timeout', '700', '--json', '-c', sql]);
@@ -142,7 +143,7 @@ describe('without a majority', () => {
     expect((await fetch(`${left.url}/livez`)).status).toBe(200);
   }, 30_000);
 
-  test('what was refused is nowhere when the majority is back', async () => {
+  test('a rejected write is not applied when the majority returns', async () => {
     for (const node of cluster.nodes) node.signal('SIGCONT');
     await cluster.leader();
     const { body } = await post(left, '/v1/query', {

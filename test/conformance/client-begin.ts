@@ -7,7 +7,7 @@ export function testClientBegin(fixture: ClientFixture): void {
   const column = (table: string) => fixture.second.queryColumn(`SELECT * FROM ${table} ORDER BY 1`);
 
   describe('begin', () => {
-    test('statements see each other, others see nothing before the commit, and that is what was answered', async () => {
+    test('statements see each other, are invisible before the commit, and commit exactly the returned rows', async () => {
       const table = await fixture.table(
         "id INTEGER PRIMARY KEY, day, chance DEFAULT (randomblob(8)), at DEFAULT (unixepoch('subsec'))",
       );
@@ -32,7 +32,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       await tx.rollback();
     });
 
-    test('a failed statement is undone alone; OR ROLLBACK ends all', async () => {
+    test('a failed statement rolls back only itself; OR ROLLBACK aborts the transaction', async () => {
       const table = await fixture.table('n UNIQUE');
       const tx = await fixture.client.begin({ mode: 'immediate' });
       await tx.execute(`INSERT INTO ${table} VALUES (1)`);
@@ -57,7 +57,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await column(table)).toEqual([1, 3]);
     });
 
-    test('savepoints, as calls and as text, also around changes of the schema', async () => {
+    test('savepoints work as calls and as SQL, also around schema changes', async () => {
       const table = await fixture.table('n');
       const tx = await fixture.client.begin();
       await tx.savepoint('a"; b');
@@ -71,7 +71,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await column(table)).toEqual([2]);
     });
 
-    test('a snapshot stays; the first write conflicts only if rows that were read have changed', async () => {
+    test('reads use a stable snapshot; the first write conflicts only if rows that were read have changed', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('n, id');
       await client.execute(`INSERT INTO ${table} VALUES (10, 1), (20, 2)`);
@@ -94,7 +94,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await column(table)).toEqual([11, 21]);
     });
 
-    test('sixteen at once on a table with AUTOINCREMENT, between plain writes and rollbacks', async () => {
+    test('sixteen concurrent transactions serialize on an AUTOINCREMENT table, among plain writes and rollbacks', async () => {
       const table = await fixture.table('id INTEGER PRIMARY KEY AUTOINCREMENT, seen');
       const plain = `INSERT INTO ${table} (seen) SELECT count(*) FROM ${table}`;
       async function work(_: unknown, i: number): Promise<void> {
@@ -109,7 +109,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await fixture.client.queryValue(`SELECT sum(id = seen + 1) FROM ${table}`)).toBe(16);
     });
 
-    test('deferred foreign keys hold at the commit', async () => {
+    test('deferred foreign keys are checked at commit', async () => {
       const parent = await fixture.table('id INTEGER PRIMARY KEY');
       const child = await fixture.table(`p REFERENCES ${parent} DEFERRABLE INITIALLY DEFERRED`);
       for (const id of [2, 1]) {
@@ -121,7 +121,7 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await column(parent)).toEqual([1]);
     });
 
-    test('a signal rolls back; options that do not exist are refused', async () => {
+    test('aborting the signal rolls back; unknown options are rejected', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const stop = new AbortController();

@@ -7,7 +7,7 @@ export function testClientCache(fixture: ClientFixture): void {
   describe.each([{ volatile: false }, { volatile: true }])(
     'caches, volatile: $volatile',
     (kind) => {
-      test('JSON and bytes come back as they were given', async () => {
+      test('JSON and bytes round-trip', async () => {
         const cache = fixture.client.cache('values <b>&"\u0000😀', kind);
         const key = 'k/1?#%2F <i>😀\n';
         const values = [{ a: [1, null, 'é'] }, 'text', 5.5, null, false, Uint8Array.of(0, 255)];
@@ -33,7 +33,7 @@ export function testClientCache(fixture: ClientFixture): void {
         );
       });
 
-      test('one of many wins: versions, absent, take', async () => {
+      test('exactly one concurrent caller wins a conditional set or a take', async () => {
         const cache = fixture.client.cache<number>('race', kind);
         const first = await cache.set('n', 0, { onlyIf: 'absent' });
         expect(first).toEqual({ version: first.version, changed: true, index: first.index });
@@ -55,7 +55,7 @@ export function testClientCache(fixture: ClientFixture): void {
         expect(await cache.get('n')).toBe(undefined);
       });
 
-      test('one of many makes a value, the others get it', async () => {
+      test('concurrent getOrSet calls compute the value once', async () => {
         const clients = [fixture.client, fixture.second];
         let made = 0;
         const make = async (): Promise<number> => {
@@ -72,14 +72,14 @@ export function testClientCache(fixture: ClientFixture): void {
         expect(made).toBe(1);
       });
 
-      test('a maker that fails or dies keeps nobody waiting for ever', async () => {
+      test('a getOrSet caller that fails or crashes does not block others forever', async () => {
         const cache = fixture.client.cache<string>('makers', kind);
         const failing = cache.getOrSet('a', () => Promise.reject(new Error('no rates')));
         await expect(failing).rejects.toThrow('no rates');
         expect(await fixture.second.cache('makers', kind).getOrSet('a', () => 'rates')).toBe(
           'rates',
         );
-        // The claim of somebody who is gone.
+        // Simulate the claim of a crashed client.
         if (kind.volatile)
           await fixture.client.cache('quorlite.claims makers', kind).set('b', 0, { ttlMs: 300 });
         else await fixture.client.lock('cache 6 makers b', { ttlMs: 300, maxHoldMs: 1 });
@@ -143,7 +143,7 @@ export function testClientCache(fixture: ClientFixture): void {
           expect(await cache.getOrSet('k', make)).toStrictEqual({ seen: new Date(0).toJSON() });
       });
 
-      test('what JSON would lose is refused, and the structured encoding preserves it', async () => {
+      test('values that JSON cannot represent are rejected, and the structured encoding preserves them', async () => {
         const value = { at: new Date(5), ids: new Map([[2n ** 63n, new Set([Number.NaN])]]) };
         const plain = fixture.client.cache('structured', kind);
         await expectCode(plain.set('a', value), 'BAD_REQUEST');
@@ -166,7 +166,7 @@ export function testClientCache(fixture: ClientFixture): void {
         expect(await cache.take('a')).toEqual(value);
       });
 
-      test('entries end by themselves', async () => {
+      test('entries expire after their TTL', async () => {
         const cache = fixture.client.cache('short', kind);
         await cache.set('a', 1, { ttlMs: 50 });
         await cache.set('b', 1, { ttlMs: 3_600_000 });
@@ -176,7 +176,7 @@ export function testClientCache(fixture: ClientFixture): void {
           .toEqual([undefined, 2]);
       });
 
-      test('mistakes name the argument and what it takes', async () => {
+      test('errors name the invalid argument and its valid values', async () => {
         const cache = fixture.client.cache('wrong', kind);
         const wrong: [() => Promise<unknown>, string][] = [
           [() => cache.set('a', undefined), 'bytes or JSON, not undefined'],
@@ -201,7 +201,7 @@ export function testClientCache(fixture: ClientFixture): void {
   );
 
   describe('caches in transactions', () => {
-    test('take effect with SQL, or not at all', async () => {
+    test('cache steps are atomic with SQL', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY');
       const insert = { sql: `INSERT INTO ${table} VALUES (1)` };
@@ -216,7 +216,7 @@ export function testClientCache(fixture: ClientFixture): void {
       expect(await client.cache('rows').get(table)).toBe(undefined);
     });
 
-    test('take an encoding', async () => {
+    test('cache steps accept an encoding', async () => {
       const { client } = fixture;
       const step = { cache: 'encoded', key: 'k', set: { bytes: Uint8Array.of(1) } };
       await expectCode(client.txn([step]), 'BAD_REQUEST');
@@ -225,7 +225,7 @@ export function testClientCache(fixture: ClientFixture): void {
       await expectCode(client.txn([{ ...step, encoding: 'v8' as 'json' }]), 'BAD_REQUEST');
     });
 
-    test('volatile ones have names of their own, and are refused there', async () => {
+    test('volatile caches have a separate namespace, and are rejected in transactions', async () => {
       const { client } = fixture;
       await client.cache('kinds', { volatile: true }).set('a', 'volatile');
       const durable = { cache: 'kinds', key: 'a', set: 'durable' };

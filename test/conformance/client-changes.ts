@@ -1,4 +1,4 @@
-/** Client suite: the change feed, from now on and behind a position. */
+/** Client suite: the change feed, from the present and after a position. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { engineUnderTest } from '../kit/engine.ts';
 import { nextEvents } from '../kit/feed-reader.ts';
@@ -7,7 +7,7 @@ import { expectCode } from './client-support.ts';
 
 export function testClientChanges(fixture: ClientFixture): void {
   describe('change feed', () => {
-    test('tells what took effect once it is on, and goes on at another client', async () => {
+    test('reports committed changes once enabled, and resumes on another client', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, v');
       expect((await expectCode(client.changes().next(), 'NOT_SUPPORTED')).hint).toContain(

@@ -26,7 +26,7 @@ export function testClientCluster(fixture: ClientFixture): void {
         expect(['counter', 'gauge']).toContain(type);
         expect(typeof value).toBe('number');
         expect(help).not.toBe('');
-        // What only grows is a counter, and says so by its name.
+        // Counters, and only counters, have these suffixes.
         const ending = histogram ? /_(bucket|sum|count)$/ : /_total$/;
         expect(ending.test(name), name).toBe(type === 'counter');
       }
@@ -50,7 +50,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       const { client } = fixture;
       const table = await fixture.table('b');
       await client.execute(`INSERT INTO ${table} VALUES (zeroblob(1500000))`);
-      // Options that a program shares with its reads do no harm.
+      // Export ignores read options, so callers can share one options object.
       const shared = { consistency: 'linearizable', integers: 'bigint' } as const;
       const chunks = await collect(client.export(shared));
       expect(chunks.length).toBeGreaterThan(1);
@@ -61,7 +61,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       expect(file.length).toBeGreaterThan(1_500_000);
     });
 
-    test('export has other formats, and refuses what it does not know', async () => {
+    test('export supports other formats, and rejects unknown tables and options', async () => {
       const { client } = fixture;
       const table = await fixture.table('a, b');
       await client.execute(`INSERT INTO ${table} VALUES (NULL, ''), (1.0, '1')`);
@@ -73,7 +73,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       await expectCode(collect(client.export({ table } as object)), 'BAD_REQUEST');
     });
 
-    test('export can be left early', async () => {
+    test('export can be cancelled early', async () => {
       const { client } = fixture;
       for await (const chunk of client.export()) {
         expect(chunk.length).toBeGreaterThan(0);
@@ -90,7 +90,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       await expectCode(fixture.client.cluster.add(member, { timeoutMs: 2000 }), 'BAD_REQUEST');
     });
 
-    test('a number or an address that a living member has is refused at once', async () => {
+    test('adding the id or URL of a live member is rejected immediately', async () => {
       const { cluster } = fixture.client;
       const { leader, members } = await cluster.status();
       const { url } = members.find(({ id }) => id === leader)!;
@@ -100,13 +100,13 @@ export function testClientCluster(fixture: ClientFixture): void {
       expect((await cluster.add({ id: leader!, url })).members).toHaveLength(members.length);
     });
 
-    test('a node that does not answer is named', async () => {
+    test('adding an unreachable node times out with its URL', async () => {
       const { cluster } = fixture.client;
       const away = cluster.add({ id: 97, url: 'http://127.0.0.1:9' }, { timeoutMs: 1000 });
       expect((await expectCode(away, 'TIMEOUT')).message).toContain('http://127.0.0.1:9');
     });
 
-    test('removing or promoting who is no member is refused', async () => {
+    test('removing or promoting a non-member is rejected', async () => {
       const { cluster } = fixture.client;
       await expectCode(cluster.remove(98, { timeoutMs: 2000 }), 'NOT_FOUND');
       await expectCode(cluster.promote(98, { timeoutMs: 2000 }), 'NOT_FOUND');

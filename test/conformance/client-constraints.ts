@@ -1,17 +1,17 @@
-/** Client suite: which constraint a write broke, as a program can use it. */
+/** Client suite: structured details of constraint violations. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Constraint } from '../../src/wire/constraint.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 
-/** `T` stands for the name of a table; each case begins with a new one. */
+/** `T` is a placeholder for a table name. Each case uses a new table. */
 interface Case {
   readonly name: string;
   readonly schema: string;
   readonly sql: string;
   readonly errno: number;
-  /** Undefined where no constraint of a table was broken. */
+  /** Undefined if no table constraint was violated. */
   readonly broken: Constraint | undefined;
 }
 
@@ -171,7 +171,7 @@ const CASES: readonly Case[] = [
 ];
 
 export function testClientConstraints(fixture: ClientFixture): void {
-  describe('broken constraints', () => {
+  describe('constraint violations', () => {
     let count = 0;
 
     describe.each(CASES)('$name', ({ schema, sql, errno, broken }) => {
@@ -189,16 +189,16 @@ export function testClientConstraints(fixture: ClientFixture): void {
         await fixture.client.batch(named(schema));
       });
 
-      test('by execute', async () => {
+      test('execute reports the constraint', async () => {
         expectBroken(await expectCode(fixture.client.execute(named(sql)), 'SQL_CONSTRAINT'));
       });
 
-      test('in a transaction and in a batch', async () => {
+      test('transactions and batches report the constraint', async () => {
         const { client } = fixture;
         const write = client.txn([{ sql: 'SELECT 1' }, { sql: named(sql) }]);
         const error = await expectCode(write, 'SQL_CONSTRAINT');
         expectBroken(error);
-        // A deferred key is checked when all have run.
+        // A deferred foreign key is checked after the last statement.
         expect(error.statement).toBe(schema.includes('DEFERRED') ? undefined : 1);
         const { results } = await client.batch(named(`SELECT 1; ${sql}`), { atomic: false });
         const [, failed] = results;
@@ -206,7 +206,7 @@ export function testClientConstraints(fixture: ClientFixture): void {
       });
     });
 
-    test('other errors have none', async () => {
+    test('other errors have no constraint field', async () => {
       const { client } = fixture;
       const wrong = await expectCode(client.execute('SELEKT 1'), 'SQL_ERROR');
       expect([wrong.sqliteErrno, wrong.constraint]).toEqual([1, undefined]);
