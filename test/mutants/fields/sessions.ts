@@ -61,7 +61,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     name: "a write gets the answer of another leader's entry",
-    file: 'src/node/writes/in-flight.ts',
+    file: 'src/node/writes/proposals.ts',
     find: 'proposed.term === term ? proposed.writes : null',
     put: 'proposed.writes',
     runs: nodes({ workloads: ['ids'], faults: ['isolate', 'partition', 'pause'] }),
