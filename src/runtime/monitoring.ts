@@ -8,8 +8,6 @@ import type { NodeService } from '../node/contract.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { Monitor, sample } from '../telemetry/monitor.ts';
-import { readName, writeName } from '../telemetry/operation-names.ts';
-import { failureOf } from '../wire/result.ts';
 import { VERSION } from './version.ts';
 
 export function openMonitor(
@@ -57,10 +55,7 @@ export function monitoredServices(
 ): { readonly service: NodeService; readonly embedded: NodeService } {
   const { meter } = monitor.door('embedded');
   const service = wrap({});
-  const counted = wrap({
-    wrote: (request, ms, outcome) => meter.count(writeName(request), ms, failureOf(outcome)),
-    read: (request, ms, error) => meter.count(request ? readName(request) : 'stream', ms, error),
-  });
+  const counted = wrap({ wrote: meter.countWrite, read: meter.countRead });
   for (const one of [service, counted]) {
     const { metrics } = one;
     one.metrics = () => [...metrics(), ...monitor.metrics()];
