@@ -9,7 +9,6 @@ import type { ConsoleSource, Operations } from '../api/context.ts';
 import type { HranaDoor } from '../api/hrana/door.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
 import { streamLimits } from '../api/stream/limits.ts';
-import { rareRequests } from '../api/stream/rare-requests.ts';
 import { createStreamServer } from '../api/stream/server.ts';
 import { proofsOfSecret } from '../api/stream/token-proofs.ts';
 import { createEmbeddedClient } from '../client/embedded.ts';
@@ -60,7 +59,6 @@ export function openFaces(parts: FacesParts): Faces {
     gate,
     limits: streamLimits(limits, parts.messageBytes),
     door: parts.monitor?.door('stream'),
-    rare: rareRequests,
   });
   const app = createApi({
     service,

@@ -29,7 +29,6 @@ export interface StreamServerOptions {
   readonly gate?: Gate | undefined;
   /** Absent disables metrics and tracing. */
   readonly door?: Door | undefined;
-  readonly rare?: undefined;
 }
 
 /** Creates the server side of `GET /v1/stream`. */

@@ -5,7 +5,6 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
-import { rareRequests } from '../../api/stream/rare-requests.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecret } from '../../api/stream/token-proofs.ts';
 import type { NodeService } from '../../node/contract.ts';
@@ -62,7 +61,6 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
     logger,
     proofs: secretApi === null ? null : proofsOfSecret(secretApi, platform.entropy),
     limits: streamLimits(limits),
-    rare: rareRequests,
   });
   const stopServing = isTabUrl(advertise)
     ? tabs.listen(tabClientAddress(advertise), (link, remote) => stream.accept(link, remote))

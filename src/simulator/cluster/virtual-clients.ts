@@ -2,7 +2,6 @@
 import { NodeGate } from '../../api/access/gate.ts';
 import type { StreamServer } from '../../api/stream/contract.ts';
 import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
-import { rareRequests } from '../../api/stream/rare-requests.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { TokenProofs } from '../../api/stream/token-proofs.ts';
 import type { Hashing } from '../../client/remote/hashing.ts';
@@ -69,7 +68,6 @@ export function serveClients(
       limits: DEFAULT_LIMITS,
       secret: token?.secret ?? null,
     }),
-    rare: rareRequests,
   });
   const url = `${urlOf(number).replace(/^http/, 'ws')}/v1/stream`;
   runtime.listen(url, (link, remote) => server.accept(link, remote));

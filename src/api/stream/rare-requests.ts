@@ -1,2 +1,0 @@
-/** Unused. To be deleted with the `rare` option. */
-export const rareRequests = undefined;
