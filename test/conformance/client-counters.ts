@@ -22,7 +22,7 @@ export function testClientCounters(fixture: ClientFixture): void {
       expect(await hits.get({ consistency: 'session' })).toBe(0);
     });
 
-    test('listed by name, a page at a time', async () => {
+    test('are listed by name, with pagination', async () => {
       for (const name of ['list:c', 'list:a', 'list:b <i>"'])
         await fixture.client.counter(name).add();
       const first = await fixture.second.counters({ prefix: 'list:', limit: 2 });
@@ -33,7 +33,7 @@ export function testClientCounters(fixture: ClientFixture): void {
       await expectCode(fixture.client.counters({ limit: 0 }), 'BAD_REQUEST');
     });
 
-    test('64 bits, and no more', async () => {
+    test('hold 64-bit integers and reject overflow', async () => {
       const counter = fixture.client.counter('large');
       const most = 2n ** 63n - 1n;
       expect(await counter.set(most - 1n)).toMatchObject({ value: most - 1n });
@@ -44,7 +44,7 @@ export function testClientCounters(fixture: ClientFixture): void {
       expect(await counter.get()).toBe(most);
     });
 
-    test('a limiter: bounds and a life in one command', async () => {
+    test('work as a rate limiter, with bounds and a TTL in one command', async () => {
       const tries = fixture.client.counter('tries:<b>ada</b> & 😀');
       const limit = { max: 2, ttlMs: 3_600_000 };
       const allowed = await Promise.all([1, 2, 3, 4].map(() => tries.add(1, limit)));
@@ -56,7 +56,7 @@ export function testClientCounters(fixture: ClientFixture): void {
       await expectCode(fixture.client.counter('').get(), 'BAD_REQUEST');
     });
 
-    test('take effect with SQL, or not at all', async () => {
+    test('are atomic with SQL in a transaction', async () => {
       const { client } = fixture;
       const table = await fixture.table('number INTEGER PRIMARY KEY');
       const insert = { sql: `INSERT INTO ${table} VALUES (?)`, params: [ref(0, 'value')] };

@@ -1,11 +1,14 @@
-/** Client suite: deadlines, aborts, closing. What is said of a write that failed must be true (rule C2). */
+/**
+ * Client suite: deadlines, aborts and closing. The reported outcome of a failed write must be true
+ * (rule C2).
+ */
 import { describe, expect, test } from 'vitest';
 import type { ClientFixture } from './client.ts';
 import { collect, expectCode, failure } from './client-support.ts';
 
 export function testClientFailures(fixture: ClientFixture): void {
   describe('aborts', () => {
-    test('before the call: nothing happens', async () => {
+    test('an abort before the call applies nothing', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const signal = AbortSignal.abort('no');
@@ -23,7 +26,7 @@ export function testClientFailures(fixture: ClientFixture): void {
       expect(await client.query(`SELECT * FROM ${table}`)).toEqual([]);
     });
 
-    test('during a write: its outcome is honest', async () => {
+    test('an abort during a write reports a correct outcome', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const controller = new AbortController();
@@ -38,7 +41,7 @@ export function testClientFailures(fixture: ClientFixture): void {
       else expect([1, 2]).toContain(rows.length);
     });
 
-    test('during a stream', async () => {
+    test('an abort stops a stream', async () => {
       const { client } = fixture;
       const controller = new AbortController();
       const numbers = client.stream<{ x: number }>(
@@ -54,7 +57,7 @@ export function testClientFailures(fixture: ClientFixture): void {
       expect(rows).toBeLessThan(1_000_000);
     });
 
-    test('after the answer: no effect', async () => {
+    test('an abort after the response has no effect', async () => {
       const { client } = fixture;
       const controller = new AbortController();
       const row = await client.queryOne('SELECT 1 AS one', [], controller);
@@ -79,7 +82,7 @@ export function testClientFailures(fixture: ClientFixture): void {
       await expectCode(fixture.client.query('SELECT 1', [], { minIndex }), 'BAD_REQUEST');
     });
 
-    test('a generous timeout does no harm', async () => {
+    test('a very long timeout is accepted', async () => {
       const row = await fixture.client.queryOne('SELECT 1 AS one', [], {
         timeoutMs: 2_000_000_000,
       });
@@ -88,11 +91,11 @@ export function testClientFailures(fixture: ClientFixture): void {
   });
 }
 
-/** Closing ends a client, so it takes one of its own. */
+/** Tests `close()`, which needs a separate client. */
 export function testClosedClient(
   connect: () => Promise<import('./client.ts').ClientUnderTest>,
 ): void {
-  test('a closed client refuses everything', async () => {
+  test('a closed client rejects every call', async () => {
     const { client, close } = await connect();
     await client.ready();
     await client.close();

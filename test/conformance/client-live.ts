@@ -7,7 +7,7 @@ import { expectCode } from './client-support.ts';
 
 export function testClientLive(fixture: ClientFixture): void {
   describe('live queries', () => {
-    test('give all rows, and what was added, changed and removed by key', async () => {
+    test('return all rows, and the rows added, changed and removed by key', async () => {
       const table = await fixture.table('id INTEGER PRIMARY KEY, n');
       await fixture.second.execute(`INSERT INTO ${table} VALUES (1, 10), (2, 20), (3, 30), (9, 0)`);
       const query = `SELECT * FROM ${table} WHERE n > :least ORDER BY n`;
@@ -30,7 +30,7 @@ export function testClientLive(fixture: ClientFixture): void {
       await live.return();
     });
 
-    test('take every kind of value, as it was at the call', async () => {
+    test('accept every value type, and copy parameters at the call', async () => {
       const bytes = new Uint8Array([0, 255]);
       const query = sql`SELECT ${bytes} AS a, ${2n ** 62n} AS a, ${'😀\n'}, ${null}, 1`;
       const live = fixture.client.live(query, undefined, { format: 'arrays', integers: 'bigint' });
@@ -44,7 +44,7 @@ export function testClientLive(fixture: ClientFixture): void {
       await Promise.all([live.return(), other.return()]);
     });
 
-    test('end while they wait: by return, by a signal, with their table', async () => {
+    test('stop while waiting on return(), an abort or DROP TABLE', async () => {
       const table = await fixture.table('n');
       const stop = new AbortController();
       const all = [undefined, stop.signal, undefined].map((signal) =>
@@ -62,7 +62,7 @@ export function testClientLive(fixture: ClientFixture): void {
       ]);
     });
 
-    test('refuse what cannot be followed', async () => {
+    test('reject unsupported queries', async () => {
       const { live } = fixture.client;
       const table = await fixture.table('n');
       await expectCode(live(`DELETE FROM ${table}`).next(), 'SQL_READ_ONLY');
@@ -81,7 +81,7 @@ export function testClientLive(fixture: ClientFixture): void {
   });
 
   describe('the query cache', () => {
-    test('answers until anybody changes a table that was read', async () => {
+    test('serves a cached result until any client changes a table that was read', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('n');
       const other = await fixture.table('n');
@@ -99,7 +99,7 @@ export function testClientLive(fixture: ClientFixture): void {
       });
     });
 
-    test('is not changed by what callers do to their rows', async () => {
+    test('is not affected when callers mutate their rows', async () => {
       for (let i = 0; i < 3; i++) {
         const { rows } = await fixture.client.queryRaw("SELECT x'01', 2", [], { cache: true });
         expect(rows).toEqual([[new Uint8Array([1]), 2]]);

@@ -1,4 +1,7 @@
-/** Client suite: locks, held, waited for, lost, and as the condition of a transaction. */
+/**
+ * Client suite: acquiring, waiting for and losing locks, and locks as the condition of a
+ * transaction.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { Lock } from '../../src/modules/locks/client.ts';
@@ -7,7 +10,7 @@ import { expectCode } from './client-support.ts';
 
 export function testClientLocks(fixture: ClientFixture): void {
   describe('locks', () => {
-    test('an option that nobody knows is refused, by listeners too', async () => {
+    test('unknown options are rejected, also by listeners', async () => {
       const { client } = fixture;
       const typo = { ttl: 5 } as never;
       for (const call of [
@@ -21,7 +24,7 @@ export function testClientLocks(fixture: ClientFixture): void {
         await expect(call()).rejects.toThrow('accepts only the options');
     });
 
-    test('one holder at a time, in the order in which they asked', async () => {
+    test('a lock has one holder, and waiters acquire it in FIFO order', async () => {
       const key = 'job/1?#%2F <i>😀\n';
       const clients = [fixture.client, fixture.second];
       const first = await fixture.client.lock(key, { owner: 'first <b>' });
@@ -53,7 +56,7 @@ export function testClientLocks(fixture: ClientFixture): void {
       expect(await fixture.client.locks({ prefix: key })).toEqual([]);
     });
 
-    test('a lock is renewed by itself, and ends with the block that uses it', async () => {
+    test('a lock is renewed automatically, and released at the end of its using block', async () => {
       {
         await using lock = await fixture.client.lock('renewed', { ttlMs: 600 });
         await sleep(1500);
@@ -65,13 +68,13 @@ export function testClientLocks(fixture: ClientFixture): void {
       await (await fixture.second.lock('renewed', { waitMs: 0 })).release();
     });
 
-    test('who loses a lock is told, and writes nothing under it any more', async () => {
+    test('a holder that loses its lock is notified, and its guarded writes fail', async () => {
       const table = await fixture.table('n INTEGER');
       const insert = [{ sql: `INSERT INTO ${table} VALUES (1)` }];
       const lock = await fixture.client.lock('lost', { ttlMs: 3000 });
       expect(await fixture.client.txn(insert, { lock })).toHaveLength(1);
       const waiting = fixture.second.lock('lost', { waitMs: 60_000 });
-      // Somebody else frees it by its token.
+      // Another client releases it with the fencing token.
       await (await fixture.second.lock('lost', { token: lock.token, ttlMs: 3000 })).release();
       const next = await waiting;
       expect(next.token).toBeGreaterThan(lock.token);
@@ -84,14 +87,14 @@ export function testClientLocks(fixture: ClientFixture): void {
       await next.release();
     });
 
-    test('one that is not renewed ends by itself, and the next one gets it', async () => {
+    test('a lock that is not renewed expires and passes to the next waiter', async () => {
       const lock = await fixture.client.lock('hangs', { ttlMs: 200, maxHoldMs: 1 });
       const next = await fixture.second.lock('hangs', { waitMs: 60_000 });
       await expect.poll(() => lock.signal.aborted, { timeout: 20_000 }).toBe(true);
       await next.release();
     });
 
-    test('a semaphore lets so many in, and the next one when any of them leaves', async () => {
+    test('a semaphore admits up to its permits, and the next waiter when any holder releases', async () => {
       const { client, second } = fixture;
       const [a, b] = [await client.semaphore('few', 2), await second.semaphore('few', 2)];
       await expectCode(client.semaphore('few', 2, { waitMs: 0 }), 'LOCK_HELD');
@@ -104,7 +107,7 @@ export function testClientLocks(fixture: ClientFixture): void {
       await expectCode(client.semaphore('few', 0), 'BAD_REQUEST');
     });
 
-    test('who leads stands again after a loss, and steps down with the end of its work', async () => {
+    test('lead() campaigns again after losing the lock, and steps down when its work finishes', async () => {
       const { client, second } = fixture;
       let terms = 0;
       const led = client.lead('chief', async (lock) => {
@@ -123,7 +126,7 @@ export function testClientLocks(fixture: ClientFixture): void {
       );
     });
 
-    test('a wait that is given up leaves no place behind', async () => {
+    test('an aborted wait leaves the queue', async () => {
       const held = await fixture.client.lock('given up');
       const waiting = new AbortController();
       const second = fixture.second.lock('given up', { signal: waiting.signal, waitMs: Infinity });

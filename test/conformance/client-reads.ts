@@ -37,7 +37,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(raw.index).toBeGreaterThanOrEqual(index);
     });
 
-    test('columns of one name are no object: refused, with what to do', async () => {
+    test('duplicate column names are rejected for object rows, with a hint', async () => {
       const { client } = fixture;
       const twice = 'SELECT 1 AS a, 2 AS a';
       const refused = await expectCode(client.query(twice), 'BAD_REQUEST');
@@ -54,7 +54,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(await client.query('SELECT 1 AS a, 2 AS A')).toEqual([{ a: 1, A: 2 }]);
     });
 
-    test('columns of one name behind RETURNING: refused before anything is written', async () => {
+    test('duplicate column names in RETURNING are rejected before anything is written', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY');
       const insert = `INSERT INTO ${table} VALUES (1) RETURNING id, id`;
@@ -65,7 +65,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(await client.query(`SELECT id FROM ${table}`)).toEqual([]);
     });
 
-    test('rows of writes as arrays: all columns, in their order', async () => {
+    test('writes return array rows with all columns in order', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY');
       const format = { format: 'arrays' } as const;
@@ -141,14 +141,14 @@ export function testClientReads(fixture: ClientFixture): void {
       }
     });
 
-    test('an index that is not there yet is waited for, then TIMEOUT', async () => {
+    test('a read waits for a future minIndex, then fails with TIMEOUT', async () => {
       const { client } = fixture;
       const { index } = await client.queryRaw('SELECT 1');
       const options = { consistency: 'session' as const, minIndex: index + 1_000_000 };
       await expectCode(client.query('SELECT 1', [], { ...options, timeoutMs: 300 }), 'TIMEOUT');
     });
 
-    test('writes and errors are refused', async () => {
+    test('writes and invalid SQL are rejected', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       await expectCode(client.query(`INSERT INTO ${table} VALUES (1)`), 'SQL_READ_ONLY');
@@ -158,7 +158,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(await client.query(`SELECT * FROM ${table}`)).toEqual([]);
     });
 
-    test('many at a time', async () => {
+    test('concurrent reads get their own results', async () => {
       const { client } = fixture;
       const rows = await Promise.all(
         Array.from({ length: 300 }, (_, n) => client.queryOne('SELECT ? AS n', [n])),
@@ -168,17 +168,17 @@ export function testClientReads(fixture: ClientFixture): void {
   });
 
   describe('streams', () => {
-    test('give every row in order', async () => {
+    test('return every row in order', async () => {
       const rows = await collect(fixture.client.stream<{ x: number }>(NUMBERS, [20_000]));
       expect(rows).toHaveLength(20_000);
       expect(rows.every(({ x }, i) => x === i + 1)).toBe(true);
     });
 
-    test('of nothing end', async () => {
+    test('finish when there are no rows', async () => {
       expect(await collect(fixture.client.stream(NUMBERS, [0]))).toEqual([]);
     });
 
-    test('of more than any buffer', async () => {
+    test('return results larger than any buffer', async () => {
       const { client } = fixture;
       let bytes = 0;
       const wide = client.stream<{ b: Uint8Array }>(
@@ -188,7 +188,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(bytes).toBe(10_000_000);
     });
 
-    test('can be left early, again and again', async () => {
+    test('can be cancelled early, repeatedly', async () => {
       const { client } = fixture;
       for (let round = 0; round < 30; round++) {
         for await (const row of client.stream<{ x: number }>(NUMBERS, [1_000_000])) {
@@ -199,7 +199,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(await client.queryOne('SELECT 1 AS one')).toEqual({ one: 1 });
     });
 
-    test('keep their snapshot', async () => {
+    test('read from a stable snapshot', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       await client.execute(`INSERT INTO ${table} ${NUMBERS}`, [5000]);
@@ -210,7 +210,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(rows).toBe(5000);
     });
 
-    test('of several at a time', async () => {
+    test('run concurrently', async () => {
       const { client } = fixture;
       const all = await Promise.all(
         [1000, 2000, 3000].map((count) => collect(client.stream(NUMBERS, [count]))),
@@ -218,7 +218,7 @@ export function testClientReads(fixture: ClientFixture): void {
       expect(all.map((rows) => rows.length)).toEqual([1000, 2000, 3000]);
     });
 
-    test('of wrong SQL fail', async () => {
+    test('fail on invalid SQL', async () => {
       const { client } = fixture;
       await expectCode(collect(client.stream('SELECT * FROM nowhere')), 'SQL_ERROR');
       await expectCode(collect(client.stream('DELETE FROM nowhere')), 'SQL_ERROR');

@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { type ErrorCode, QuorliteError } from '../../src/wire/error.ts';
 
-/** The error with which a promise fails. */
+/** Returns the error with which a promise rejects. */
 export async function failure(promise: Promise<unknown>): Promise<QuorliteError> {
   const error = await promise.then(
     (value) => {
@@ -25,14 +25,13 @@ export async function expectCode(
   return error;
 }
 
-/** Everything that an iterable gives. */
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const item of items) all.push(item);
   return all;
 }
 
-/** Bytes of several chunks, joined. */
+/** Concatenates byte chunks. */
 export function join(chunks: readonly Uint8Array[]): Uint8Array {
   const joined = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
   let at = 0;

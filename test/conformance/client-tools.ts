@@ -1,10 +1,10 @@
-/** Client suite: what drivers, ORMs and migration tools that know SQLite count on. */
+/** Client suite: SQLite behaviour that drivers, ORMs and migration tools rely on. */
 import { describe, expect, test } from 'vitest';
 import { engineUnderTest } from '../kit/engine.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 
-/** PRAGMAs that tools send out of habit, with SQLite's answer. */
+/** PRAGMAs that tools send routinely, with SQLite's results. */
 const ANSWERED: readonly (readonly [sql: string, rows: object[]])[] = [
   ['PRAGMA foreign_keys', [{ foreign_keys: 1 }]],
   ['PRAGMA foreign_keys = ON', []],
@@ -16,8 +16,8 @@ const ANSWERED: readonly (readonly [sql: string, rows: object[]])[] = [
 ];
 
 export function testClientTools(fixture: ClientFixture): void {
-  describe('what tools expect', () => {
-    test('ids and counts are those of the statement, whatever ran before it', async () => {
+  describe('tool compatibility', () => {
+    test('rowids and counts belong to the statement, regardless of earlier statements', async () => {
       const { client } = fixture;
       const other = await fixture.table('id INTEGER PRIMARY KEY');
       const table = await fixture.table('id INTEGER PRIMARY KEY, k UNIQUE');
@@ -44,14 +44,14 @@ export function testClientTools(fixture: ClientFixture): void {
       expect(await client.execute(create)).toMatchObject(nothing);
     });
 
-    test.each(ANSWERED)('%s is answered, read or written', async (sql, rows) => {
+    test.each(ANSWERED)('%s works as a read and as a write', async (sql, rows) => {
       const { client, second } = fixture;
       expect(await second.query(sql)).toEqual(rows);
       expect((await client.execute(sql)).rows).toEqual(rows);
       expect((await client.txn([{ sql }]))[0]!.rows).toEqual(rows);
     });
 
-    test('a migration saved with other line ends is the same; one without a statement is none', async () => {
+    test('a migration with different line endings is unchanged; an empty one is rejected', async () => {
       const { client, second } = fixture;
       const sql = 'CREATE TABLE saved (a);\nINSERT INTO saved VALUES (1);\n';
       await client.migrate([{ id: 1000, name: 'saved', sql }]);

@@ -1,10 +1,13 @@
-/** Client suite: topics, published alone and in transactions, heard from now on and from an index. */
+/**
+ * Client suite: topics. Events are published alone and in transactions, and received from the
+ * present or after an index.
+ */
 import { describe, expect, test } from 'vitest';
 import type { TopicEvent } from '../../src/modules/topics/client.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 
-/** The next events of a listener. */
+/** Returns the next `count` events of a listener. */
 async function take<T>(
   events: AsyncIterator<TopicEvent<T>>,
   count: number,
@@ -20,7 +23,7 @@ async function take<T>(
 
 export function testClientTopics(fixture: ClientFixture): void {
   describe('topics', () => {
-    test('everybody who listens gets every event, in the order of the log', async () => {
+    test('every listener gets every event, in log order', async () => {
       const topic = 'a/1?#%2F <i>😀\n';
       const clients = [fixture.client, fixture.second];
       const { index: after } = await fixture.client.notify(topic, 'before');
@@ -41,7 +44,7 @@ export function testClientTopics(fixture: ClientFixture): void {
       expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));
     });
 
-    test('what JSON would lose is refused, and the structured encoding preserves it', async () => {
+    test('values that JSON cannot represent are rejected, and the structured encoding preserves them', async () => {
       const { client } = fixture;
       const topic = 'structured';
       const encoding = 'structured';
@@ -60,7 +63,7 @@ export function testClientTopics(fixture: ClientFixture): void {
       await client.deleteGroup(topic, 'g');
     });
 
-    test('a transaction publishes if it takes effect, and a listener goes on in its midst', async () => {
+    test('a transaction publishes only if it commits, and a listener can resume between its events', async () => {
       const table = await fixture.table('id INTEGER PRIMARY KEY');
       const order = { sql: `INSERT INTO ${table} VALUES (7)` };
       const notices = ['a', { b: [null] }, 'c'].map((notify) => ({ topic: table, notify }));
@@ -76,7 +79,7 @@ export function testClientTopics(fixture: ClientFixture): void {
         const rest = fixture.second.listen(table, { after: id });
         expect(await take(rest, 3 - i)).toEqual(all.slice(i + 1));
       }
-      // What a read as new as the event sees was committed with it.
+      // A read at the event's index sees the rows that were committed with it.
       const count = `SELECT count(*) AS n FROM ${table}`;
       const fresh = { consistency: 'session', minIndex: index } as const;
       expect(await fixture.second.queryOne(count, [], fresh)).toEqual({ n: 1 });
@@ -84,7 +87,7 @@ export function testClientTopics(fixture: ClientFixture): void {
       expect(list).toEqual([{ topic: table, events: 4, oldest: index, newest: all[3]!.index }]);
     });
 
-    test('who waits hears at once, until its signal ends that', async () => {
+    test('a waiting listener receives events immediately, until its signal aborts', async () => {
       const listening = new AbortController();
       const events = fixture.client.listen('waits', { signal: listening.signal });
       const next = events.next();
@@ -123,7 +126,7 @@ export function testClientTopics(fixture: ClientFixture): void {
       expect(await client.deleteGroup(topic, group)).toBe(false);
     });
 
-    test('a member that hangs loses its event; one that waits ends by its signal', async () => {
+    test('a group member that hangs loses its event; a waiting one stops on abort', async () => {
       const { client, second } = fixture;
       const { index: after } = await client.notify('hangs', 'old');
       await client.notify('hangs', 'new');
@@ -141,7 +144,7 @@ export function testClientTopics(fixture: ClientFixture): void {
       await expectCode(client.consume('hangs', 'a/b').next(), 'BAD_REQUEST');
     });
 
-    test('refuses what is no topic, event or position', async () => {
+    test('rejects invalid topics, events and positions', async () => {
       await expectCode(fixture.client.notify('', 1), 'BAD_REQUEST');
       await expectCode(fixture.client.notify('t', undefined), 'BAD_REQUEST');
       await expectCode(fixture.client.listen('t', { after: 'soon' }).next(), 'BAD_REQUEST');

@@ -8,7 +8,7 @@ import { expectCode } from './client-support.ts';
 
 export function testClientTransactions(fixture: ClientFixture): void {
   describe('txn', () => {
-    test('results in order, references to earlier ones', async () => {
+    test('returns results in order, and resolves references to earlier ones', async () => {
       const { client } = fixture;
       const parent = await fixture.table('id INTEGER PRIMARY KEY, name');
       const child = await fixture.table('parent, part');
@@ -40,7 +40,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(half!.rows).toEqual([{ mean: 1.5, n: 0 }]);
     });
 
-    test('all or nothing; the error names the statement', async () => {
+    test('is atomic, and the error names the statement', async () => {
       const { client } = fixture;
       const table = await fixture.table('n UNIQUE');
       const insert = `INSERT INTO ${table} VALUES (?)`;
@@ -55,7 +55,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(await client.query(`SELECT * FROM ${table}`)).toEqual([]);
     });
 
-    test('expectations roll back', async () => {
+    test('a failed expectation rolls back', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const statements = [
@@ -85,11 +85,11 @@ export function testClientTransactions(fixture: ClientFixture): void {
       ['null', [null]],
       ['params and many', [{ sql: 'SELECT ?', params: [1], many: [[1]] }]],
       ['a reference to what is not there', [{ sql: 'SELECT ?', params: [ref(3, 'id')] }]],
-    ])('%s is refused', async (_name, statements) => {
+    ])('%s is rejected', async (_name, statements) => {
       await expectCode(fixture.client.txn(statements as never), 'BAD_REQUEST');
     });
 
-    test('an empty reference is NO_ROWS', async () => {
+    test('a reference to an empty result fails with NO_ROWS', async () => {
       const statements = [
         { sql: 'SELECT 1 AS id WHERE 0' },
         { sql: 'SELECT ?', params: [ref(0, 'id')] },
@@ -97,7 +97,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       await expectCode(fixture.client.txn(statements), 'NO_ROWS');
     });
 
-    test('thousands of rows', async () => {
+    test('inserts thousands of rows with many', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, name TEXT');
       const many = Array.from({ length: 5000 }, (_, n) => [n, `name ${n}`]);
@@ -108,7 +108,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
   });
 
   describe('transaction', () => {
-    test('reads, then writes; gives what the body gave', async () => {
+    test('reads, then writes, and returns the value of its callback', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, n INTEGER');
       await client.execute(`INSERT INTO ${table} VALUES (1, 10)`);
@@ -126,7 +126,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       ]);
     });
 
-    test('concurrent ones lose no update', async () => {
+    test('concurrent transactions lose no update', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('n INTEGER');
       await client.execute(`INSERT INTO ${table} VALUES (0)`);
@@ -147,7 +147,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(await client.query(`SELECT n FROM ${table}`)).toEqual([{ n: done }]);
     });
 
-    test('a conflict runs the body again, a bounded number of times', async () => {
+    test('a conflict reruns the callback a bounded number of times', async () => {
       const { client } = fixture;
       const table = await fixture.table('n INTEGER');
       await client.execute(`INSERT INTO ${table} VALUES (0)`);
@@ -164,7 +164,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(await client.query(`SELECT n FROM ${table}`)).toEqual([{ n: runs }]);
     });
 
-    test('a body that saw two states runs again, also when it failed over them', async () => {
+    test('a callback that read two different states is rerun, even if it threw', async () => {
       const { client } = fixture;
       const table = await fixture.table('n INTEGER');
       await client.execute(`INSERT INTO ${table} VALUES (0)`);
@@ -181,7 +181,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(runs).toBe(2);
     });
 
-    test('a read of what was written before it is refused, any other is answered', async () => {
+    test('reading a table after writing it is rejected; other reads succeed', async () => {
       const { client } = fixture;
       const parent = await fixture.table('id INTEGER PRIMARY KEY, n');
       const child = await fixture.table(`id REFERENCES ${parent} ON DELETE CASCADE`);
@@ -223,7 +223,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(await client.query(`SELECT what FROM ${log}`)).toHaveLength(2);
     });
 
-    test('an error of the body ends it, with nothing applied', async () => {
+    test('an error in the callback aborts the transaction and applies nothing', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const failed = client.transaction(async (tx) => {
@@ -245,7 +245,7 @@ export function testClientTransactions(fixture: ClientFixture): void {
       expect(code).toBe('SQL_ERROR');
     });
 
-    test('is over when its body is', async () => {
+    test('cannot be used after its callback has returned', async () => {
       const { client } = fixture;
       const tx = await client.transaction(async (inner) => inner);
       await expectCode(tx.query('SELECT 1'), 'BAD_REQUEST');

@@ -17,7 +17,7 @@ const ROW = {
 
 export function testClientTypedRows(fixture: ClientFixture): void {
   describe('typed rows', () => {
-    test('every call that gives objects decodes', async () => {
+    test('every call that returns objects decodes them', async () => {
       const db = withDecoding(fixture.client);
       const table = await fixture.table(COLUMNS);
       const insert = `INSERT INTO ${table} VALUES (${VALUES}) RETURNING *`;
@@ -60,18 +60,24 @@ export function testClientTypedRows(fixture: ClientFixture): void {
       ['JSON', "x'01'"],
       ['BOOLEAN', "'false'"],
       ['UUID', "x'01'"],
-    ])('a %s that holds %s is refused, unless a decoder takes it', async (type, value) => {
-      const db = withDecoding(fixture.client);
-      const table = await fixture.table(`v ${type}`);
-      const refused = { code: 'BAD_REQUEST', message: `cannot decode column "v" as ${type}` };
-      const written = db.execute(`INSERT INTO ${table} VALUES (${value}) RETURNING v`);
-      expect(await failure(written)).toMatchObject({ ...refused, outcome: 'applied' });
-      const select = `SELECT v FROM ${table}`;
-      expect(await failure(db.query(select))).toMatchObject({ ...refused, outcome: 'not-applied' });
-      expect(await db.queryValue(select, [], { decode: { [type]: () => 'mine' } })).toBe('mine');
-    });
+    ])(
+      'a %s column that holds %s is rejected, unless a custom decoder accepts it',
+      async (type, value) => {
+        const db = withDecoding(fixture.client);
+        const table = await fixture.table(`v ${type}`);
+        const refused = { code: 'BAD_REQUEST', message: `cannot decode column "v" as ${type}` };
+        const written = db.execute(`INSERT INTO ${table} VALUES (${value}) RETURNING v`);
+        expect(await failure(written)).toMatchObject({ ...refused, outcome: 'applied' });
+        const select = `SELECT v FROM ${table}`;
+        expect(await failure(db.query(select))).toMatchObject({
+          ...refused,
+          outcome: 'not-applied',
+        });
+        expect(await db.queryValue(select, [], { decode: { [type]: () => 'mine' } })).toBe('mine');
+      },
+    );
 
-    test('queryValue wants exactly one row', async () => {
+    test('queryValue requires exactly one row', async () => {
       const { client } = fixture;
       expect(await client.queryValue('SELECT ? AS a, 2 AS a', [null])).toBe(null);
       await expectCode(client.queryValue('SELECT 1 WHERE 0'), 'NO_ROWS');

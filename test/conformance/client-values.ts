@@ -1,4 +1,4 @@
-/** Client suite: every kind of value, in and out. */
+/** Client suite: every value type, as a parameter and as a result. */
 import { describe, expect, test } from 'vitest';
 import type { IntegerMode } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
@@ -71,7 +71,7 @@ export function testClientValues(fixture: ClientFixture): void {
       expect(Object.is(v, -0)).toBe(true);
     });
 
-    test('dates compare right with the times that SQLite writes', async () => {
+    test("dates compare correctly with SQLite's timestamps", async () => {
       const { client } = fixture;
       const table = await fixture.table('at DEFAULT CURRENT_TIMESTAMP, note');
       const now = await client.execute<{ at: string }>(
@@ -97,7 +97,7 @@ export function testClientValues(fixture: ClientFixture): void {
       expect(await client.query(between)).toHaveLength(3);
     });
 
-    test('a whole REAL stays one wherever a value goes', async () => {
+    test('real() binds a whole number as REAL in every kind of call', async () => {
       const { client } = fixture;
       const half = 'SELECT ? / 2 AS half';
       expect(await client.query(half, [5])).toEqual([{ half: 2 }]);
@@ -123,7 +123,7 @@ export function testClientValues(fixture: ClientFixture): void {
       ['a symbol', Symbol('s'), /a symbol is not a valid SQL value/],
       ['an invalid date', new Date(Number.NaN), /invalid Date/],
       ['an integer beyond 64 bits', 2n ** 63n, /exceeds 64 bits/],
-    ])('%s is refused', (_name, value, what) => {
+    ])('%s is rejected', (_name, value, what) => {
       const positional = ['a', value as SqlInput];
       const named = { a: 'a', b: value as SqlInput };
 
@@ -134,7 +134,7 @@ export function testClientValues(fixture: ClientFixture): void {
         return error;
       }
 
-      test('by position and name, reading and writing', async () => {
+      test('as a positional or named parameter, in reads and writes', async () => {
         const { client } = fixture;
         const insert = `INSERT INTO ${await fixture.table('a, b')} VALUES`;
         await expectRefused(client.execute(`${insert} (?, ?)`, positional), /^parameter 2: /);
@@ -146,7 +146,7 @@ export function testClientValues(fixture: ClientFixture): void {
         await expectRefused(inside, /^parameter 2: /);
       });
 
-      test('in transactions, with the statement', async () => {
+      test('in a transaction, and the error names the statement', async () => {
         const { client } = fixture;
         const table = await fixture.table('a, b');
         const first = { sql: `INSERT INTO ${table} VALUES (1, 1)` };
@@ -215,7 +215,7 @@ export function testClientValues(fixture: ClientFixture): void {
       expect(rows).toEqual([values]);
     });
 
-    test('a value that changes after the call was made does not matter', async () => {
+    test('mutating parameters after the call has no effect', async () => {
       const { client } = fixture;
       const table = await fixture.table('v');
       const params = [1];

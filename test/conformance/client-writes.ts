@@ -8,7 +8,7 @@ import { expectCode } from './client-support.ts';
 
 export function testClientWrites(fixture: ClientFixture): void {
   describe('writes', () => {
-    test('tell rows, rowid and index', async () => {
+    test('return the row count, rowid and index', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, name TEXT');
       const insert = `INSERT INTO ${table} (name) VALUES ('a'), ('b')`;
@@ -20,7 +20,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect((await client.execute(`DELETE FROM ${table} WHERE id = 9`)).rowsAffected).toBe(0);
     });
 
-    test('RETURNING gives rows as objects', async () => {
+    test('RETURNING returns rows as objects', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, name TEXT');
       const { rows, columns } = await client.execute<{ id: number; name: string }>(
@@ -30,7 +30,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect(columns.map(({ name }) => name)).toEqual(['id', 'name']);
     });
 
-    test('many at a time, in the order of the calls', async () => {
+    test('concurrent writes apply in call order', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, n INTEGER');
       const insert = `INSERT INTO ${table} (n) VALUES (?)`;
@@ -44,7 +44,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect(mixed).toEqual([]);
     });
 
-    test('errors of SQL, with SQLite’s code and nothing applied', async () => {
+    test('SQL errors carry SQLite’s code and apply nothing', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY, name TEXT NOT NULL');
       const insert = `INSERT INTO ${table} VALUES (?, ?)`;
@@ -68,7 +68,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       ['savepoint a', [], /txn.*transaction.*migrate/],
       ['SELECT ?, ?', [1], /one value for each parameter/],
       ['SELECT ?1, ?', [1, 2], /\?1, \?2/],
-    ])('%s is refused with the way that works', async (statement, params, hint) => {
+    ])('%s is rejected with a hint', async (statement, params, hint) => {
       const { client } = fixture;
       const refused = { outcome: 'not-applied', hint: expect.stringMatching(hint) };
       const values = params as number[];
@@ -76,7 +76,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       await expect(client.query(statement, values)).rejects.toMatchObject(refused);
     });
 
-    test('half a surrogate pair is refused by name and place, never stored as another letter', async () => {
+    test('a lone surrogate is rejected with its position, never stored as another character', async () => {
       const { client } = fixture;
       const table = await fixture.table('a');
       const half = 'ab😀'.slice(0, 3);
@@ -117,7 +117,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect(await client.query(`SELECT * FROM ${table}`)).toEqual([{ a: '\ufffd😀' }]);
     });
 
-    test('are there for others once they are answered', async () => {
+    test('are visible to other clients once acknowledged', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('n');
       for (let n = 0; n < 10; n++) {
@@ -127,7 +127,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       }
     });
 
-    test('slow writes', async () => {
+    test('a slow write succeeds', async () => {
       const { client } = fixture;
       const table = await fixture.table('n');
       const { rowsAffected } = await client.execute(
@@ -139,7 +139,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect(rowsAffected).toBe(1000);
     });
 
-    test('of what is no statement are refused', async () => {
+    test('invalid statement arguments are rejected', async () => {
       const { client } = fixture;
       await expectCode(client.execute(5 as unknown as string), 'BAD_REQUEST');
       await expectCode(client.execute(null as unknown as string), 'BAD_REQUEST');
@@ -148,7 +148,7 @@ export function testClientWrites(fixture: ClientFixture): void {
   });
 
   describe('batch', () => {
-    test('atomic: all or nothing', async () => {
+    test('an atomic batch applies all statements or none', async () => {
       const { client } = fixture;
       const table = await fixture.table('n UNIQUE');
       const done = await client.batch(
@@ -169,7 +169,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       ['batch', (client, sql) => client.batch(sql.join(';'))],
       ['batch, not atomic', (client, sql) => client.batch(sql.join(';'), { atomic: false })],
     ] satisfies [string, (client: Client, sql: string[]) => Promise<unknown>][])(
-      'a table rebuilt with foreign keys off keeps what refers to it: %s',
+      'a table rebuild with foreign keys off preserves child rows: %s',
       async (_, send) => {
         const { client, second } = fixture;
         const parent = await fixture.table('id INTEGER PRIMARY KEY');
@@ -191,7 +191,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       },
     );
 
-    test('not atomic: each statement stands alone', async () => {
+    test('a non-atomic batch applies each statement independently', async () => {
       const { client } = fixture;
       const table = await fixture.table('n UNIQUE');
       const { results } = await client.batch(
@@ -216,7 +216,7 @@ export function testClientWrites(fixture: ClientFixture): void {
       { id: 2, name: 'ages', sql: 'ALTER TABLE people ADD COLUMN age INTEGER' },
     ];
 
-    test('applies what is new, once', async () => {
+    test('applies each new migration once', async () => {
       const { client } = fixture;
       const first = await client.migrate(migrations);
       expect(first.applied.map(({ id }) => id)).toEqual([1, 2]);
@@ -224,13 +224,13 @@ export function testClientWrites(fixture: ClientFixture): void {
       expect(await client.migrate(migrations)).toEqual({ applied: [], current: 2 });
     });
 
-    test('a file that changed is refused', async () => {
+    test('a changed migration is rejected', async () => {
       const changed = [{ ...migrations[0]!, sql: 'CREATE TABLE others (id)' }];
       await expectCode(fixture.client.migrate(changed), 'MIGRATION_MISMATCH');
     });
   });
 
-  describe('what would silently mean something else is refused', () => {
+  describe('malformed arguments are rejected instead of misread', () => {
     test.each<[string, (client: ClientFixture['client']) => Promise<unknown>]>([
       ['an expectation', ({ txn }) => txn([{ sql: 'SELECT 1', expect: { row: 2 } as object }])],
       ['an expected count', ({ txn }) => txn([{ sql: 'SELECT 1', expect: { rows: -1 } }])],

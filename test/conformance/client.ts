@@ -1,6 +1,6 @@
 /**
- * What every client must do, whatever it reaches the cluster by. Black box: the `Client` interface alone. Each block of
- * tests is in a file of its own.
+ * Conformance suite for every client and transport. It uses only the `Client` interface. Each group
+ * of tests has its own file.
  */
 import { afterAll, beforeAll, describe } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -21,7 +21,7 @@ import { testClientTypedRows } from './client-typed-rows.ts';
 import { testClientValues } from './client-values.ts';
 import { testClientWrites } from './client-writes.ts';
 
-/** A client of a running cluster that holds nothing yet, and how to end both. */
+/** A client of an empty running cluster. `close` stops both. */
 export interface ClientUnderTest {
   readonly client: Client;
   /** Another client of the same cluster. */
@@ -29,12 +29,12 @@ export interface ClientUnderTest {
   close(): Promise<void>;
 }
 
-/** What the tests use; valid inside a test. */
+/** Valid only inside a test. */
 export interface ClientFixture {
   readonly client: Client;
-  /** A second client; the first one where there is no other. */
+  /** A second client, or the first one if there is no other. */
   readonly second: Client;
-  /** Makes a table of its own for a test and returns its name. */
+  /** Creates a table for one test and returns its name. */
   table(columns: string): Promise<string>;
 }
 

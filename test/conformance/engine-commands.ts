@@ -1,4 +1,7 @@
-/** Commands: the same bytes and results on every replica, budgets, what is reset between commands (rules C5, C6). */
+/**
+ * Engine suite: commands give the same bytes and results on every replica, respect budgets, and
+ * reset connection state (rules C5, C6).
+ */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { SqlValue, Writer } from '../../wasm/engine.ts';
 import type { PageStore } from '../../wasm/page-store.ts';
@@ -27,7 +30,6 @@ const PLAYS: readonly (readonly [name: string, how: Play])[] = [
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
 
-/** Registers the suite. */
 export function testEngineCommands(factory: EngineFactory): void {
   const { capabilities } = factory.engine;
   describe('commands', () => {
@@ -36,7 +38,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       const first = play(factory, log);
       const image = imageOf(first.store);
 
-      test('reaches most statements', () => {
+      test('most statements succeed, and some fail', () => {
         expect(first.results.filter((result) => result.startsWith('ok')).length).toBeGreaterThan(
           400,
         );
@@ -97,7 +99,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       expect(one("SELECT datetime(-1e10, 'unixepoch', 'localtime')")).toBe('1653-02-10 06:13:20');
     });
 
-    test('random() begins anew from the host with each command', () => {
+    test('random() is reseeded from the host for each command', () => {
       host.command = 1;
       const first = one('SELECT hex(randomblob(16)) || random()');
       expect(one('SELECT hex(randomblob(16)) || random()')).toBe(first);
@@ -105,7 +107,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       expect(one('SELECT hex(randomblob(16)) || random()')).not.toBe(first);
     });
 
-    test('last_insert_rowid(), changes() and total_changes() forget earlier commands', () => {
+    test('last_insert_rowid(), changes() and total_changes() are reset for each command', () => {
       command(writer, () => all(writer, "INSERT INTO t VALUES (7, 'a'), (8, 'b'), (9, 'c')"));
       expect([writer.changes(), writer.lastInsertRowid()]).toEqual([3, 9]);
       expect(one('SELECT last_insert_rowid() || changes() || total_changes()')).toBe('000');
@@ -117,7 +119,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       expect(seen).toEqual([[20, 1, 3]]);
     });
 
-    test('a statement tells its own rowid, last_insert_rowid() that of the command', () => {
+    test('a statement reports its own rowid, and last_insert_rowid() that of the command', () => {
       const seen = command(writer, () => {
         all(writer, "INSERT INTO t VALUES (7, 'a')");
         writer.beginStatement();
@@ -138,18 +140,18 @@ export function testEngineCommands(factory: EngineFactory): void {
       ).toEqual([[1]]);
     });
 
-    test('totalChanges moves with every changed row, also of a failed statement', () => {
+    test('totalChanges counts every changed row, also of a failed statement', () => {
       const before = writer.totalChanges();
       failure(() => all(writer, 'INSERT OR FAIL INTO t VALUES (1, 1), (2, 2), (1, 3)'));
       expect(writer.totalChanges()).not.toBe(before);
     });
 
-    test('a rowid beyond 2^53 comes back whole', () => {
+    test('a rowid beyond 2^53 is returned exactly', () => {
       all(writer, "INSERT INTO t VALUES (9223372036854775807, 'z')");
       expect(writer.lastInsertRowid()).toBe(9_223_372_036_854_775_807n);
     });
 
-    test('deferred foreign keys show before the commit', () => {
+    test('deferred foreign key violations are reported before the commit', () => {
       writer.exec('CREATE TABLE k(t REFERENCES t(id) DEFERRABLE INITIALLY DEFERRED)');
       writer.exec('BEGIN');
       expect(writer.deferredForeignKeysPending()).toBe(false);
@@ -174,7 +176,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       writer.exec('ROLLBACK');
     });
 
-    test('schemaOrStatisticsChanged tells DDL and ANALYZE from the rest', () => {
+    test('schemaOrStatisticsChanged distinguishes DDL and ANALYZE from other statements', () => {
       const changed = (run: () => void): boolean => {
         writer.beginCommand(AMPLE);
         run();
@@ -209,7 +211,7 @@ export function testEngineCommands(factory: EngineFactory): void {
     });
 
     test.skipIf(!capabilities.stepLimit)(
-      'the step budget ends a statement, the same each time',
+      'the step budget interrupts a statement deterministically',
       () => {
         const budget = { ...AMPLE, steps: 50 };
         writer.exec('BEGIN');
@@ -240,7 +242,7 @@ export function testEngineCommands(factory: EngineFactory): void {
     );
 
     test.skipIf(!capabilities.memoryLimit)(
-      'the memory budget ends a statement, the connection goes on',
+      'the memory budget fails a statement, and the connection stays usable',
       () => {
         const budget = { ...AMPLE, memoryBytes: 4 * 1024 * 1024 };
         const sql = `${ENDLESS} SELECT length(group_concat(printf('%.*c', 1000, 'x'))) FROM (SELECT i FROM n LIMIT 20000)`;
@@ -259,7 +261,7 @@ export function testEngineCommands(factory: EngineFactory): void {
       },
     );
 
-    test('a full database is full by its page count', () => {
+    test('maxPageCount limits the size of the database', () => {
       writer.setLimits(limits({ maxPageCount: 20 }));
       const fill = `${ENDLESS} INSERT INTO t(a) SELECT printf('%.*c', 1000, 'x') FROM n LIMIT 1000`;
       const error = failure(() => command(writer, () => all(writer, fill)));

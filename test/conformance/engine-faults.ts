@@ -1,4 +1,7 @@
-/** What happens when the store or the instance fails: nothing committed is lost, nothing uncommitted stays. */
+/**
+ * Engine suite: after a failure of the store or the instance, committed data survives and
+ * uncommitted data is discarded.
+ */
 import { describe, expect, test } from 'vitest';
 import type { Writer } from '../../wasm/engine.ts';
 import { type PageStore, PageStoreFull, type Pin } from '../../wasm/page-store.ts';
@@ -77,7 +80,6 @@ class FaultyStore implements PageStore {
 
 const TRANSACTION = "BEGIN; UPDATE a SET name = name || 'z'; UPDATE c SET y = y || '!'; COMMIT";
 
-/** Registers the suite. */
 export function testEngineFaults(factory: EngineFactory): void {
   const { capabilities } = factory.engine;
   const opened = (cachePages = 1000): { store: FaultyStore; writer: Writer; host: CommandHost } => {
@@ -146,7 +148,7 @@ export function testEngineFaults(factory: EngineFactory): void {
       expect(all(next, 'PRAGMA integrity_check')).toEqual([['ok']]);
     });
 
-    test('a writer that another one replaced is dead', () => {
+    test('a replaced writer can no longer be used', () => {
       const { store, writer, host } = opened();
       const image = imageOf(store);
       writer.exec('BEGIN');
@@ -157,40 +159,43 @@ export function testEngineFaults(factory: EngineFactory): void {
       expect(all(next, 'PRAGMA integrity_check')).toEqual([['ok']]);
     });
 
-    test.skipIf(!capabilities.memoryLimit)('memory that ends anywhere damages nothing', () => {
-      let failures = 0;
-      for (let seed = 1; seed <= 40; seed++) {
-        const { store, writer, host } = opened(seed % 3 === 0 ? 20 : 5000);
-        const image = imageOf(store);
-        const { epoch } = store;
-        writer.exec('BEGIN');
-        let kind = '';
-        try {
-          command(
-            writer,
-            () => {
-              all(writer, 'INSERT INTO b(k, v) SELECT k || 1, zeroblob(3000) FROM b');
-              all(writer, "UPDATE a SET name = name || 'long long long'");
-              all(writer, 'CREATE INDEX b_v ON b(v)');
-            },
-            { ...AMPLE, memoryBytes: 1000 + seed * seed * 400 },
-          );
-        } catch (error) {
-          kind = (error as { kind: string }).kind;
-          failures++;
+    test.skipIf(!capabilities.memoryLimit)(
+      'running out of memory at any point corrupts nothing',
+      () => {
+        let failures = 0;
+        for (let seed = 1; seed <= 40; seed++) {
+          const { store, writer, host } = opened(seed % 3 === 0 ? 20 : 5000);
+          const image = imageOf(store);
+          const { epoch } = store;
+          writer.exec('BEGIN');
+          let kind = '';
+          try {
+            command(
+              writer,
+              () => {
+                all(writer, 'INSERT INTO b(k, v) SELECT k || 1, zeroblob(3000) FROM b');
+                all(writer, "UPDATE a SET name = name || 'long long long'");
+                all(writer, 'CREATE INDEX b_v ON b(v)');
+              },
+              { ...AMPLE, memoryBytes: 1000 + seed * seed * 400 },
+            );
+          } catch (error) {
+            kind = (error as { kind: string }).kind;
+            failures++;
+          }
+          if (!writer.autocommit()) writer.exec('ROLLBACK');
+          expect(['', 'memory']).toContain(kind);
+          expect([store.epoch, Buffer.compare(imageOf(store), image)]).toEqual([epoch, 0]);
+          expect(all(writer, 'PRAGMA integrity_check')).toEqual([['ok']]);
+          expectReopens(factory, store, host, image);
         }
-        if (!writer.autocommit()) writer.exec('ROLLBACK');
-        expect(['', 'memory']).toContain(kind);
-        expect([store.epoch, Buffer.compare(imageOf(store), image)]).toEqual([epoch, 0]);
-        expect(all(writer, 'PRAGMA integrity_check')).toEqual([['ok']]);
-        expectReopens(factory, store, host, image);
-      }
-      expect(failures).toBeGreaterThan(15);
-    });
+        expect(failures).toBeGreaterThan(15);
+      },
+    );
   });
 }
 
-/** Every call on a dead writer says so. */
+/** Expects every call on a dead writer to fail with `crash`. */
 function expectDead(writer: Writer): void {
   expect(failure(() => writer.prepare('SELECT 1')).kind).toBe('crash');
   expect(failure(() => writer.exec('ROLLBACK')).kind).toBe('crash');
@@ -199,7 +204,7 @@ function expectDead(writer: Writer): void {
   expect(() => writer.close()).not.toThrow();
 }
 
-/** A new writer finds the committed pages whole, and the same transaction now goes through. */
+/** Expects a new writer to find the committed pages intact, and the same transaction to succeed. */
 function expectReopens(
   factory: EngineFactory,
   store: PageStore,

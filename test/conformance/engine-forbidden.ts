@@ -1,4 +1,4 @@
-/** What SQL from outside may not do, one line each, and what it may. */
+/** Engine suite: the SQL that the authorizer rejects and allows. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Writer } from '../../wasm/engine.ts';
 import {
@@ -113,7 +113,6 @@ const ALLOWED: readonly string[] = [
   "SELECT 'BEGIN; COMMIT'",
 ];
 
-/** Registers the suite. */
 export function testEngineForbidden(factory: EngineFactory): void {
   describe.skipIf(!factory.engine.capabilities.authorizer)('authorizer', () => {
     let writer: Writer;
@@ -127,7 +126,7 @@ export function testEngineForbidden(factory: EngineFactory): void {
     });
 
     test.each(FORBIDDEN.map(([sql, message]) => [sql, message] as const))(
-      'refuses %s',
+      'rejects %s',
       (sql, message) => {
         const error = failure(() => all(writer, sql));
         expect(error.kind).toBe('not-allowed');
@@ -141,7 +140,7 @@ export function testEngineForbidden(factory: EngineFactory): void {
       expect(() => all(writer, sql)).not.toThrow();
     });
 
-    test('a reader refuses the same', () => {
+    test('a reader rejects the same statements', () => {
       const store = factory.createStore();
       const host = new CommandHost();
       const own = factory.engine.openWriter(store, host, limits());
@@ -164,7 +163,7 @@ export function testEngineForbidden(factory: EngineFactory): void {
       own.close();
     });
 
-    test('a trigger cannot do what its statement may not', () => {
+    test('a trigger cannot bypass the authorizer', () => {
       all(writer, `CREATE TRIGGER tr AFTER INSERT ON t BEGIN DELETE FROM quorlite_own; END`);
       expect(failure(() => all(writer, 'INSERT INTO t(a) VALUES (2)')).kind).toBe('not-allowed');
       all(writer, 'DROP TRIGGER tr');
@@ -172,7 +171,7 @@ export function testEngineForbidden(factory: EngineFactory): void {
       expect(failure(() => all(writer, 'INSERT INTO t(a) VALUES (2)')).kind).toBe('not-allowed');
     });
 
-    test('privileged() lets maintenance pass, and nothing else', () => {
+    test('privileged() allows maintenance statements, and nothing else', () => {
       for (const sql of ['ANALYZE', 'ANALYZE t', 'REINDEX', 'PRAGMA optimize', 'VACUUM']) {
         expect(() => writer.privileged(() => all(writer, sql))).not.toThrow();
         expect(failure(() => all(writer, sql)).kind).toBe('not-allowed');
@@ -182,14 +181,14 @@ export function testEngineForbidden(factory: EngineFactory): void {
       }
     });
 
-    test('our own SQL passes', () => {
+    test('internal SQL is allowed', () => {
       writer.exec('BEGIN; SAVEPOINT a; CREATE TABLE quorlite_migrations(id); RELEASE a; COMMIT');
       writer.exec('PRAGMA defer_foreign_keys = ON');
       expect(all(writer, 'SELECT * FROM quorlite_migrations')).toEqual([]);
     });
 
     test.skipIf(!factory.engine.capabilities.fts5)(
-      'fts5 and fts5vocab work, shadow tables are shut',
+      'fts5 and fts5vocab work, and shadow tables are write-protected',
       () => {
         command(writer, () => {
           all(writer, 'CREATE VIRTUAL TABLE f USING fts5(body, tokenize = "porter unicode61")');

@@ -1,7 +1,10 @@
-/** What `testEngineLimits` tries: SQL that is nested deep, multiplies, or is endless, and what works although it is deep. */
+/**
+ * Cases for `testEngineLimits`: deeply nested, explosively growing or endless SQL, and deep SQL
+ * that must still work.
+ */
 import type { SqlErrorKind } from '../../wasm/engine.ts';
 
-/** The texts of `part` for 0 to n - 1. */
+/** Joins `part(0)` to `part(n - 1)`. */
 export function list(n: number, part: (i: number) => string, separator = ', '): string {
   return Array.from({ length: n }, (_, i) => part(i)).join(separator);
 }
@@ -71,7 +74,7 @@ export const INDEXED: readonly string[] = [
   ),
 ];
 
-/** Setup, then what is refused with which kind. */
+/** Setup statements, then a statement and the error that rejects it. */
 export type Refused = readonly [
   name: string,
   setup: readonly string[],
@@ -269,7 +272,7 @@ export const REFUSED: readonly Refused[] = [
   ],
 ];
 
-/** Setup, then what works although it is deep. */
+/** Setup statements, then a deeply nested statement that must succeed. */
 export const ALLOWED: readonly (readonly [name: string, setup: readonly string[], sql: string])[] =
   [
     ['60 triggers in a chain', triggerChain(60), 'INSERT INTO t0 VALUES (1)'],

@@ -1,6 +1,6 @@
 /**
- * What is nested deep, multiplies, or is endless, one line each: the engine answers or refuses, in an error that is the
- * same everywhere; it never crashes: nothing that a client sends stops a node.
+ * Engine suite: deeply nested, explosively growing or endless SQL either succeeds or fails with a
+ * deterministic error. No client SQL may crash a node.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Budget, Writer } from '../../wasm/engine.ts';
@@ -23,14 +23,13 @@ import {
   limits,
 } from './engine-support.ts';
 
-/** A command's allowance as a cluster has it by default. */
+/** The default command budget of a cluster. */
 const BUDGET: Budget = {
   steps: 20_000,
   memoryBytes: 192 * 1024 * 1024,
   prepareBytes: PREPARE_BYTES.soft,
 };
 
-/** Registers the suite. */
 export function testEngineLimits(factory: EngineFactory): void {
   const { capabilities } = factory.engine;
   let writer: Writer;
@@ -46,7 +45,7 @@ export function testEngineLimits(factory: EngineFactory): void {
 
   describe.skipIf(!capabilities.stepLimit || !capabilities.memoryLimit)('limits', () => {
     test.each(REFUSED)(
-      '%s: refused, and the engine goes on',
+      '%s: is rejected, and the engine stays usable',
       (_name, setup, sql, kind, message) => {
         for (const text of setup) all(writer, text);
         const error = failure(() => command(writer, () => all(writer, sql), BUDGET));
@@ -65,7 +64,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       ['made', 'SELECT count(length(randomblob(1900000 + i))) FROM n'],
       ['put together', "SELECT count(printf('%1900000d', i) || i) FROM n"],
       ['read', 'SELECT sum(length(v)) FROM n, big WHERE big.rowid = 1 + n.i % 2'],
-    ])('large values that are %s count like the work they are', (_name, sql) => {
+    ])('large values that are %s are charged by their size', (_name, sql) => {
       all(writer, 'CREATE TABLE big(v)');
       all(writer, "INSERT INTO big VALUES (printf('%2000000d', 1)), (printf('%2000000d', 2))");
       const numbers = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60)';
@@ -83,7 +82,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       ['substr', 'SELECT count(substr(?1, 1900000 + i, 5)) FROM n'],
       ['json_extract', "SELECT count(json_extract('[\"' || ?1 || '\"]', '$[' || i || ']')) FROM n"],
       ['->', "SELECT count(('[\"' || ?1 || '\"]') -> i) FROM n"],
-    ])('%s of one large value, again and again, counts like the work it is', (_name, sql) => {
+    ])('repeated %s of one large value is charged by its size', (_name, sql) => {
       const numbers = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60)';
       const value = 'a'.repeat(2_000_000);
       const error = failure(() =>
@@ -96,7 +95,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       alive();
     });
 
-    test('small values whose work is large count, too', () => {
+    test('expensive operations on small values are charged too', () => {
       const numbers = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000)';
       const sql = `${numbers} SELECT count(?1 LIKE '%${'a'.repeat(120)}b' || i) FROM n`;
       const run = (): unknown => all(writer, sql, ['a'.repeat(500)]);
@@ -104,7 +103,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       expect(error.kind).toBe('steps');
     });
 
-    test('functions that are charged stay those of SQLite', () => {
+    test("charged functions behave like SQLite's own", () => {
       all(writer, 'CREATE TABLE w(t TEXT COLLATE NOCASE, b)');
       all(writer, 'CREATE INDEX w_t ON w(t)');
       all(
@@ -127,7 +126,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       expect(plan.join(' ')).toMatch(/w_t \(t>\? AND t<\?\)/);
     });
 
-    test('a reader’s deadline is seen between large values', () => {
+    test('a reader’s deadline is checked between large values', () => {
       const store = factory.createStore();
       const host = new CommandHost();
       factory.engine.openWriter(store, host, limits());
@@ -139,7 +138,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       expect(failure(() => all(reader, sql)).kind).toBe('timeout');
     });
 
-    test('a refused statement leaves the budget of its command alone', () => {
+    test('a rejected statement does not use up the budget of its command', () => {
       for (const text of INDEXED) all(writer, text);
       const used = command(writer, () => {
         expect(failure(() => writer.prepare(DENSE_JOIN(40))).kind).toBe('steps');
@@ -149,7 +148,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       expect(used).toEqual([[1]]);
     });
 
-    test('a statement from before a change of the schema is refused like a new one', () => {
+    test('a statement prepared before a schema change is rejected like a new one', () => {
       for (const text of triggerChain(80).slice(0, -1)) all(writer, text);
       all(writer, 'DROP TRIGGER r40');
       all(writer, 'INSERT INTO t0 VALUES (1)');
@@ -159,7 +158,7 @@ export function testEngineLimits(factory: EngineFactory): void {
       expect(all(writer, 'SELECT count(*) FROM t0')).toEqual([[1]]);
     });
 
-    test('foreign keys that lead back to their own table nest as deep as SQLite allows', () => {
+    test('self-referencing foreign keys cascade as deep as SQLite allows', () => {
       all(writer, 'CREATE TABLE t(a INTEGER PRIMARY KEY, p REFERENCES t ON DELETE CASCADE)');
       const rows = (n: number): string =>
         `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${n}) INSERT INTO t SELECT i, nullif(i - 1, 0) FROM n`;

@@ -13,7 +13,6 @@ import {
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
 
-/** Registers the suite. */
 export function testEngineReaders(factory: EngineFactory): void {
   const { capabilities } = factory.engine;
   describe.skipIf(!capabilities.isolatedReaders)('readers', () => {
@@ -54,7 +53,7 @@ export function testEngineReaders(factory: EngineFactory): void {
       expect(all(reader, 'SELECT count(*) FROM t')).toEqual([[3000]]);
     });
 
-    test('a cursor keeps its epoch until reset, its connection too', () => {
+    test('a cursor and its connection stay on one epoch until reset', () => {
       writer.exec('CREATE TABLE t(a); INSERT INTO t VALUES (1), (2), (3)');
       const reader = readers.openReader();
       const epoch = store.epoch;
@@ -70,7 +69,7 @@ export function testEngineReaders(factory: EngineFactory): void {
       expect(all(reader, 'SELECT count(*) FROM t')).toEqual([[0]]);
     });
 
-    test('pages that a finished cursor held are given back', () => {
+    test('pages held by a cursor are freed when it finishes', () => {
       writer.exec('CREATE TABLE t(a)');
       const fill = `${ENDLESS} INSERT INTO t SELECT printf('%.*c', 1000, 'x') FROM n LIMIT 500`;
       all(writer, fill);
@@ -94,7 +93,7 @@ export function testEngineReaders(factory: EngineFactory): void {
       }
     });
 
-    test('a writer opened anew is followed by the same readers', () => {
+    test('existing readers see the commits of a reopened writer', () => {
       writer.exec('CREATE TABLE t(a)');
       const reader = readers.openReader();
       expect(all(reader, 'SELECT count(*) FROM t')).toEqual([[0]]);
@@ -104,7 +103,7 @@ export function testEngineReaders(factory: EngineFactory): void {
       next.close();
     });
 
-    test('readers of one host live side by side, a closed one does not hurt the others', () => {
+    test('readers of one host are independent, and closing one does not affect the others', () => {
       writer.exec('CREATE TABLE t(a); INSERT INTO t VALUES (1)');
       const open = Array.from({ length: 20 }, () => readers.openReader());
       for (const reader of open) expect(all(reader, 'SELECT a FROM t')).toEqual([[1]]);
@@ -113,16 +112,19 @@ export function testEngineReaders(factory: EngineFactory): void {
       expect(all(open[0]!, 'SELECT count(*) FROM t')).toEqual([[2]]);
     });
 
-    test.skipIf(!capabilities.deadline)('a deadline interrupts, and the reader goes on', () => {
-      const reader = readers.openReader();
-      host.tickMs = 1;
-      reader.setDeadline(20);
-      const error = failure(() => all(reader, `${ENDLESS} SELECT max(i) FROM n`));
-      expect([error.kind, error.codeName]).toEqual(['timeout', 'SQLITE_INTERRUPT']);
-      expect(failure(() => all(reader, 'SELECT 1')).kind).toBe('timeout');
-      reader.setDeadline(Number.POSITIVE_INFINITY);
-      expect(all(reader, 'SELECT 1')).toEqual([[1]]);
-    });
+    test.skipIf(!capabilities.deadline)(
+      'a deadline interrupts a statement, and the reader stays usable',
+      () => {
+        const reader = readers.openReader();
+        host.tickMs = 1;
+        reader.setDeadline(20);
+        const error = failure(() => all(reader, `${ENDLESS} SELECT max(i) FROM n`));
+        expect([error.kind, error.codeName]).toEqual(['timeout', 'SQLITE_INTERRUPT']);
+        expect(failure(() => all(reader, 'SELECT 1')).kind).toBe('timeout');
+        reader.setDeadline(Number.POSITIVE_INFINITY);
+        expect(all(reader, 'SELECT 1')).toEqual([[1]]);
+      },
+    );
 
     test.skipIf(!capabilities.deadline)('a deadline counts the engine’s time only', () => {
       const reader = readers.openReader();
@@ -150,7 +152,7 @@ export function testEngineReaders(factory: EngineFactory): void {
       },
     );
 
-    test('a closed host refuses everything as a crash', () => {
+    test('a closed host fails every call with a crash error', () => {
       const reader = readers.openReader();
       const statement = reader.prepare('SELECT 1')!;
       readers.close();
@@ -226,13 +228,13 @@ function isolationErrors(
   return { checked: checks > 20, wrong };
 }
 
-/** The first step fixes the epoch; the model is remembered as it is then. */
+/** The first step fixes the epoch, so record the model's state now. */
 function openCursor(statement: Statement, model: ReadonlyMap<number, number>): Cursor {
   const sum = [...model.values()].reduce((a, b) => a + b, 0);
   return { statement, rows: model.size, sum, seenRows: 0, seenSum: 0 };
 }
 
-/** Takes up to `count` + 1 rows; true at the end. */
+/** Reads up to `count` + 1 rows. Returns true at the end. */
 function advance(cursor: Cursor, count: number): boolean {
   for (let i = 0; i <= count; i++) {
     if (!cursor.statement.step()) return true;

@@ -43,7 +43,7 @@ function describeValue(value: SqlValue): string {
   return `${typeof value} ${value}`;
 }
 
-/** As `toEqual`, which takes a second and more to compare bytes by the hundred thousand. */
+/** Replaces `toEqual`, which takes over a second to compare hundreds of kilobytes. */
 function expectSame(found: SqlValue, value: SqlValue): void {
   if (value instanceof Uint8Array) {
     expect(found).toBeInstanceOf(Uint8Array);
@@ -51,7 +51,6 @@ function expectSame(found: SqlValue, value: SqlValue): void {
   } else expect(found).toBe(value);
 }
 
-/** Registers the suite. */
 export function testEngineSql(factory: EngineFactory): void {
   describe('statements and values', () => {
     let writer: Writer;
@@ -61,16 +60,19 @@ export function testEngineSql(factory: EngineFactory): void {
       return () => writer.close();
     });
 
-    test.each(VALUES.map((value) => [describeValue(value), value]))('%s comes back', (_, value) => {
-      writer.exec('CREATE TABLE v(x)');
-      all(writer, 'INSERT INTO v VALUES (?)', [value]);
-      const [row] = all(writer, 'SELECT x FROM v');
-      expectSame(row![0]!, value);
-      const statement = prepared('SELECT x, 1 FROM v');
-      statement.step();
-      expectSame(statement.column(0), value);
-      statement.reset();
-    });
+    test.each(VALUES.map((value) => [describeValue(value), value]))(
+      '%s round-trips',
+      (_, value) => {
+        writer.exec('CREATE TABLE v(x)');
+        all(writer, 'INSERT INTO v VALUES (?)', [value]);
+        const [row] = all(writer, 'SELECT x FROM v');
+        expectSame(row![0]!, value);
+        const statement = prepared('SELECT x, 1 FROM v');
+        statement.step();
+        expectSame(statement.column(0), value);
+        statement.reset();
+      },
+    );
 
     test.each<[string, SqlValue, string]>([
       ['a safe integer', 5, 'integer'],
@@ -93,7 +95,7 @@ export function testEngineSql(factory: EngineFactory): void {
       expect(failure(() => statement.bind(2, 1)).codeName).toBe('SQLITE_RANGE');
     });
 
-    test('text given as bytes, blobs and cleared bindings', () => {
+    test('binds text as bytes and blobs, and clears bindings', () => {
       const statement = prepared('SELECT ?, ?, ?');
       statement.bindTextBytes(1, new TextEncoder().encode('Größe'));
       statement.bindBlob(2, new Uint8Array([1, 2]));
@@ -129,7 +131,7 @@ export function testEngineSql(factory: EngineFactory): void {
       statement.reset();
     });
 
-    test('statements tell whether they write and whether they explain', () => {
+    test('statements report whether they are read-only or EXPLAIN', () => {
       writer.exec('CREATE TABLE t(a)');
       expect(prepared('SELECT * FROM t').readonly).toBe(true);
       expect(prepared('INSERT INTO t VALUES (1)').readonly).toBe(false);
@@ -151,14 +153,14 @@ export function testEngineSql(factory: EngineFactory): void {
       expect(insert.tables().written).toEqual(['log']);
     });
 
-    test('a prepared statement is kept by its text', () => {
+    test('prepared statements are cached by their SQL', () => {
       const first = writer.prepare('SELECT 1');
       expect(writer.prepare('SELECT 1')).toBe(first);
       writer.clearStatements();
       expect(writer.prepare('SELECT 1')).not.toBe(first);
     });
 
-    test('a running statement is not handed out twice', () => {
+    test('a running statement is not reused from the cache', () => {
       const outer = prepared('SELECT value FROM json_each(?)');
       outer.bind(1, '[1,2,3]');
       expect(outer.step()).toBe(true);
@@ -175,7 +177,7 @@ export function testEngineSql(factory: EngineFactory): void {
       }
     });
 
-    test('a text without a statement is null, a second statement an error', () => {
+    test('SQL without a statement returns null, and a second statement is an error', () => {
       for (const sql of ['', '  ', '-- nothing', '/* nothing */ ;', ';;']) {
         expect(writer.prepare(sql)).toBeNull();
       }
@@ -185,7 +187,7 @@ export function testEngineSql(factory: EngineFactory): void {
       expect(failure(() => writer.prepare('SELECT 1\0; SELECT 2')).message).toMatch(/NUL/);
     });
 
-    test('prepareNext goes through a script, with offsets in UTF-16 units', () => {
+    test('prepareNext iterates over a script, with offsets in UTF-16 units', () => {
       const script = "SELECT '🦊', 1; -- ü\n;  SELECT 'ü;' ; SELECT 3 -- end";
       const seen: SqlValue[][] = [];
       const offsets: number[] = [];
@@ -249,7 +251,7 @@ export function testEngineSql(factory: EngineFactory): void {
       expect(failure(() => statement.step()).codeName).toBe(code);
     });
 
-    test('a value beyond the limit is too big, a pattern too complex', () => {
+    test('oversized values and LIKE patterns are rejected', () => {
       const big = failure(() => all(writer, 'SELECT length(?)', ['x'.repeat(2 * 1024 * 1024 + 1)]));
       expect(big.codeName).toBe('SQLITE_TOOBIG');
       expect(failure(() => all(writer, 'SELECT randomblob(2097153)')).codeName).toBe(

@@ -1,4 +1,4 @@
-/** What the engine suites share: a host that is a function of the command, short ways to run SQL, images of stores. */
+/** Shared helpers for the engine suites: a deterministic host, SQL shorthands and store images. */
 import type {
   Budget,
   Connection,
@@ -12,7 +12,7 @@ import { SqlError } from '../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../wasm/limits.ts';
 import { PAGE_SIZE, type PageSource, type PageStore } from '../../wasm/page-store.ts';
 
-/** How the suites get an engine and its stores. */
+/** Provides the engine under test and its stores. */
 export interface EngineFactory {
   readonly engine: Engine;
   createStore(): PageStore;
@@ -23,7 +23,7 @@ export interface EngineFactory {
 export class CommandHost implements EngineHost {
   command = 0;
   monotonic = 0;
-  /** How far each look at the monotonic clock moves it. */
+  /** Milliseconds by which each read advances the monotonic clock. */
   tickMs = 0;
 
   wallMs(): number {
@@ -41,7 +41,7 @@ export class CommandHost implements EngineHost {
   }
 }
 
-/** Room for anything that a test does. */
+/** A budget that is large enough for any test. */
 export const AMPLE: Budget = { steps: 1_000_000, memoryBytes: 1024 * 1024 * 1024 };
 
 /** Runs one statement with positional parameters and returns its rows. */
@@ -65,7 +65,7 @@ export function all(
   return rows;
 }
 
-/** Runs one command: begins it with a budget, runs, ends it. */
+/** Runs `run` as one command with a budget. */
 export function command<T>(writer: Writer, run: () => T, budget: Budget = AMPLE): T {
   writer.beginCommand(budget);
   try {

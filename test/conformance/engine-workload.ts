@@ -1,4 +1,7 @@
-/** A random workload of every kind of statement, and ways to play it that must all give the same bytes. */
+/**
+ * A random workload with every kind of statement, and replay variants that must all give the same
+ * bytes.
+ */
 import type { Reader, Writer } from '../../wasm/engine.ts';
 import { SqlError } from '../../wasm/engine.ts';
 import type { PageStore } from '../../wasm/page-store.ts';
@@ -119,7 +122,7 @@ export function workload(count: number, seed: number, virtual: boolean): string[
   return log;
 }
 
-/** How one replica plays a log. */
+/** A replay variant. */
 export interface Play {
   readonly cachePages?: number;
   /** Before this command the store is copied and a new instance opened on the copy. */
@@ -128,11 +131,11 @@ export interface Play {
   readonly reopenAt?: number;
   /** Whether readers and the writer are queried in between. */
   readonly reads?: boolean;
-  /** Compiled statements are thrown away before each command. */
+  /** Clears the statement cache before each command. */
   readonly coldStatements?: boolean;
 }
 
-/** What a played log left behind. */
+/** The state after a replay. */
 export interface Played {
   readonly store: PageStore;
   readonly host: CommandHost;

@@ -1,6 +1,6 @@
 /**
- * What every SQL engine must do. Call `testEngine` from a test file of the engine; what it lacks is skipped by the
- * names in its `capabilities`.
+ * Conformance suite for SQL engines. Call `testEngine` from the engine's test file. Tests of
+ * features that its `capabilities` lack are skipped.
  */
 import { describe } from 'vitest';
 import { testEngineCommands } from './engine-commands.ts';
@@ -11,7 +11,6 @@ import { testEngineReaders } from './engine-readers.ts';
 import { testEngineSql } from './engine-sql.ts';
 import type { EngineFactory } from './engine-support.ts';
 
-/** Registers all suites. */
 export function testEngine(name: string, factory: EngineFactory): void {
   describe(`engine: ${name}`, () => {
     testEngineSql(factory);

@@ -1,18 +1,20 @@
-/** What a hostile or clumsy client sends: a clear error with a stable code, nothing applied, the node keeps serving. */
+/**
+ * HTTP suite: invalid input gets a clear error with a stable code, applies nothing, and leaves the
+ * node serving.
+ */
 import fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
 
-/** The part of the suite about bad input. */
 export function describeBadInput(api: () => HttpCaller): void {
   afterEach(async () => {
     expect(await api().rows('SELECT 1')).toEqual([[1]]);
   });
   describe('requests', () => describeRequests(api));
   describe('SQL', () => describeSql(api));
-  describe('too much', () => describeTooMuch(api));
+  describe('resource limits', () => describeTooMuch(api));
 }
 
 function describeRequests(api: () => HttpCaller): void {
@@ -46,16 +48,16 @@ function describeRequests(api: () => HttpCaller): void {
     expectProblem(await api().post('/v1/execute', body), 400, 'BAD_REQUEST');
   });
 
-  test('a body over any limit', async () => {
+  test('an oversized body is rejected', async () => {
     const sql = 'x'.repeat(40 * 1024 * 1024);
-    // The connection may end before the whole body was sent.
+    // The node may close the connection before the whole body is sent.
     const answer = await api()
       .post('/v1/execute', { sql })
       .catch((error: unknown) => error);
     if (!(answer instanceof Error)) expect(answer).toMatchObject({ status: 413 });
   });
 
-  test('paths, methods, media types, origins', async () => {
+  test('wrong paths, methods, media types and origins are rejected', async () => {
     expectProblem(await api().get('/v1/nothing'), 404, 'NOT_FOUND');
     const wrong = await api().get('/v1/execute');
     expectProblem(wrong, 405, 'BAD_REQUEST');
@@ -70,7 +72,7 @@ function describeRequests(api: () => HttpCaller): void {
     expect(await api().rows("SELECT * FROM sqlite_schema WHERE name = 'never'")).toEqual([]);
   });
 
-  test('a bad or missing token', async () => {
+  test('an invalid or missing token returns 401', async () => {
     if (api().target.token === undefined) return;
     const bad = await api().get('/v1/cluster', { headers: { authorization: 'Bearer nonsense' } });
     expectProblem(bad, 401, 'UNAUTHENTICATED');
@@ -79,7 +81,7 @@ function describeRequests(api: () => HttpCaller): void {
     expect(missing.status).toBe(401);
   });
 
-  test('features of later releases', async () => {
+  test('an unsupported feature returns 501', async () => {
     expectProblem(await api().post('/v1/restore', {}), 501, 'NOT_SUPPORTED');
   });
 
@@ -106,7 +108,7 @@ function describeRequests(api: () => HttpCaller): void {
 }
 
 function describeSql(api: () => HttpCaller): void {
-  test('errors point at the place', async () => {
+  test('a syntax error includes its offset', async () => {
     const answer = await api().post('/v1/query', { sql: 'SELECT 1 FORM t' });
     const problem = expectProblem(answer, 400, 'SQL_ERROR');
     expect(problem.sqliteCode).toBe('SQLITE_ERROR');
@@ -116,7 +118,7 @@ function describeSql(api: () => HttpCaller): void {
     expect(two.status).toBe(400);
   });
 
-  test('a write through query', async () => {
+  test('/v1/query rejects a write', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (name) VALUES ('a')`;
     expectProblem(await api().post('/v1/query', { sql }), 400, 'SQL_READ_ONLY');
@@ -141,31 +143,31 @@ function describeSql(api: () => HttpCaller): void {
 }
 
 function describeTooMuch(api: () => HttpCaller): void {
-  test('a write that runs for ever', async () => {
+  test('an endless write times out', async () => {
     const table = await api().table();
     const sql = `${ENDLESS} INSERT INTO ${table} (name) SELECT i FROM n`;
     expectProblem(await api().post('/v1/execute', { sql }), 408, 'SQL_TIMEOUT');
     expect(await api().rows(`SELECT count(*) FROM ${table}`)).toEqual([[0]]);
   });
 
-  test('a read that runs for ever', async () => {
+  test('an endless read times out', async () => {
     const sql = `${ENDLESS} SELECT count(*) FROM n`;
     expectProblem(await api().post('/v1/query', { sql, timeoutMs: 200 }), 408, 'SQL_TIMEOUT');
   });
 
-  test('results too large', async () => {
+  test('an oversized result is rejected', async () => {
     const rows = `${ENDLESS} SELECT i FROM n LIMIT 200000`;
     expectProblem(await api().post('/v1/query', { sql: rows }), 413, 'RESULT_TOO_LARGE');
   });
 
-  test('a value too large', async () => {
+  test('an oversized value is rejected', async () => {
     const sql = 'SELECT length(zeroblob(1000000000))';
     const answer = await api().post('/v1/query', { sql: `${sql} || randomblob(300000000)` });
     expect(answer.status).toBeGreaterThanOrEqual(400);
     expect(answer.status).not.toBe(500);
   });
 
-  test('an entry too large', async () => {
+  test('an oversized log entry is rejected', async () => {
     const table = await api().table();
     const many = Array.from({ length: 20 }, () => ['x'.repeat(1024 * 1024)]);
     const statements = [{ sql: `INSERT INTO ${table} (name) VALUES (?)`, many }];
@@ -173,7 +175,7 @@ function describeTooMuch(api: () => HttpCaller): void {
     expect(await api().rows(`SELECT count(*) FROM ${table}`)).toEqual([[0]]);
   });
 
-  test('three poisons at once do not stop others', async () => {
+  test('three concurrent runaway requests do not block other writes', async () => {
     const table = await api().table();
     const poisons = [
       api().post('/v1/execute', { sql: `${ENDLESS} INSERT INTO ${table} (name) SELECT i FROM n` }),

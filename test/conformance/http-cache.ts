@@ -5,7 +5,7 @@ import { expectProblem, type HttpCaller } from './http-support.ts';
 const JSON_TYPE = { 'content-type': 'application/json' };
 
 export function describeCache(api: () => HttpCaller): void {
-  test('a value comes back byte for byte, with its version as ETag', async () => {
+  test('a value round-trips byte for byte, with its version as ETag', async () => {
     const path = `/v1/cache/${encodeURIComponent('a/b <i>😀')}/${encodeURIComponent('../k?"&')}`;
     expectProblem(await api().get(path), 404, 'NOT_FOUND');
     const text = '{"big": 12345678901234567890123, "whole": 5.0, "é": "<script>"}';
@@ -24,7 +24,7 @@ export function describeCache(api: () => HttpCaller): void {
     expect(again.headers.get('content-type')).toBe('application/octet-stream');
   });
 
-  test('only when it has the version: If-Match and ifVersion', async () => {
+  test('If-Match and ifVersion make a write conditional', async () => {
     const path = `/v1/cache/versions/${Date.now()}`;
     const { body } = await api().send('PUT', `${path}?ifVersion=0&ttlMs=600000`, '1');
     expectProblem(await api().send('PUT', `${path}?ifVersion=0`, '2'), 412, 'VERSION_MISMATCH');
@@ -38,7 +38,7 @@ export function describeCache(api: () => HttpCaller): void {
     expectProblem(await api().send('PUT', path, '3', any), 412, 'VERSION_MISMATCH');
   });
 
-  test('?volatile=true names another cache, with the same routes', async () => {
+  test('?volatile=true selects a separate cache with the same routes', async () => {
     const cache = `/v1/cache/volatile${Date.now()}`;
     const path = `${cache}/a?volatile=true`;
     const { body } = await api().send('PUT', `${path}&ifVersion=0`, '1');
@@ -55,7 +55,7 @@ export function describeCache(api: () => HttpCaller): void {
     expectProblem(await api().get(`${cache}/a?volatile=1`), 400, 'BAD_REQUEST');
   });
 
-  test('swap, take, several at once, clear', async () => {
+  test('swap, take, multi-key get and clear', async () => {
     const cache = `/v1/cache/${Date.now()}`;
     const swap = (body: string): Promise<Response> =>
       api().fetch(`${cache}/a?swap=true`, { method: 'PUT', body, headers: JSON_TYPE });
@@ -76,7 +76,7 @@ export function describeCache(api: () => HttpCaller): void {
     expectProblem(await api().get(`${cache}/b`), 404, 'NOT_FOUND');
   });
 
-  test('with SQL in one transaction', async () => {
+  test('a cache step is atomic with SQL in a transaction', async () => {
     const table = await api().table();
     const insert = { sql: `INSERT INTO ${table} (id) VALUES (1)` };
     const set = { cache: 'txn', key: table, set: { n: 5.0, big: 1e30 }, onlyIf: 'absent' };
@@ -102,7 +102,7 @@ export function describeCache(api: () => HttpCaller): void {
     expect(await taken.text()).toContain(value);
   });
 
-  test('too large, or too deep', async () => {
+  test('a value that is too large or too deeply nested is rejected', async () => {
     const large = JSON.stringify('x'.repeat(2 * 1024 * 1024));
     const refused = await api().send('PUT', '/v1/cache/wrong/x', large);
     expect(expectProblem(refused, 413, 'ENTRY_TOO_LARGE').detail).toContain('a cache accepts');
@@ -119,7 +119,7 @@ export function describeCache(api: () => HttpCaller): void {
     ['', '{', {}, 'the body is not JSON'],
     ['', '', {}, 'the body is not JSON'],
     ['', '1', { 'content-type': 'text/plain' }, 'text/plain is not supported'],
-  ])('refuses %j with %j and %j', async (query, body, headers, words) => {
+  ])('rejects %j with %j and %j', async (query, body, headers, words) => {
     const answer = await api().send('PUT', `/v1/cache/wrong/x${query}`, body, headers);
     expect(expectProblem(answer, 400, 'BAD_REQUEST').detail).toContain(words);
   });

@@ -13,7 +13,7 @@ export function describeChanges(api: () => HttpCaller): void {
     throw new Error('the stream has ended');
   }
 
-  test('changes come as they happen, and behind Last-Event-ID; what is gone is said', async () => {
+  test('changes stream live and resume after Last-Event-ID; expired changes are reported', async () => {
     const table = await api().table();
     const path = `/v1/changes?tables=none,${table}`;
     expectProblem(await api().get(path), 501, 'NOT_SUPPORTED');

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
 export function describeCounters(api: () => HttpCaller): void {
-  test('one that was never set is 0; add, set, remove', async () => {
+  test('an unset counter is 0, and can be incremented, set and deleted', async () => {
     const path = `/v1/counters/${encodeURIComponent('a/b <i>😀')}`;
     expect((await api().get(path)).body).toMatchObject({ value: 0, index: expect.any(Number) });
     expect((await api().post(path, { add: 5 })).body).toMatchObject({ value: 5, changed: true });
@@ -19,7 +19,7 @@ export function describeCounters(api: () => HttpCaller): void {
     expect((await api().get(path)).body.value).toBe(0);
   });
 
-  test('listed by name, a page at a time', async () => {
+  test('counters are listed by name, with pagination', async () => {
     const prefix = `list ${Date.now()} <b>"&:`;
     for (const name of ['b', 'a', 'c']) {
       await api().post(`/v1/counters/${encodeURIComponent(prefix + name)}`, { set: 7 });
@@ -46,7 +46,7 @@ export function describeCounters(api: () => HttpCaller): void {
     );
   });
 
-  test('with SQL in one transaction', async () => {
+  test('a counter step is atomic with SQL in a transaction', async () => {
     const table = await api().table();
     const insert = { sql: `INSERT INTO ${table} (id) VALUES (1)` };
     const statements = [insert, { counter: `rows ${table}`, add: 1 }];
@@ -62,7 +62,7 @@ export function describeCounters(api: () => HttpCaller): void {
     [{ add: 1.5 }, 'add must be an integer'],
     [{ add: 1, ttlMs: 0 }, 'ttlMs must be an integer'],
     [{ by: 1 }, 'unknown field "by"'],
-  ])('refuses %j', async (body, words) => {
+  ])('rejects %j', async (body, words) => {
     const answer = await api().post('/v1/counters/x', body);
     expect(expectProblem(answer, 400, 'BAD_REQUEST').detail).toContain(words);
   });

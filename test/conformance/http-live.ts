@@ -8,7 +8,7 @@ function pathOf(fields: Record<string, string>): string {
 }
 
 export function describeLive(api: () => HttpCaller): void {
-  test('a snapshot, updates by key, a snapshot for other columns, and why it ends', async () => {
+  test('sends a snapshot, updates by key, a new snapshot when columns change, and a final failure event', async () => {
     const table = await api().table();
     const odd = 'z\n\nevent: failure\rdata: 😀';
     await api().execute(`INSERT INTO ${table} VALUES (1, 'a'), (2, 'b'), (3, 'c')`);
@@ -33,7 +33,7 @@ export function describeLive(api: () => HttpCaller): void {
     await expect(next()).rejects.toThrow('the stream has ended');
   });
 
-  test('POST takes the same as JSON', async () => {
+  test('POST accepts the same fields as JSON', async () => {
     const body = JSON.stringify({
       sql: 'SELECT :b AS b',
       params: { b: { $blob: 'AP8=' } },
@@ -49,7 +49,7 @@ export function describeLive(api: () => HttpCaller): void {
     expect(text).toContain('"rows":[{"b":{"$blob":"AP8="}}]');
   });
 
-  test('what is wrong from the beginning is an ordinary problem', async () => {
+  test('an invalid request gets an ordinary error response', async () => {
     const sql = 'SELECT 1 AS a';
     for (const fields of [{}, { sql, params: '[' }, { sql, key: 'b' }, { sql, format: 'csv' }]) {
       expectProblem(await api().get(pathOf(fields as Record<string, string>)), 400, 'BAD_REQUEST');

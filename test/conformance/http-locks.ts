@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
 export function describeLocks(api: () => HttpCaller): void {
-  test('held, refused, renewed, released', async () => {
+  test('a lock is acquired, denied to others, renewed and released', async () => {
     const path = `/v1/locks/${encodeURIComponent(`job/1 <i>😀 ${Date.now()}`)}`;
     const first = (await api().post(path, { owner: 'a <b>"' })).body;
     expect(first).toMatchObject({ fence: first.token, ttlMs: 10_000, index: expect.any(Number) });
@@ -38,7 +38,7 @@ export function describeLocks(api: () => HttpCaller): void {
     expect(heldMs + leftMs).toBeGreaterThanOrEqual(granted.ttlMs);
   });
 
-  test('held by as many as it has permits', async () => {
+  test('a semaphore admits as many holders as it has permits', async () => {
     const path = `/v1/locks/few${Date.now()}`;
     const tries = await Promise.all(
       [1, 2, 3].map(() => api().post(path, { permits: 2, waitMs: 0 })),
@@ -46,7 +46,7 @@ export function describeLocks(api: () => HttpCaller): void {
     expect(tries.map(({ status }) => status).sort()).toEqual([200, 200, 409]);
   });
 
-  test('a request that is sent again gets the lock that it has', async () => {
+  test('an idempotent retry returns the lock that it already holds', async () => {
     const path = `/v1/locks/again${Date.now()}`;
     const key = { 'idempotency-key': `lock ${Date.now()}` };
     const { body } = await api().post(path, { waitMs: 0 }, key);
@@ -64,7 +64,7 @@ export function describeLocks(api: () => HttpCaller): void {
     expect(body.results).toHaveLength(1);
   });
 
-  test('listed by key: who holds them, and who waits', async () => {
+  test('locks are listed by key, with holders and waiters', async () => {
     const prefix = `list ${Date.now()} <b>"&:`;
     for (const owner of ['b', 'a']) {
       await api().post(`/v1/locks/${encodeURIComponent(prefix + owner)}`, { owner });
@@ -90,7 +90,7 @@ export function describeLocks(api: () => HttpCaller): void {
     [{ ttlMs: 86_400_001 }, 'ttlMs'],
     [{ waitMs: -1 }, 'waitMs'],
     [{ leaseMs: 5 }, 'unknown field "leaseMs"'],
-  ])('refuses %j', async (body, words) => {
+  ])('rejects %j', async (body, words) => {
     const answer = await api().post('/v1/locks/x', body);
     expect(expectProblem(answer, 400, 'BAD_REQUEST').detail).toContain(words);
   });

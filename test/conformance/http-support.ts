@@ -1,4 +1,4 @@
-/** What the suites of the HTTP API share: a running API as anybody on the network sees it. */
+/** Shared helpers for the black-box HTTP suites. */
 import { expect } from 'vitest';
 
 /** A running node, or any node of a running cluster. */
@@ -13,14 +13,14 @@ export interface HttpTarget {
 // biome-ignore lint/suspicious/noExplicitAny: answers of a black box
 export type Json = any;
 
-/** An answer with its body as JSON. */
+/** A response with its body parsed as JSON. */
 export interface Answer {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Json;
 }
 
-/** Talks to a target. */
+/** An HTTP client for a target. */
 export class HttpCaller {
   readonly target: HttpTarget;
   #tables = 0;
@@ -75,7 +75,10 @@ export class HttpCaller {
     return (await this.query(sql, params)).rows;
   }
 
-  /** A new table `(id INTEGER PRIMARY KEY, name TEXT UNIQUE)`; suites on one target do not meet. */
+  /**
+   * Creates a table `(id INTEGER PRIMARY KEY, name TEXT UNIQUE)` with a unique name, so that suites
+   * can share a target.
+   */
   async table(): Promise<string> {
     const name = `http_${Date.now().toString(36)}_${this.#tables++}`;
     await this.execute(`CREATE TABLE ${name} (id INTEGER PRIMARY KEY, name TEXT UNIQUE)`);
@@ -83,7 +86,7 @@ export class HttpCaller {
   }
 }
 
-/** Checks that an answer is a problem with this status and code, of a write that left nothing behind. */
+/** Expects a problem response with this status and code, and that nothing was applied. */
 export function expectProblem(answer: Answer, status: number, code: string): Json {
   expect(answer.body).toMatchObject({
     type: expect.any(String),

@@ -2,14 +2,17 @@
 import { expect, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
-/** An event as the HTML standard makes one of its lines. */
+/** A Server-Sent Event, as the HTML standard defines it. */
 interface Message {
   readonly type: string;
   readonly data: string;
   readonly lastEventId: string;
 }
 
-/** Reads Server-Sent Events by the rules of the HTML standard; comes back with `Last-Event-ID` when it is told to. */
+/**
+ * Reads Server-Sent Events by the rules of the HTML standard, and reconnects with `Last-Event-ID`
+ * on request.
+ */
 export class EventReader {
   readonly #api: HttpCaller;
   readonly #path: string;
@@ -30,7 +33,7 @@ export class EventReader {
     this.#lines = linesOf(response.body!);
   }
 
-  /** The connection is lost. */
+  /** Simulates a lost connection. */
   async close(): Promise<void> {
     await this.#lines?.return(undefined);
     this.#lines = null;
@@ -44,7 +47,7 @@ export class EventReader {
     return [name, value];
   }
 
-  /** Waits until it knows from where it would go on, though there is no event. */
+  /** Waits until the server has sent a resume position, even without an event. */
   async reached(): Promise<void> {
     while ((await this.#field())[0] !== '');
   }
@@ -84,7 +87,7 @@ const newTopic = (): string =>
   `/v1/topics/${encodeURIComponent(`a/1 <i>😀 ${Date.now()} ${topics++}`)}`;
 
 export function describeTopics(api: () => HttpCaller): void {
-  test('published, and heard as they come: JSON of several lines, and bytes', async () => {
+  test('listeners receive multi-line JSON and bytes as they are published', async () => {
     const path = newTopic();
     const events = new EventReader(api(), `${path}/events`);
     await events.open();
@@ -99,7 +102,7 @@ export function describeTopics(api: () => HttpCaller): void {
     await events.close();
   });
 
-  test('who comes back goes on behind the last event, also in the midst of a transaction', async () => {
+  test('a reconnecting listener resumes after its last event, even within a transaction', async () => {
     const path = newTopic();
     const topic = decodeURIComponent(path.slice('/v1/topics/'.length));
     const events = new EventReader(api(), `${path}/events`);
@@ -128,7 +131,7 @@ export function describeTopics(api: () => HttpCaller): void {
     ]);
   });
 
-  test('a request that is sent again publishes once', async () => {
+  test('an idempotent retry publishes once', async () => {
     const path = newTopic();
     const key = { 'idempotency-key': `event ${path.length} ${Date.now()}` };
     const { body } = await api().post(path, '1', key);
@@ -140,7 +143,7 @@ export function describeTopics(api: () => HttpCaller): void {
     await events.close();
   });
 
-  test('who was away for too long is told so', async () => {
+  test('a listener whose events have expired is notified', async () => {
     const path = newTopic();
     const away = new EventReader(api(), `${path}/events`);
     const { index } = (await api().post(path, '"first"')).body;
@@ -172,7 +175,7 @@ export function describeTopics(api: () => HttpCaller): void {
     }
   });
 
-  test('who does not read holds up nobody, and is told what it missed', {
+  test('a stalled listener blocks no other client, and is notified of the gap', {
     timeout: 60_000,
   }, async () => {
     const path = newTopic();
@@ -183,7 +186,7 @@ export function describeTopics(api: () => HttpCaller): void {
       await api().post(path, '0');
       await Promise.all([slow!.open(), quick!.open()]);
       for (const events of [slow!, quick!]) expect(await events.take(1)).toEqual([0]);
-      // More than what sockets have room for.
+      // More than the socket buffers can hold.
       const count = 40;
       for (let i = 1; i <= count; i++) {
         await api().post(path, JSON.stringify([i, 'x'.repeat(400_000)]));
@@ -205,7 +208,7 @@ export function describeTopics(api: () => HttpCaller): void {
     }
   });
 
-  test('a group: taken, renewed, given back, acknowledged alone and with SQL', async () => {
+  test('a consumer group takes, renews, releases and acknowledges events, also with SQL', async () => {
     const path = newTopic();
     const topic = decodeURIComponent(path.split('/')[3]!);
     const post = (verb: string, body: object) => api().post(`${path}/groups/g/${verb}`, body);
@@ -231,7 +234,7 @@ export function describeTopics(api: () => HttpCaller): void {
     expect((await api().send('DELETE', `${path}/groups/g`, '')).body.changed).toBe(true);
   });
 
-  test.each(['soon', '-1', '1.2.3'])('refuses the position %s', async (after) => {
+  test.each(['soon', '-1', '1.2.3'])('rejects the position %s', async (after) => {
     expectProblem(await api().get(`/v1/topics/t/events?after=${after}`), 400, 'BAD_REQUEST');
   });
 }

@@ -11,7 +11,7 @@ export function describeTransactions(api: () => HttpCaller): void {
     return (await api().post('/v1/query', { sql: `SELECT id FROM ${table}` })).body.rows;
   }
 
-  test('a numbered statement and a keyed commit that are sent again take effect once', async () => {
+  test('a retried numbered statement and a retried keyed commit each take effect once', async () => {
     const table = await api().table();
     const path = await begin();
     const sql = `INSERT INTO ${table} (id) VALUES (?) RETURNING id`;
@@ -28,7 +28,7 @@ export function describeTransactions(api: () => HttpCaller): void {
     expect(await ids(table)).toEqual([[1]]);
   });
 
-  test('a script, a rollback, an id that is none', async () => {
+  test('runs a script, rolls back, and rejects an invalid id', async () => {
     const table = await api().table();
     const path = await begin();
     const sql = `INSERT INTO ${table} (id) VALUES (7); SELECT id FROM ${table}`;

@@ -1,4 +1,4 @@
-/** The HTTP API as a black box: what every running node must answer, alone or in a cluster. */
+/** Black-box conformance suite for the HTTP API of a single node or a cluster member. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeBadInput } from './http-bad-input.ts';
@@ -34,7 +34,7 @@ export function testHttpApi(name: string, factory: () => Promise<HttpTarget>): v
     describe('query', () => describeQuery(() => api));
     describe('live queries', () => describeLive(() => api));
     describe('values', () => describeValues(() => api));
-    describe('formats of rows', () => describeFormats(() => api));
+    describe('row formats', () => describeFormats(() => api));
     describe('txn', () => describeTxn(() => api));
     describe('batch and migrate', () => describeBatch(() => api));
     describe('counters', () => describeCounters(() => api));
@@ -44,13 +44,13 @@ export function testHttpApi(name: string, factory: () => Promise<HttpTarget>): v
     describe('topics', () => describeTopics(() => api));
     describe('change feed', () => describeChanges(() => api));
     describe('idempotency', () => describeIdempotency(() => api));
-    describe('the node', () => describeNode(() => api));
+    describe('node administration', () => describeNode(() => api));
     describe('bad input', () => describeBadInput(() => api));
   });
 }
 
 function describeExecute(api: () => HttpCaller): void {
-  test('rows affected, rowid, index, history, headers', async () => {
+  test('returns rows affected, rowid, index, history and headers', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (name) VALUES (?), (?)`;
     const answer = await api().post('/v1/execute', { sql, params: ['a', 'b'] });
@@ -83,7 +83,7 @@ function describeExecute(api: () => HttpCaller): void {
     });
   });
 
-  test('a constraint', async () => {
+  test('a constraint violation returns 409', async () => {
     const table = await api().table();
     await api().execute(`INSERT INTO ${table} (name) VALUES ('a')`);
     const sql = `INSERT INTO ${table} (name) VALUES ('b'), ('a')`;
@@ -99,7 +99,7 @@ function describeExecute(api: () => HttpCaller): void {
 }
 
 function describeQuery(api: () => HttpCaller): void {
-  test('columns, arrays and objects', async () => {
+  test('returns columns, and rows as arrays or objects', async () => {
     const table = await api().table();
     await api().execute(`INSERT INTO ${table} (name) VALUES ('a')`);
     const arrays = await api().query(`SELECT id, name FROM ${table}`);
@@ -135,13 +135,13 @@ function describeQuery(api: () => HttpCaller): void {
     expect(answer.index).toBeGreaterThanOrEqual(index);
   });
 
-  test('an index of another history', async () => {
+  test('an index from another history is rejected', async () => {
     const session = { consistency: 'session', minIndex: 1, history: '00000000000001' };
     const answer = await api().post('/v1/query', { sql: 'SELECT 1', ...session });
     expectProblem(answer, 409, 'CLUSTER_MISMATCH');
   });
 
-  test('an index that is not there in time', async () => {
+  test('a minIndex that is not reached in time returns 504', async () => {
     for (const consistency of ['session', 'linearizable', { maxLagMs: 60_000 }]) {
       const body = { sql: 'SELECT 1', consistency, minIndex: 2 ** 50, timeoutMs: 50 };
       expectProblem(await api().post('/v1/query', body), 504, 'TIMEOUT');
@@ -172,7 +172,7 @@ function describeValues(api: () => HttpCaller): void {
     [{ $blob: '' }, 'blob'],
     [{ $real: 'Infinity' }, 'real'],
     [{ $real: '-Infinity' }, 'real'],
-  ])('%j in and out as %s', async (value, type) => {
+  ])('%j round-trips as %s', async (value, type) => {
     expect(await api().rows('SELECT ?1, typeof(?1)', [value])).toEqual([[value, type]]);
   });
 
@@ -191,7 +191,7 @@ function describeValues(api: () => HttpCaller): void {
     ['{"$real":"5"}', '5', 'real'],
     ['1152921504606846976.0', '1.152921504606847e+18', 'real'],
     ['100000000000000000000', '1e+20', 'real'],
-  ])('the plain number %s is taken as it is written', async (given, out, type) => {
+  ])('the plain number %s is parsed as written', async (given, out, type) => {
     const body = `{"sql":"SELECT ?1, typeof(?1)","params":[${given}]}`;
     const headers = { 'content-type': 'application/json' };
     for (const route of ['query', 'execute']) {
@@ -203,7 +203,7 @@ function describeValues(api: () => HttpCaller): void {
     expect(await answer.text()).toContain(`"rows":[[${out},"${type}"],[1,"integer"]]`);
   });
 
-  test('whole numbers of other fields may be written in any way, and are never rounded', async () => {
+  test('integers in other fields accept any JSON notation, and are never rounded', async () => {
     const body = '{"sql":"SELECT 1","timeoutMs":5e3,"minIndex":1.0}';
     expect((await api().post('/v1/query', body)).status).toBe(200);
     const beyond = '{"sql":"SELECT 1","minIndex":9007199254740993}';
@@ -211,7 +211,7 @@ function describeValues(api: () => HttpCaller): void {
     expect(problem.detail).toContain('not 9007199254740993');
   });
 
-  test('values of rows that a write returns', async () => {
+  test('RETURNING encodes large integers and blobs', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (id, name) VALUES (?, 'x') RETURNING id, x'00ff'`;
     const id = { $int: '9007199254740993' };
@@ -221,7 +221,7 @@ function describeValues(api: () => HttpCaller): void {
 }
 
 function describeFormats(api: () => HttpCaller): void {
-  test('rows of writes as objects', async () => {
+  test('writes can return rows as objects', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (name) VALUES (NULL) RETURNING name AS "2", id AS "1"`;
     const format = 'objects';
@@ -237,7 +237,7 @@ function describeFormats(api: () => HttpCaller): void {
     }
   });
 
-  test('columns of one name are refused before anything is written', async () => {
+  test('duplicate column names are rejected before anything is written', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (name) VALUES (NULL) RETURNING id, id`;
     const format = 'objects';
@@ -255,7 +255,7 @@ function describeFormats(api: () => HttpCaller): void {
 }
 
 function describeTxn(api: () => HttpCaller): void {
-  test('references, many, expectations', async () => {
+  test('supports references, many and expectations', async () => {
     const table = await api().table();
     const statements = [
       { sql: `INSERT INTO ${table} (name) VALUES ('a') RETURNING id`, expect: { rows: 1 } },
@@ -276,7 +276,7 @@ function describeTxn(api: () => HttpCaller): void {
     expect(names.flat()).toEqual(['a', 'child of 1', 'x', 'y', 'z']);
   });
 
-  test('all or nothing, naming the statement', async () => {
+  test('is atomic, and the error names the statement', async () => {
     const table = await api().table();
     const sql = `INSERT INTO ${table} (name) VALUES ('a')`;
     const answer = await api().post('/v1/txn', { statements: [{ sql }, { sql }] });
@@ -284,7 +284,7 @@ function describeTxn(api: () => HttpCaller): void {
     expect(await api().rows(`SELECT * FROM ${table}`)).toEqual([]);
   });
 
-  test('an expectation that does not hold', async () => {
+  test('a failed expectation rolls back', async () => {
     const table = await api().table();
     const statements = [
       { sql: `INSERT INTO ${table} (name) VALUES ('a')` },
@@ -294,7 +294,7 @@ function describeTxn(api: () => HttpCaller): void {
     expect(await api().rows(`SELECT * FROM ${table}`)).toEqual([]);
   });
 
-  test('a guard', async () => {
+  test('a guard fails with CONFLICT when its tables have changed', async () => {
     const table = await api().table();
     const { index } = await api().execute(`INSERT INTO ${table} (name) VALUES ('a')`);
     const statements = [{ sql: `DELETE FROM ${table}` }];
@@ -309,7 +309,7 @@ function describeTxn(api: () => HttpCaller): void {
 }
 
 function describeBatch(api: () => HttpCaller): void {
-  test('atomic, and each for itself', async () => {
+  test('a batch is atomic unless atomic is false', async () => {
     const table = await api().table();
     const insert = `INSERT INTO ${table} (name) VALUES`;
     const sql = `${insert} ('a'); ${insert} ('a'); -- twice\n ${insert} ('b');`;
@@ -346,7 +346,7 @@ function describeBatch(api: () => HttpCaller): void {
 }
 
 function describeIdempotency(api: () => HttpCaller): void {
-  test('a key makes a retry answer the first result', async () => {
+  test('a retry with the same key returns the first result', async () => {
     const table = await api().table();
     const body = { sql: `INSERT INTO ${table} (name) VALUES (hex(randomblob(8))) RETURNING name` };
     const key = { 'idempotency-key': `key of ${table}` };
@@ -360,7 +360,7 @@ function describeIdempotency(api: () => HttpCaller): void {
     expect(await api().rows(`SELECT count(*) FROM ${table}`)).toEqual([[1]]);
   });
 
-  test('at once', async () => {
+  test('concurrent requests with the same key apply once', async () => {
     const table = await api().table();
     const body = { sql: `INSERT INTO ${table} (name) VALUES (hex(randomblob(8))) RETURNING name` };
     const key = { 'idempotency-key': `storm on ${table}` };
@@ -372,7 +372,7 @@ function describeIdempotency(api: () => HttpCaller): void {
 }
 
 function describeNode(api: () => HttpCaller): void {
-  test('cluster', async () => {
+  test('/v1/cluster returns the leader, term and members', async () => {
     const { body } = await api().get('/v1/cluster');
     expect(body).toMatchObject({ leader: expect.any(Number), term: expect.any(Number) });
     expect(body.clusterId).toMatch(/^[0-9a-f]{14}$/);
@@ -380,7 +380,7 @@ function describeNode(api: () => HttpCaller): void {
     expect(leader).toMatchObject({ role: 'leader', voter: true, reachable: true });
   });
 
-  test('changes of members that are not there', async () => {
+  test('membership changes for unknown members are rejected', async () => {
     const remove = await api().send('DELETE', '/v1/cluster/members/999999', '');
     expectProblem(remove, 404, 'NOT_FOUND');
     const promote = await api().post('/v1/cluster/members/999999/promote', {});
@@ -391,7 +391,7 @@ function describeNode(api: () => HttpCaller): void {
     expectProblem(add, 400, 'BAD_REQUEST');
   });
 
-  test('settings', async () => {
+  test('settings are read and changed', async () => {
     const before = (await api().get('/v1/settings')).body.settings;
     const keys = before.keys + 1;
     const { body } = await api().send('PATCH', '/v1/settings', { keys });

@@ -1,16 +1,18 @@
-/** What every identity store must do, whatever it writes to. */
+/** Conformance suite for identity stores. */
 import { describe, expect, it } from 'vitest';
 import type { Identity, IdentityStore } from '../../src/storage/contract.ts';
 
-/** A place that holds one identity across restarts. */
+/** Storage that holds one identity across restarts. */
 export interface IdentityStoreHome {
-  /** A store over what is there. */
+  /** Opens a store on the existing data. */
   store(): IdentityStore;
-  /** The machine loses power: what is not synced is gone. Absent where that cannot be done. */
+  /**
+   * Simulates a power loss, which drops unsynced data. Absent if the storage cannot simulate it.
+   */
   crash?(): void;
 }
 
-/** Of a storage that belongs to no cluster. */
+/** The identity of storage that belongs to no cluster. */
 export const A_PRISTINE_IDENTITY: Identity = {
   replica: 2 ** 53 - 1,
   cluster: 0,
@@ -22,7 +24,7 @@ export const A_PRISTINE_IDENTITY: Identity = {
   peers: [],
 };
 
-/** Of a storage with a history, last written in a relaxed mode. */
+/** The identity of a member with a history, last written in a relaxed sync mode. */
 export const A_MEMBERS_IDENTITY: Identity = {
   ...A_PRISTINE_IDENTITY,
   cluster: 4_503_599_627_370_497,
@@ -44,7 +46,7 @@ export function testIdentityStore(name: string, create: () => IdentityStoreHome)
       expect(create().store().load()).toBeNull();
     });
 
-    it('gives back what was saved last, all of it, across restarts', () => {
+    it('returns the last saved identity in full, across restarts', () => {
       const home = create();
       for (const identity of [A_PRISTINE_IDENTITY, A_MEMBERS_IDENTITY, A_PRISTINE_IDENTITY]) {
         const store = home.store();

@@ -1,18 +1,20 @@
-/** What every log store must do, whatever it writes to. */
+/** Conformance suite for log stores. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { HardState, StorageWrite } from '../../src/raft/contract.ts';
 import type { LogStore, RecoveredLog } from '../../src/storage/contract.ts';
 import { type Entry, EntryKind, makeEntry, verifyEntry } from '../../src/wire/entry.ts';
 
-/** A place that holds one log across restarts. */
+/** Storage that holds one log across restarts. */
 export interface LogStoreHome {
-  /** A store over what is there. The one before it was closed. */
+  /** Opens a store on the existing data. The previous store has been closed. */
   store(): LogStore | Promise<LogStore>;
-  /** Compacted bytes that may wait for their segment to be given back. */
+  /** Compacted bytes that may remain until their segment is freed. */
   readonly slackBytes: number;
-  /** The process dies and the machine stays up. Absent where that cannot be done. */
+  /** Simulates a process crash without power loss. Absent if the storage cannot simulate it. */
   kill?(): void;
-  /** The machine loses power: what is not synced is gone. Absent where that cannot be done. */
+  /**
+   * Simulates a power loss, which drops unsynced data. Absent if the storage cannot simulate it.
+   */
   crash?(): void;
   destroy(): void;
 }
@@ -27,7 +29,6 @@ export function entries(from: number, to: number, term: number, size: number = 2
 
 let token = 0;
 
-/** One write. */
 export function write(list: readonly Entry[], hardState: HardState | null = null): StorageWrite {
   return { token: ++token, hardState, entries: list, mustSync: true };
 }
@@ -100,7 +101,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       expect(found.torn).toBe(false);
     });
 
-    it('what it opens with is safe from then on, whatever was synced before', async () => {
+    it('entries returned by open() are durable, even if they were not synced before', async () => {
       const at = home();
       if (!at.kill || !at.crash) return;
       const store = await at.store();
@@ -132,7 +133,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       expect(shape(found.entries)).toBe('1/2');
     });
 
-    it('forgets what is compacted', async () => {
+    it('drops compacted entries', async () => {
       const found = await reopened(home(), async (store) => {
         await wait((done) => store.append(write(entries(1, 5, 1)), done));
         store.compact(3, 1);
@@ -143,7 +144,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       expect(shape(found.entries)).toBe('4/1 5/1 6/1');
     });
 
-    it('compacts to its last entry and goes on', async () => {
+    it('accepts appends after compacting all entries', async () => {
       const at = home();
       const found = await reopened(at, async (store) => {
         await wait((done) => store.append(write(entries(1, 5, 1)), done));
@@ -199,7 +200,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       await wait((done) => store.close(done));
     });
 
-    it('keeps a commit hint that nobody waits for, at the latest when it closes', async () => {
+    it('persists an unsynced commit hint at the latest on close', async () => {
       const found = await reopened(home(), async (store) => {
         await wait((done) => store.append(write(entries(1, 2, 1)), done));
         const hint = { term: 0, vote: 0, commit: 2 };
@@ -208,7 +209,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       expect(found.hardState.commit).toBe(2);
     });
 
-    it('takes entries larger than what it likes', async () => {
+    it('accepts entries larger than its preferred size', async () => {
       const big = entries(2, 2, 1, 300_000);
       const found = await reopened(home(), async (store) => {
         await wait((done) => store.append(write([...entries(1, 1, 1), ...big]), done));
@@ -218,7 +219,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       expect(sameBytes(found.entries[1]!.bytes, big[0]!.bytes)).toBe(true);
     });
 
-    it('goes through many restarts and compactions without losing or keeping too much', async () => {
+    it('neither loses entries nor retains too much over many restarts and compactions', async () => {
       const at = home();
       let last = 0;
       let compacted = 0;
@@ -243,7 +244,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       }
     });
 
-    it('says how long the oldest append waits', async () => {
+    it('reports no stall when no append is pending', async () => {
       const store = await home().store();
       store.open();
       expect(store.stalledMs()).toBe(0);
@@ -252,7 +253,7 @@ export function testLogStore(name: string, create: () => LogStoreHome): void {
       await wait((done) => store.close(done));
     });
 
-    it('refuses a gap, a step back behind compaction, and a falling term', async () => {
+    it('rejects a gap, an append at a compacted index, and a decreasing term', async () => {
       const store = await home().store();
       store.open();
       await wait((done) =>

@@ -1,4 +1,4 @@
-/** What every page store must do. Call `testPageStore` from a test file of the store. */
+/** Conformance suite for page stores. Call `testPageStore` from the store's test file. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import {
@@ -9,19 +9,19 @@ import {
   type Pin,
 } from '../../wasm/page-store.ts';
 
-/** How a suite gets its stores. */
+/** Creates the stores under test. */
 export interface PageStoreFactory {
   /** An empty store that holds at most `maxBytes` of pages. */
   create(options: { maxBytes: number }): PageStore;
-  /** A store filled from `source`; throws when the hash of the source does not fit. */
+  /** A store filled from `source`. Throws if the source's hash does not match. */
   restore(source: PageSource, options: { maxBytes: number }): PageStore;
   /** Bytes of page memory that each store may take, where that is less than all pages. */
   readonly cacheBytes?: number | undefined;
-  /** Share of the random steps that a slow backing gets; default 1. */
+  /** Fraction of the random steps to run, for slow backings. Default 1. */
   readonly effort?: number | undefined;
 }
 
-/** The hash that these suites give pages: of their content, 0 for all zero. */
+/** The page hash of these suites. It depends on the content only, and is 0 for a zero page. */
 export function suitePageHash(_page: number, bytes: Uint8Array): HashHalves {
   const value = new DataView(bytes.buffer, bytes.byteOffset + 8, 4).getUint32(0);
   const lo = crc32c(bytes) | 0;
@@ -74,7 +74,7 @@ function hashOf(values: readonly number[]): string {
   return hex(hi) + hex(lo);
 }
 
-/** A generator of its own, so that a failing run can be repeated. */
+/** A seeded generator, so that a failing run can be reproduced. */
 function generator(seed: number): (below: number) => number {
   let state = seed >>> 0;
   return (below) => {
@@ -83,7 +83,6 @@ function generator(seed: number): (below: number) => number {
   };
 }
 
-/** Registers the suite. */
 export function testPageStore(name: string, factory: PageStoreFactory): void {
   describe(`page store: ${name}`, () => {
     let store: PageStore;
@@ -155,7 +154,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       expect(store.hash()).toBe(hashOf([10]));
     });
 
-    test('a page cut off and written again is zero in between', () => {
+    test('growing after a truncation fills the gap with zero pages', () => {
       for (const number of [1, 2, 3]) put(store, number, number);
       store.commit();
       store.truncate(1);
@@ -186,7 +185,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       pin.release();
     });
 
-    test('released versions are given back, also what a shrink left behind', () => {
+    test('released page versions are freed, including truncated pages', () => {
       for (let number = 1; number <= 20; number++) put(store, number, number);
       store.commit();
       expect(store.bytesHeld).toBe(20 * PAGE_SIZE);
@@ -218,7 +217,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       pin.release();
     });
 
-    test('a page that was cut off and came back unwritten counts as changed: it reads as zeros now', () => {
+    test('a truncated page that returns unwritten counts as changed, because it now reads as zeros', () => {
       for (const number of [1, 2, 3]) put(store, number, number);
       store.commit();
       const { epoch } = store;
@@ -232,7 +231,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       pin.release();
     });
 
-    test('listeners hear of commits, before versions are freed and after', () => {
+    test('listeners are notified before and after a commit frees page versions', () => {
       const heard: string[] = [];
       const stopBefore = store.onBeforeCommit(() => heard.push(`before ${store.epoch}`));
       const stopAfter = store.onCommit(() => heard.push(`after ${store.epoch}`));
@@ -258,7 +257,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       pins[0]!.release();
     });
 
-    test('the size limit is refused clearly and leaves the committed pages alone', () => {
+    test('exceeding the size limit throws and leaves committed pages intact', () => {
       const small = factory.create({ maxBytes: 4 * PAGE_SIZE });
       for (const number of [1, 2, 3]) put(small, number, number);
       small.commit();
@@ -299,7 +298,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       pin.release();
     });
 
-    test('a page whose hash happens to be 0 is restored all the same', () => {
+    test('a nonzero page whose hash is 0 is still restored', () => {
       const bytes = new Uint8Array(PAGE_SIZE).fill(7);
       const restored = factory.restore(
         {
@@ -362,7 +361,7 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
         for (const seed of [5, 6]) agreesWithModel(factory, seed, 10 * cachePages, 600);
       });
 
-      test('a restored store larger than its cache holds the same', () => {
+      test('a restored store larger than its cache returns the same pages', () => {
         const pages = 10 * cachePages;
         const values = Array.from({ length: pages }, (_, i) => (i % 7 === 0 ? 0 : i));
         const restored = factory.restore(

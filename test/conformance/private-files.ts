@@ -1,4 +1,7 @@
-/** What a node keeps in the private files of a browser, over any folder of them: real ones, or those of `PrivateFiles`. */
+/**
+ * Storage suites for a browser's origin private file system (OPFS), on real folders or on
+ * `PrivateFiles`.
+ */
 
 import type { FileFolder } from '../../src/platform/files.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
@@ -13,7 +16,10 @@ import { testSnapshotStore } from './snapshot-store.ts';
 
 const CACHE = 6 * PAGE_SIZE;
 
-/** `folder` gives a new one at each call. `effort` and `checkpoints` say how much is tried, as their suites take it. */
+/**
+ * `folder` returns a new folder on each call. `effort` and `checkpoints` set the size of the
+ * randomized suites.
+ */
 export function testPagesInPrivateFiles(
   folder: () => FileFolder,
   { effort, checkpoints }: { readonly effort: number; readonly checkpoints: number },
