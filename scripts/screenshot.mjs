@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const target = process.argv[2] ?? join(root, 'docs', 'images', 'demo.png');
 const VIEWPORT = { width: 1280, height: 800 };
 const TIMEOUT_MS = 120_000;
-/** The demo's placeholder for the current leader (`WHO_LEADS` in browser-demo/src/sim/cast.ts). */
+/** The demo's placeholder for the current leader (`CURRENT_LEADER` in browser-demo/src/sim/node-aliases.ts). */
 const LEADER = -6;
 
 /**

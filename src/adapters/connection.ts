@@ -85,7 +85,7 @@ export function checkAdapterOptions(
 }
 
 /** Throws `NOT_SUPPORTED` if the client lacks the method `call`. */
-export function having<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
+export function requireMethod<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
   if (client[call] !== undefined) return client as Client;
   throw new QuorliteError('NOT_SUPPORTED', `this client does not support ${call}()`, {
     hint: "use connect() from 'quorlite/client'",
@@ -138,7 +138,7 @@ export class Connection implements Runner {
   async begin(mode?: TransactionMode): Promise<OpenTransaction> {
     const { transactionMode = 'immediate', timeoutMs, slow } = this.options;
     const options = { mode: mode ?? transactionMode, timeoutMs, slow };
-    return new OpenTransaction(await having(this.client, 'begin').begin(options));
+    return new OpenTransaction(await requireMethod(this.client, 'begin').begin(options));
   }
 
   /** Returns null if the batch must run as a write. */

@@ -10,7 +10,7 @@ import { hexOf } from '../wire/hex.ts';
 import { sectionError, upSectionOf } from '../wire/migration-sections.ts';
 import { quotedName } from '../wire/sql-names.ts';
 import type { SqlValue } from '../wire/value.ts';
-import { type AnyClient, having } from './connection.ts';
+import { type AnyClient, requireMethod } from './connection.ts';
 import { isClientError } from './sqlite-error.ts';
 
 /** Default timeout per file. */
@@ -53,7 +53,7 @@ export async function applyPending<F extends MigrationFile>(
   ledger: Ledger<F>,
   { signal, timeoutMs = MIGRATION_TIMEOUT_MS }: CallOptions,
 ): Promise<Migrated> {
-  const migrator = having(client, 'migrate');
+  const migrator = requireMethod(client, 'migrate');
   const applied: string[] = [];
   for (let taken = 0; ; ) {
     // The order matters: a process that applies a file after the first read takes this id, which

@@ -52,7 +52,7 @@ export function throwAsSqlite(error: unknown): never {
  * For ORMs that pass on only a message: appends the hint, and the outcome if something may have
  * been written.
  */
-export function wholeMessage({ message, outcome, hint }: QuorliteError): string {
+export function messageWithDetails({ message, outcome, hint }: QuorliteError): string {
   const notes = [outcome !== 'not-applied' && `outcome: ${outcome}`, hint].filter(Boolean);
   return notes.length === 0 ? message : `${message} (${notes.join('; ')})`;
 }

@@ -11,7 +11,7 @@ import { DEFAULT_LIMITS } from '../config/limits.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
-import { isWhole } from './answer.ts';
+import { isBuffered } from './responses.ts';
 import { type ApiOptions, ROUTES } from './app.ts';
 
 let service: Recorder;
@@ -88,14 +88,14 @@ describe('writes', () => {
     const result = { rowsAffected: 0, lastInsertRowid: 0, columns, rows };
     service.outcome = { ok: true, index: 42, result: { type: 'statement', result } };
     const response = await app.request('/v1/execute', post({ sql: 'x' }));
-    expect(isWhole(response)).toBe(false);
+    expect(isBuffered(response)).toBe(false);
     expect(((await response.json()) as { rows: unknown }).rows).toEqual(rows);
     service.outcome = {
       ok: true,
       index: 43,
       result: { type: 'statement', result: { ...result, rows: [] } },
     };
-    expect(isWhole(await app.request('/v1/execute', post({ sql: 'x' })))).toBe(true);
+    expect(isBuffered(await app.request('/v1/execute', post({ sql: 'x' })))).toBe(true);
   });
 
   test('an Idempotency-Key carries the scope of the token and the hash of the operation', async () => {

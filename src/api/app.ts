@@ -8,19 +8,19 @@ import { DEFAULT_LIMITS, type NodeLimits } from '../config/limits.ts';
 import { moduleRoutes } from '../modules/routes.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
-import { type DoorName, Monitor } from '../telemetry/monitor.ts';
+import { type ProtocolName, Monitor } from '../telemetry/monitor.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Gate } from './access/contract.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import { createOriginPolicy } from './access/origins.ts';
-import { sayWhoServed } from './answer.ts';
+import { setNodeHeaders } from './responses.ts';
 import type { About, ApiContext, ConsoleSource, RequestEnvironment } from './context.ts';
 import { withoutDatabase } from './database-name.ts';
-import { HranaDoor } from './hrana/door.ts';
-import { hranaRefusal } from './hrana/refusal.ts';
+import { HranaEndpoint } from './hrana/endpoint.ts';
+import { hranaRefusal } from './hrana/error-response.ts';
 import { createBodyReader } from './json/body.ts';
-import { type Answer, type ApiRequest, toResponse } from './messages.ts';
+import { type ApiResponse, type ApiRequest, toResponse } from './http-types.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
 import { loaderOf, type Protocol, protocolAt } from './protocols.ts';
@@ -76,7 +76,7 @@ export interface Api {
   /** Never rejects. */
   fetch(request: Request, environment?: RequestEnvironment): Promise<Response>;
   /** Like `fetch`, without the cost of `Request` and `Response`. It does not handle `HEAD`. */
-  answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer>;
+  handle(request: ApiRequest, environment?: RequestEnvironment): Promise<ApiResponse>;
 }
 
 export const ROUTES: readonly AnyRoute[] = [
@@ -100,15 +100,15 @@ export const ROUTES: readonly AnyRoute[] = [
   ...aboutRoutes,
 ];
 
-export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoor } {
+export function createApi(options: ApiOptions): Api & { readonly hrana: HranaEndpoint } {
   const api = createContext(options);
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
   const loadedProtocols = new Set<Protocol>();
   mount(ROUTES, 'http');
 
-  function mount(routes: readonly AnyRoute[], name: DoorName): void {
-    const endpoint = api.monitor.door(name);
+  function mount(routes: readonly AnyRoute[], name: ProtocolName): void {
+    const endpoint = api.monitor.endpoint(name);
     for (const route of routes)
       router.add(route.method, route.path, serveRoute(api, route, endpoint));
   }
@@ -118,7 +118,7 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoo
     loadedProtocols.add(protocol);
   }
 
-  function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
+  function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<ApiResponse> {
     try {
       const path = withoutDatabase(pathOf(request));
       const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
@@ -176,15 +176,15 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoo
     } catch (error) {
       response = problemResponse(asQuorliteError(error, 'not-applied'));
     }
-    sayWhoServed(api, response.headers);
+    setNodeHeaders(api, response.headers);
     if (origin !== null) corsHeaders(response.headers, origin);
     api.counter.count(UNMATCHED, response.status);
     return response;
   }
 
   return {
-    hrana: new HranaDoor(api),
-    answer,
+    hrana: new HranaEndpoint(api),
+    handle: answer,
     async fetch(request, environment) {
       const response = toResponse(await answer(request, environment));
       return request.method === 'HEAD' ? new Response(null, response) : response;

@@ -3,7 +3,7 @@
 import type { Client } from '../client/contract.ts';
 import type { ConsoleFiles } from '../config/console-files.ts';
 import type { NodeLimits } from '../config/limits.ts';
-import type { Reloaded } from '../config/reloadable.ts';
+import type { Reloaded } from '../config/reload.ts';
 import type { NodeService, ReadClient } from '../node/contract.ts';
 import type { SlowQuery } from '../node/reports/slow-queries.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -12,7 +12,7 @@ import type { Outcome } from '../wire/error.ts';
 import type { Caller, Gate } from './access/contract.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import type { BodyReader } from './json/body.ts';
-import type { ApiRequest } from './messages.ts';
+import type { ApiRequest } from './http-types.ts';
 import type { RequestCounter } from './request-counter.ts';
 import type { RouteDescription } from './route-description.ts';
 import type { StreamServer } from './stream/contract.ts';
@@ -46,7 +46,7 @@ export interface OpenResource {
    */
   readonly isBusy: boolean;
   /** Closes the resource after its requests in flight have completed. */
-  leave(): void | Promise<void>;
+  drain(): void | Promise<void>;
 }
 
 export interface ApiContext {

@@ -2,7 +2,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { expect, it } from 'vitest';
 import { ByteWriter } from '../wire/bytes.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
-import { hashInTurns, hasManyLists, writeInTurns } from './long-write.ts';
+import { hashInSlices, hasManyLists, writeInSlices } from './long-write.ts';
 
 it('time-sliced encoding and hashing give the same bytes', async () => {
   const operation: Operation = {
@@ -25,10 +25,10 @@ it('time-sliced encoding and hashing give the same bytes', async () => {
   const timer = setInterval(() => turns++, 0);
   const [whole, sliced] = [new ByteWriter(), new ByteWriter()];
   writeOperation(whole, operation);
-  await writeInTurns(clock, sliced, operation);
+  await writeInSlices(clock, sliced, operation);
   clearInterval(timer);
   expect(sliced.view()).toEqual(whole.view());
   expect(turns).toBeGreaterThan(1);
   const bytes = new Uint8Array(1_000_000).map((_, i) => i % 251);
-  expect(await hashInTurns(clock, bytes)).toEqual(sha256(bytes));
+  expect(await hashInSlices(clock, bytes)).toEqual(sha256(bytes));
 });

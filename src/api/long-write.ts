@@ -6,7 +6,7 @@ import { type ByteWriter, type EncodedTexts, SQL_TEXT } from '../wire/bytes.ts';
 import { encodeLongText, LONG_TEXT_UNITS } from '../wire/long-text.ts';
 import { beginStatement, beginTransaction, type Operation } from '../wire/operation.ts';
 import { type Params, writeParams } from '../wire/value.ts';
-import { type Clock, Slice, workInTurns } from './turns.ts';
+import { type Clock, TimeSlice, runInSlices } from './time-slice.ts';
 
 /** An operation with more parameter lists is encoded in time slices. */
 const MANY_LISTS = 1000;
@@ -24,12 +24,12 @@ export function hasManyLists(operation: Operation): operation is Operation & { o
  * Equivalent to `writeOperation`, in time slices. The values come from validated JSON, so none is
  * rejected.
  */
-export async function writeInTurns(
+export async function writeInSlices(
   clock: Clock,
   out: ByteWriter,
   operation: Operation & { op: 'txn' },
 ): Promise<void> {
-  const slice = new Slice(clock);
+  const slice = new TimeSlice(clock);
   beginTransaction(out, operation);
   for (const statement of operation.statements) {
     beginStatement(out, statement);
@@ -40,8 +40,8 @@ export async function writeInTurns(
   }
 }
 
-export async function hashInTurns(clock: Clock, bytes: Uint8Array): Promise<Uint8Array> {
-  const slice = new Slice(clock);
+export async function hashInSlices(clock: Clock, bytes: Uint8Array): Promise<Uint8Array> {
+  const slice = new TimeSlice(clock);
   const hash = sha256.create();
   for (let at = 0; at < bytes.length; at += HASH_BYTES) {
     hash.update(bytes.subarray(at, at + HASH_BYTES));
@@ -62,12 +62,12 @@ export interface LongTexts {
  */
 export async function encodeLongTexts(clock: Clock, operation: Operation): Promise<LongTexts> {
   const encoded = new Map<string, readonly Uint8Array[]>();
-  const slice = new Slice(clock);
+  const slice = new TimeSlice(clock);
   let bytes = 0;
   for (const text of textsOf(operation)) {
     if (text instanceof Uint8Array) bytes += text.length;
     if (typeof text !== 'string' || text.length < LONG_TEXT_UNITS) continue;
-    const pieces = await workInTurns(encodeLongText(text, SQL_TEXT), slice);
+    const pieces = await runInSlices(encodeLongText(text, SQL_TEXT), slice);
     encoded.set(text, pieces);
     for (const { length } of pieces) bytes += length;
   }

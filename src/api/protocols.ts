@@ -4,16 +4,16 @@
  */
 
 import type { Link, LinkEvents } from '../platform/links.ts';
-import type { DoorName } from '../telemetry/monitor.ts';
+import type { ProtocolName } from '../telemetry/monitor.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext, Call } from './context.ts';
-import type { HranaOffer } from './hrana/offer.ts';
-import type { Answer } from './messages.ts';
+import type { HranaOffer } from './hrana/negotiation.ts';
+import type { ApiResponse } from './http-types.ts';
 import type { AnyRoute } from './route.ts';
 import type { Hrana1Type } from './route-description.ts';
 
 export interface Protocol {
-  readonly name: DoorName;
+  readonly name: ProtocolName;
   /** Tested against paths that match no route yet. */
   readonly paths: RegExp;
   /** The call that enables the protocol in a Worker. */
@@ -44,7 +44,7 @@ type Load = () => Promise<{
   readonly routes: readonly AnyRoute[];
   accept?(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents;
   /** Serves a request of Hrana 1, whose paths belong to the HTTP API. Never rejects. */
-  serveVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<Answer>;
+  serveVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<ApiResponse>;
 }>;
 const loaders = new Map<Protocol, Load>();
 

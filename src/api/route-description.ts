@@ -1,7 +1,7 @@
 /** Route metadata, used for routing, request validation and OpenAPI. */
 import type { QuorliteError } from '../wire/error.ts';
 import type { Role } from '../wire/module-operation.ts';
-import type { ApiRequest } from './messages.ts';
+import type { ApiRequest } from './http-types.ts';
 import type { Shape } from './shape.ts';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';

@@ -1,10 +1,10 @@
 /** The `Route` type: a route's description and its handler. */
 import type { Call } from './context.ts';
-import type { Answer } from './messages.ts';
+import type { ApiResponse } from './http-types.ts';
 import type { RouteDescription } from './route-description.ts';
 
 export interface Route<B = undefined> extends RouteDescription<B> {
-  handle(call: Call<B>): Answer | Promise<Answer>;
+  handle(call: Call<B>): ApiResponse | Promise<ApiResponse>;
 }
 
 /** A route with its body type erased. */

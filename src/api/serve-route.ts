@@ -4,23 +4,23 @@
  */
 
 import { tryDecodeURIComponent } from 'hono/utils/url';
-import type { Door } from '../telemetry/monitor.ts';
+import type { MeteredEndpoint } from '../telemetry/monitor.ts';
 import type { TraceParent } from '../telemetry/tracing/contract.ts';
 import { AssertionError } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
-import { bearerToken } from './access/credentials/texts.ts';
-import { answerHeaders, sayWhoServed } from './answer.ts';
+import { bearerToken } from './access/credentials/bearer.ts';
+import { responseHeaders, setNodeHeaders } from './responses.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
-import { type Answer, type ApiRequest, toResponse, WholeAnswer } from './messages.ts';
+import { type ApiResponse, type ApiRequest, toResponse, BufferedResponse } from './http-types.ts';
 import { problemResponse } from './problem.ts';
 import { HRANA, HRANA_1_FIELDS, loaderOf } from './protocols.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor, TICKET, takesTicket } from './route-description.ts';
 import { isObject, unknownField } from './shape.ts';
-import { Slice, workInTurns } from './turns.ts';
+import { TimeSlice, runInSlices } from './time-slice.ts';
 
 /** The context for each combination of caller and endpoint. */
 const apis = new WeakMap<ApiContext['service'], ApiContext>();
@@ -32,9 +32,9 @@ export interface Served {
   readonly environment: RequestEnvironment | undefined;
 }
 
-export type Serve = (served: Served) => Promise<Answer>;
+export type Serve = (served: Served) => Promise<ApiResponse>;
 
-export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Serve {
+export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEndpoint): Serve {
   const role = roleFor(route);
   const name = `${route.method} ${route.path}`;
   const refuse = route.foreign ?? problemResponse;
@@ -44,7 +44,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Se
     const started = api.monotonicMs();
     let call: Mutable | undefined;
     let origin: string | null = null;
-    let response: Answer;
+    let response: ApiResponse;
     let reachedHandler = false;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
@@ -57,7 +57,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Se
       const json = reading instanceof Promise ? await reading : reading;
       if (route.hrana1 && isObject(json) && HRANA_1_FIELDS[route.hrana1] in json) {
         const hrana = await loaderOf(HRANA)();
-        call.api = apiOf(api, caller!, api.monitor.door(HRANA.name), parent);
+        call.api = apiOf(api, caller!, api.monitor.endpoint(HRANA.name), parent);
         call.body = json;
         response = await hrana.serveVersion1!(call, route.hrana1);
       } else {
@@ -73,7 +73,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Se
       if (error.code === 'RATE_LIMITED') response = await refuseFlood(error);
       else {
         response = refuse(error);
-        sayWhoServed(api, response.headers);
+        setNodeHeaders(api, response.headers);
       }
     }
     if (origin !== null) {
@@ -92,20 +92,20 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Se
 function cachedRefusals(
   api: ApiContext,
   refuse: (error: QuorliteError) => Response,
-): (error: QuorliteError) => Promise<WholeAnswer> {
-  let cache: WeakMap<QuorliteError, WholeAnswer> | undefined;
+): (error: QuorliteError) => Promise<BufferedResponse> {
+  let cache: WeakMap<QuorliteError, BufferedResponse> | undefined;
   return async (error) => {
-    await api.gate.refusalTurn();
+    await api.gate.refusalDelay();
     cache ??= new WeakMap();
     let cached = cache.get(error);
     if (cached === undefined) {
       const made = refuse(error);
-      cached = new WholeAnswer(await made.text(), Object.fromEntries(made.headers), made.status);
+      cached = new BufferedResponse(await made.text(), Object.fromEntries(made.headers), made.status);
       cache.set(error, cached);
     }
-    return new WholeAnswer(
+    return new BufferedResponse(
       cached.body,
-      Object.assign(answerHeaders(api), cached.headers),
+      Object.assign(responseHeaders(api), cached.headers),
       cached.status,
     );
   };
@@ -147,7 +147,7 @@ function admit(
 export function apiOf(
   api: ApiContext,
   caller: Caller,
-  endpoint: Door,
+  endpoint: MeteredEndpoint,
   parent: TraceParent,
 ): ApiContext {
   const service = endpoint.enter(caller.service, parent);
@@ -210,7 +210,7 @@ function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest, json: u
   const shape = route.body!;
   if (json === undefined) return shape.read({}, []);
   if (shape.steps === undefined || !isLongBody(request.headers)) return shape.read(json, []);
-  return workInTurns(shape.steps(json, []), new Slice(api));
+  return runInSlices(shape.steps(json, []), new TimeSlice(api));
 }
 
 /** Converts a thrown value to a client error, and logs unexpected ones with their stack. */

@@ -1,6 +1,6 @@
 /** Incremental validation gives the same results as `read`. */
 import { expect, test } from 'vitest';
-import { atOnce } from '../state-machine/pace.ts';
+import { runToCompletion } from '../state-machine/time-slicing.ts';
 import { txnParamsShape } from './json/values.ts';
 import { flag, list, object, type Shape } from './shape.ts';
 
@@ -33,5 +33,5 @@ test.each([
   7,
 ])('%j', (value) => {
   const whole = outcome(() => shape.read(structuredClone(value), []));
-  expect(outcome(() => atOnce(shape.steps!(structuredClone(value), [])))).toEqual(whole);
+  expect(outcome(() => runToCompletion(shape.steps!(structuredClone(value), [])))).toEqual(whole);
 });

@@ -4,7 +4,7 @@
  */
 import { QuorliteError } from '../wire/error.ts';
 import type { Steps } from '../wire/long-result.ts';
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { WholeReal } from './json/exact-numbers.ts';
 
 /** A JSON Schema (2020-12, as in OpenAPI 3.1). */

@@ -5,15 +5,15 @@ import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import type { OperationResult } from '../wire/result.ts';
-import { untilDone } from './answer.ts';
+import { untilDone } from './responses.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
 import {
   encodeLongTexts,
-  hashInTurns,
+  hashInSlices,
   hasManyLists,
   type LongTexts,
-  writeInTurns,
+  writeInSlices,
 } from './long-write.ts';
 
 export const MAX_KEY_LENGTH = 255;
@@ -76,7 +76,7 @@ async function toRequest(
     return { operation: (out) => writeWith(texts, out, operation), code, timeoutMs };
   }
   const out = new ByteWriter(256);
-  if (isLong) await writeInTurns(call.api, out, operation);
+  if (isLong) await writeInSlices(call.api, out, operation);
   else writeWith(texts, out, operation);
   const bytes = out.view();
   // Passed as a function, so that the node does not validate the bytes again.
@@ -99,7 +99,7 @@ export async function keyOf(
     const rule = `1 to ${MAX_KEY_LENGTH} printable ASCII characters`;
     throw new QuorliteError('BAD_REQUEST', `the Idempotency-Key must have ${rule}`);
   }
-  const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
+  const hash = (await hashInSlices(call.api, bytes)).slice(0, KEY_HASH_BYTES);
   // A client's key cannot contain a line feed, so derived keys cannot collide with one.
   return { scope: call.caller.id, key: step === 0 ? key : `${key}\n${step}`, hash };
 }

@@ -6,7 +6,7 @@ import { join } from './bytes.ts';
 import { storedBase } from './format/base.ts';
 import { readChain } from './format/catalog.ts';
 import { storedPieces } from './format/log.ts';
-import { headKey } from './format/names.ts';
+import { headKey } from './format/object-keys.ts';
 import { encodeObject, type HeadHeader } from './format/object.ts';
 import type { BackupStore } from './stores/contract.ts';
 

@@ -11,7 +11,7 @@ import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { Downloads } from './downloads.ts';
 import { describeChain, listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
-import { checkRequest, forward, leaderBackups } from './requests.ts';
+import { checkRequest, forward, leaderBackups } from './leader-requests.ts';
 import { NodeRestores } from './restore/node-restores.ts';
 import type { BackupSetup } from './setup.ts';
 import { BackupLag } from './shipping/lag.ts';
@@ -19,7 +19,7 @@ import { Shipper } from './shipping/shipper.ts';
 import { Spool } from './shipping/spool.ts';
 import { Standby } from './shipping/standby.ts';
 import type { BackupStore } from './stores/contract.ts';
-import { within } from './waiting.ts';
+import { within } from './async-helpers.ts';
 
 /** Intervals of the check for due work, and of a follower's status request to the leader. */
 const STEP_MS = 100;
@@ -62,7 +62,7 @@ export class NodeBackups implements BackupPart {
     this.#standby = new Standby(this.#store, node.options.platform.clock);
     const ask = this.ask.bind(this);
     const writing = this.#fetchLeaderStatus.bind(this);
-    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, writing });
+    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, leaderStatus: writing });
     this.#timer = this.#scheduleStep();
     node.watchers.watch(() => (node.replica.stopped ? this.#close() : this.#record()));
     setup.codec.then(
@@ -111,7 +111,7 @@ export class NodeBackups implements BackupPart {
   #shipper(): Shipper | null {
     const { role, term, ready } = this.#node.replica.raft;
     const leads = role === 'leader' && ready;
-    const isOver = leads ? this.#leading?.term !== term : this.#node.staysUntil === undefined;
+    const isOver = leads ? this.#leading?.term !== term : this.#node.handOverDeadline === undefined;
     if (isOver) {
       this.#leading?.stop.abort(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
       this.#leading = null;
@@ -155,7 +155,7 @@ export class NodeBackups implements BackupPart {
     this.#pollAt = this.#node.now() + POLL_MS;
     try {
       this.#leaderStatus = await leaderBackups(this.#node);
-      this.#spool.forgetBefore(this.#leaderStatus.index);
+      this.#spool.discardBefore(this.#leaderStatus.index);
       this.#setProblem(this.#standby.problemWith(this.#leaderStatus, must(this.#codec).sealsFor));
     } catch (thrown) {
       const error = asQuorliteError(thrown);
@@ -222,7 +222,7 @@ export class NodeBackups implements BackupPart {
   numbers(): { readonly [name: string]: number } {
     const { index, lagMs, copiedAt, problem } = this.status();
     const wallMs = this.#node.options.platform.clock.wallMs();
-    const { provenAgeMs } = this.#restores;
+    const { verifiedAgeMs: provenAgeMs } = this.#restores;
     return {
       backup_ok: problem === '' ? 1 : 0,
       backup_index: index,
@@ -303,7 +303,7 @@ export class NodeBackups implements BackupPart {
     const shipper = this.#setup.config.continuous ? this.#shipper() : null;
     // A former leader must not finish a chain without a base: its successor starts a new chain,
     // which would overlap.
-    const isDue = shipper?.isFound || this.#node.replica.raft.role === 'leader';
+    const isDue = shipper?.hasBase || this.#node.replica.raft.role === 'leader';
     if (shipper === null || !isDue || this.#stop.signal.aborted) {
       done();
       return;

@@ -1,7 +1,7 @@
 /** `quorlite cluster`: shows the cluster's status and changes its membership. */
 import type { CallOptions, Client } from '../client/contract.ts';
-import { readNodes } from '../config/key-texts.ts';
-import { checkNodes } from '../config/values.ts';
+import { readNodes } from '../config/key-syntax.ts';
+import { checkNodes } from '../config/validators.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { healthLine } from './backup/report.ts';

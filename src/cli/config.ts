@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressOfUrl, isLoopback } from '../config/address.ts';
-import { KEY_TEXTS } from '../config/key-texts.ts';
+import { KEY_SYNTAX } from '../config/key-syntax.ts';
 import type { ConfigKey } from '../config/keys.ts';
 import { flagLayer, isTable } from '../config/layers.ts';
-import type { Reloaded } from '../config/reloadable.ts';
+import type { Reloaded } from '../config/reload.ts';
 import { showConfig } from '../config/show.ts';
 import { configTemplate, type TemplateValues } from '../config/template.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
@@ -15,7 +15,7 @@ import { amendError, QuorliteError } from '../wire/error.ts';
 import { type Command, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { AUTO_TLS_FLAG, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
-import { openAsking } from './survey/ask.ts';
+import { createNodeRequest } from './survey/node-request.ts';
 import { renderTable } from './table.ts';
 import { quoted } from './usage.ts';
 
@@ -28,7 +28,7 @@ const initCommand: Command = {
   maxWords: 1,
   flags: {
     id: { type: 'integer', help: 'ID of this node', fallback: '1' },
-    nodes: { type: 'text', shape: KEY_TEXTS.nodes.shape, help: KEY_TEXTS.nodes.help },
+    nodes: { type: 'text', shape: KEY_SYNTAX.nodes.shape, help: KEY_SYNTAX.nodes.help },
     tls: AUTO_TLS_FLAG,
     stdout: { type: 'boolean', help: 'Print the configuration instead of writing a file' },
     force: { type: 'boolean', help: 'Overwrite an existing file, including its secrets' },
@@ -81,7 +81,7 @@ http://127.0.0.1:4001.`,
 async function reload(invocation: Invocation): Promise<undefined> {
   const { output, words } = invocation;
   const target = targetOf(invocation, words);
-  const ask = await openAsking(target);
+  const ask = await createNodeRequest(target);
   for (const url of target.urls) {
     const response = await ask(url, '/v1/config/reload', 'POST').catch((error: QuorliteError) => {
       throw error.code === 'NO_QUORUM'

@@ -1,7 +1,7 @@
 /** Connection flags and client setup shared by the commands that talk to a cluster. */
 import type { Client } from '../client/contract.ts';
 import { parseNodeUrl } from '../config/address.ts';
-import { KEY_TEXTS } from '../config/key-texts.ts';
+import { KEY_SYNTAX } from '../config/key-syntax.ts';
 import { resolveTls } from '../config/tls.ts';
 import type { TlsConfig } from '../config/tls-config.ts';
 import { readSecret } from '../runtime/servers/config.ts';
@@ -59,7 +59,7 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
 function tlsOf(flags: Invocation['flags'], env: Invocation['env']): TlsConfig | undefined {
   const text = flags.text('tls') ?? (env['QUORLITE_TLS'] || undefined);
   if (text === undefined) return undefined;
-  const given = KEY_TEXTS.tls.read(text) as TlsConfig;
+  const given = KEY_SYNTAX.tls.read(text) as TlsConfig;
   const secret = given.auto ? (given.secret ?? env['QUORLITE_SECRET_RAFT']) : undefined;
   const tls = secret ? { ...given, secret: readSecret(secret, 'tls.secret') } : given;
   resolveTls(tls);

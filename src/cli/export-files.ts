@@ -7,7 +7,7 @@ import { lstatSync, readdirSync, rmSync } from 'node:fs';
 import { type FileHandle, mkdir, open, rename } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { amendError, QuorliteError } from '../wire/error.ts';
-import { FILE_MARK } from '../wire/export-form.ts';
+import { FILE_MARK } from '../wire/export-format.ts';
 import type { Output } from './output.ts';
 import { UsageError } from './usage.ts';
 

@@ -1,12 +1,12 @@
 /** `quorlite export`: exports the database, in a format inferred from the file name. */
 import { extname } from 'node:path';
-import { readForm } from '../export/form.ts';
+import { readForm } from '../export/options.ts';
 import {
   EXPORT_FORMATS,
   type ExportForm,
   type ExportFormat,
   holdsOneTable,
-} from '../wire/export-form.ts';
+} from '../wire/export-format.ts';
 import type { Command, Flags, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { printExport, saveExport } from './export-files.ts';

@@ -18,7 +18,7 @@ if ((first === '--version' || first === '-v') && others.length === 0) {
 } else {
   const { stdout, stderr } = process;
   const deno = 'Deno' in globalThis;
-  const env = deno ? (await import('./environment.ts')).denoEnvironment() : process.env;
+  const env = deno ? (await import('./deno-environment.ts')).denoEnvironment() : process.env;
   process.exitCode = await runCommandLine(quorliteCommand, args, { stdout, stderr, env });
   // Deno would wait for a cancelled stdin read, and for peers that do not close their connections.
   if (deno) process.stdout.write('', () => process.exit());

@@ -1,9 +1,9 @@
 /** Node configuration flags, and loading a configuration from flags, environment and file. */
-import { flagName, KEY_TEXTS } from '../config/key-texts.ts';
+import { flagName, KEY_SYNTAX } from '../config/key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../config/keys.ts';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from '../config/layers.ts';
 import type { NodeConfig } from '../config/node-config.ts';
-import type { Origins } from '../config/problem.ts';
+import type { Origins } from '../config/config-error.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { readTextFile } from '../runtime/servers/text-file.ts';
@@ -78,7 +78,7 @@ export function wantsAutoTls(flags: Flags): boolean {
 }
 
 function nodeFlag(key: ConfigKey): FlagSpec {
-  const spec = KEY_TEXTS[key];
+  const spec = KEY_SYNTAX[key];
   if (spec.shape === 'true|false') return { type: 'boolean', help: spec.help };
   return { type: 'text', shape: spec.shape, help: spec.help, alias: spec.flagAlias };
 }

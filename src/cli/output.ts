@@ -45,7 +45,7 @@ export interface TextStream {
 }
 
 /** The streams and environment of a command: `process`, or a substitute in tests. */
-export interface Surroundings {
+export interface ProcessIo {
   readonly stdout: TextStream;
   readonly stderr: TextStream;
   readonly env: { readonly [name: string]: string | undefined };
@@ -53,7 +53,7 @@ export interface Surroundings {
 
 /** Precedence for colours: `NO_COLOR`, then `FORCE_COLOR`, then terminal detection. */
 export function outputTo(
-  { stdout, stderr, env }: Surroundings,
+  { stdout, stderr, env }: ProcessIo,
   options: { readonly json: boolean; readonly debug: boolean },
 ): Output {
   const outColour = wantsColour(stdout.isTTY === true, env);

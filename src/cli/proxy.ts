@@ -1,12 +1,12 @@
 /** `quorlite proxy`: runs a proxy that gives a cluster a single address. */
 import { type HostPort, parseHostPort } from '../config/address.ts';
-import { KEY_TEXTS } from '../config/key-texts.ts';
+import { KEY_SYNTAX } from '../config/key-syntax.ts';
 import { flagLayer } from '../config/layers.ts';
 import { resolveLimits } from '../config/limits.ts';
 import type { NodeConfig } from '../config/node-config.ts';
 import { resolveTls } from '../config/tls.ts';
 import type { ResolvedTls } from '../config/tls-config.ts';
-import type { StartObserver } from '../proxy/copy/copy.ts';
+import type { StartObserver } from '../proxy/local-replica/replica.ts';
 import { startProxy } from '../proxy/proxy.ts';
 import { readSecret } from '../runtime/servers/config.ts';
 import { ProcessLog } from '../runtime/servers/process-log.ts';
@@ -140,7 +140,7 @@ function copyAt(location: string, { urls, token, tls }: Target, config: NodeConf
 
 function listenTlsOf(text: string | undefined): ResolvedTls | undefined {
   if (text === undefined) return undefined;
-  return resolveTls(KEY_TEXTS.tls.read(text), {
+  return resolveTls(KEY_SYNTAX.tls.read(text), {
     readSecret,
     origins: { tls: 'flag --listen-tls' },
   });

@@ -1,8 +1,8 @@
 /** `quorlite cluster recover`: forces a new cluster from one surviving data directory. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { LostEntries } from '../node/recovery/salvage.ts';
-import type { Survivor, SurvivorReport } from '../node/recovery/survivor.ts';
-import { openSurvivorFolder } from '../runtime/servers/open-survivor.ts';
+import type { ClusterRecovery, ClusterRecoveryReport } from '../node/recovery/force-new-cluster.ts';
+import { openFolderForRecovery } from '../runtime/servers/open-for-recovery.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
@@ -51,7 +51,7 @@ Use --before INDEX if the log contains an entry that no node can apply. That ent
 async function recover({ flags, env, output }: Invocation): Promise<number> {
   const { resolved } = loadConfig(flags, env);
   const before = flags.integer('before') ?? null;
-  const survivor = await openSurvivorFolder(resolved, before);
+  const survivor = await openFolderForRecovery(resolved, before);
   try {
     if (!output.json) printReport(survivor.report, resolved.dataDir, output);
     if (flags.on('yes')) await restart(survivor, resolved, output);
@@ -62,7 +62,7 @@ async function recover({ flags, env, output }: Invocation): Promise<number> {
   return ExitCode.ok;
 }
 
-function printReport(report: SurvivorReport, dataDir: string, output: Output): void {
+function printReport(report: ClusterRecoveryReport, dataDir: string, output: Output): void {
   const { node, clusterId, checkpointIndex, lastIndex, lastTerm, keptIndex, lostBoot } = report;
   const { damage, lost } = report;
   const facts: readonly (readonly [string, string])[] = [
@@ -85,7 +85,7 @@ function lostRange({ from, to }: LostEntries): string {
   return from === to ? `index ${from}` : `index ${from} to ${to}`;
 }
 
-function reportUnchanged(report: SurvivorReport, output: Output): void {
+function reportUnchanged(report: ClusterRecoveryReport, output: Output): void {
   output.result({ ...report, recovered: false }, () => {});
   throw new UsageError(
     'nothing was changed: this starts a NEW cluster, and writes that are not in this data directory are permanently lost',
@@ -94,7 +94,7 @@ function reportUnchanged(report: SurvivorReport, output: Output): void {
 }
 
 async function restart(
-  survivor: Survivor,
+  survivor: ClusterRecovery,
   { dataDir, nodes }: ResolvedConfig,
   output: Output,
 ): Promise<void> {

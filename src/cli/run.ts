@@ -1,9 +1,9 @@
 /** Dispatches a command line to its command. */
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { COMMON_FLAGS, type Command, ExitCode } from './command.ts';
-import { exitCodeOf, printError } from './failure.ts';
+import { exitCodeOf, printError } from './errors.ts';
 import { printHelp, usageLine } from './help.ts';
-import { type Output, outputTo, type Surroundings } from './output.ts';
+import { type Output, outputTo, type ProcessIo } from './output.ts';
 import { parseFlags } from './parse-flags.ts';
 import { UsageError } from './usage.ts';
 
@@ -11,7 +11,7 @@ import { UsageError } from './usage.ts';
 export async function runCommandLine(
   root: Command,
   args: readonly string[],
-  io: Surroundings,
+  io: ProcessIo,
 ): Promise<number> {
   // Read these first, so that flag errors are also printed in the requested format.
   const modes = { json: args.includes('--json'), debug: args.includes('--debug') };
@@ -59,7 +59,7 @@ async function runLeaf(
   path: string,
   args: readonly string[],
   output: Output,
-  env: Surroundings['env'],
+  env: ProcessIo['env'],
 ): Promise<number> {
   const { flags, words } = parseFlags(args, { ...command.flags, ...COMMON_FLAGS });
   if (flags.on('help')) {

@@ -1,5 +1,5 @@
 /** `quorlite tls`: prints the fingerprint or certificate of a cluster's own CA. */
-import { configError } from '../config/problem.ts';
+import { configError } from '../config/config-error.ts';
 import { resolveTls } from '../config/tls.ts';
 import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
 import { openTls } from '../runtime/tls/tls.ts';

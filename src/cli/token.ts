@@ -1,6 +1,6 @@
 /** `quorlite token`: manages tokens. `create` prints only the token on stdout, for scripts. */
 
-import { flagName } from '../config/key-texts.ts';
+import { flagName } from '../config/key-syntax.ts';
 import { parseAmount } from '../config/units.ts';
 import type { TokenEntry, TokenOptions } from '../modules/tokens/client.ts';
 import { QuorliteError } from '../wire/error.ts';

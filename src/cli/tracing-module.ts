@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import type { NodeConfig } from '../config/node-config.ts';
-import { configError } from '../config/problem.ts';
+import { configError } from '../config/config-error.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
 

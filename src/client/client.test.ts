@@ -102,15 +102,15 @@ describe('sessions', () => {
         for (const { answer, pick } of all) {
           if (answer && open.length > 0) {
             const [sequence] = open.splice(pick % open.length, 1);
-            session.answered(sequence!);
-            session.answered(sequence!);
-          } else if (session.hasRoom()) {
+            session.complete(sequence!);
+            session.complete(sequence!);
+          } else if (session.hasCapacity()) {
             open.push(session.take());
             taken++;
           }
           const lowest = open.length > 0 ? Math.min(...open) : taken + 1;
           expect(session.acknowledged).toBe(lowest);
-          expect(session.hasRoom()).toBe(taken + 1 - lowest < window);
+          expect(session.hasCapacity()).toBe(taken + 1 - lowest < window);
         }
       }),
     );

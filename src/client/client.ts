@@ -7,7 +7,7 @@ import { createCaches } from '../modules/cache/client.ts';
 import { createChanges } from '../modules/changes/client.ts';
 import { createCounterList, createCounters } from '../modules/counters/client.ts';
 import { createLocks } from '../modules/locks/client.ts';
-import { tokenCalls } from '../modules/tokens/client.ts';
+import { createTokens } from '../modules/tokens/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
@@ -23,7 +23,7 @@ import { CachedReads } from './live/query-cache.ts';
 import { createModuleCalls } from './module-calls.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
-import { createTransactions } from './transaction.ts';
+import { createTransactions } from './optimistic-transaction.ts';
 import { createWrites } from './writes.ts';
 
 /** Default timeout of creating, verifying and restoring a backup. */
@@ -89,7 +89,7 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
     ...createTopics(calls, transport),
     changes: createChanges(calls, transport, integers),
     webhooks: createWebhooks(calls),
-    tokens: tokenCalls(calls.write),
+    tokens: createTokens(calls.write),
     backups: createBackups(async (request, options) => driver.backup(request, callLimits(options))),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),

@@ -5,8 +5,8 @@ import type { Cache, CacheOptions } from '../modules/cache/client.ts';
 import type { ChangeFeed } from '../modules/changes/client.ts';
 import type { Counter, CounterEntry } from '../modules/counters/client.ts';
 import type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
-import type { HeldLock } from '../modules/locks/held.ts';
-import type { ModulePart } from '../modules/parts.ts';
+import type { HeldLock } from '../modules/locks/fencing.ts';
+import type { ModulePart } from '../modules/transaction-parts.ts';
 import type { Tokens } from '../modules/tokens/client.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
@@ -18,7 +18,7 @@ import type {
   Verification,
   VerifyRequest,
 } from '../node/restore-contract.ts';
-import type { ExportForm } from '../wire/export-form.ts';
+import type { ExportForm } from '../wire/export-format.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';

@@ -7,7 +7,7 @@ import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
-import type { ExportForm } from '../wire/export-form.ts';
+import type { ExportForm } from '../wire/export-format.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { CacheChoice } from './live/contract.ts';

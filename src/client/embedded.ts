@@ -8,7 +8,7 @@ import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts
 import { openFreshExport } from '../node/reads/fresh-export.ts';
 import type { Platform } from '../platform/contract.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../wire/error.ts';
-import type { ExportForm } from '../wire/export-form.ts';
+import type { ExportForm } from '../wire/export-format.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { aborted, clientClosed, onAbort } from './abort.ts';
 import { DEFAULT_TIMEOUT_MS } from './call-options.ts';

@@ -15,13 +15,13 @@ export type Spool = (
 
 export interface Importer {
   runImport(
-    means: ImportMeans,
+    means: ImportDeps,
     ...given: Parameters<Client['import']>
   ): ReturnType<Client['import']>;
-  discardImport(means: ImportMeans, options?: CallOptions): Promise<boolean>;
+  discardImport(means: ImportDeps, options?: CallOptions): Promise<boolean>;
 }
 
-export interface ImportMeans {
+export interface ImportDeps {
   readonly client: Client;
   readonly driver: Driver;
   /** Default: buffers in memory. */

@@ -37,7 +37,7 @@ const UNKNOWN = /^malformed bytes: (operation|flags of)/;
  * Converts the error of a node that is too old for the operation `name` to `NOT_SUPPORTED`. Other
  * errors are returned unchanged.
  */
-export function told(error: QuorliteError, name: string): QuorliteError {
+export function explainOldNode(error: QuorliteError, name: string): QuorliteError {
   if (!UNKNOWN.test(error.message)) return error;
   const message = `${name} needs Quorlite 0.2 or newer on all nodes: the responding node is older`;
   return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
@@ -64,7 +64,7 @@ export function createModuleCalls(
           callLimits(options),
           (outcome) => {
             try {
-              if (!outcome.ok) throw told(outcome.error, name);
+              if (!outcome.ok) throw explainOldNode(outcome.error, name);
               resolve(map(statementOf(outcome.result), outcome.index));
             } catch (error) {
               reject(error);
@@ -80,7 +80,7 @@ export function createModuleCalls(
         const { name: sql, listens } = operation;
         const query = { sql, call: true, listens, params, consistency, minIndex, tables: false };
         driver.query(query, callLimits(options), (error, result) => {
-          if (result === null) reject(told(error!, sql));
+          if (result === null) reject(explainOldNode(error!, sql));
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));
         });
       }),

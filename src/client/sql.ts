@@ -1,6 +1,6 @@
 /** The `sql` template tag, whose interpolated values become bound parameters. */
 import { badRequest } from '../wire/error.ts';
-import { bytesOf, ofParameter } from '../wire/input.ts';
+import { bytesOf, errorAtParameter } from '../wire/parameter-input.ts';
 import type { SqlInput } from '../wire/value.ts';
 import type { Sql, TypedSql } from './contract.ts';
 
@@ -78,7 +78,7 @@ function append(part: SqlPart, params: SqlInput[]): string {
     return part.sql;
   }
   const refused = refusal(part);
-  if (refused !== null) throw ofParameter(badRequest(refused), params.length + 1);
+  if (refused !== null) throw errorAtParameter(badRequest(refused), params.length + 1);
   params.push(part as SqlInput);
   return '?';
 }

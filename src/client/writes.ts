@@ -2,12 +2,12 @@
  * The write path of a client: `execute`, `txn`, `batch`, `migrate` and settings. Each validates its
  * arguments, encodes one operation for the driver, and converts the result.
  */
-import { holding } from '../modules/locks/held.ts';
-import { callOfPart, type ModulePart } from '../modules/parts.ts';
+import { fencingStatement } from '../modules/locks/fencing.ts';
+import { callOfPart, type ModulePart } from '../modules/transaction-parts.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { EXPECTATIONS } from '../wire/expectation.ts';
-import { ofStatement } from '../wire/input.ts';
+import { errorAtStatement } from '../wire/parameter-input.ts';
 import {
   type Guard,
   type Migration,
@@ -140,7 +140,7 @@ export function createWrites(
       const written = dates.statements(checked, callLimits(options));
       const ready = written instanceof Promise ? await written : written;
       const { guard, slow, lock } = options ?? {};
-      const parts = lock === undefined ? ready : [...ready, holding(lock)];
+      const parts = lock === undefined ? ready : [...ready, fencingStatement(lock)];
       return submitOperation(
         { op: 'txn', statements: parts, guard, slow, distinct: !arrays },
         options,
@@ -209,7 +209,7 @@ function ofPart(one: Statement, position: number): Statement {
   try {
     return (typeof one === 'object' && one !== null && callOfPart(one)) || one;
   } catch (error) {
-    throw ofStatement(error, position);
+    throw errorAtStatement(error, position);
   }
 }
 

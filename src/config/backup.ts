@@ -1,10 +1,10 @@
 /** Validation and defaults of the `backup` option. */
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import type { BackupConfig, ResolvedBackup } from './backup-config.ts';
-import { configError } from './problem.ts';
+import { configError } from './config-error.ts';
 import type { ResolveContext } from './resolved-config.ts';
 import { parseAmount } from './units.ts';
-import { checkBoolean, isRecord, show } from './values.ts';
+import { checkBoolean, isRecord, show } from './validators.ts';
 
 /** Options that are redacted in output. */
 export const BACKUP_SECRETS: readonly string[] = ['privateKey', 'accessKeyId', 'secretAccessKey'];

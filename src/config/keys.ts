@@ -13,7 +13,7 @@ import {
   oneOf,
   recordOf,
   show,
-} from './values.ts';
+} from './validators.ts';
 
 export const MIN_SECRET_LENGTH = 16;
 

@@ -5,12 +5,12 @@
 import { parse, TomlError } from 'smol-toml';
 import { QuorliteError } from '../wire/error.ts';
 import { lookalikeIn } from '../wire/lookalikes.ts';
-import { didYouMean } from '../wire/nearest.ts';
-import { environmentName, flagName, KEY_TEXTS } from './key-texts.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
+import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey, isConfigKey, KEY_CHECKS } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
-import { configError, type Origins } from './problem.ts';
-import { isRecord } from './values.ts';
+import { configError, type Origins } from './config-error.ts';
+import { isRecord } from './validators.ts';
 
 /** The values of one source. */
 export interface ConfigLayer {
@@ -145,7 +145,7 @@ function normalize(
       }
       continue;
     }
-    normal[key] = readDeep(KEY_TEXTS[key].read, given);
+    normal[key] = readDeep(KEY_SYNTAX[key].read, given);
   }
   for (const [key, value] of Object.entries(normal)) {
     const problem = KEY_CHECKS[key as ConfigKey](value);

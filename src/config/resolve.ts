@@ -2,7 +2,7 @@
 import type { SyncMode } from '../storage/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import {
   addressOfUrl,
   DEFAULT_LISTEN,
@@ -15,7 +15,7 @@ import {
 import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS, MIN_SECRET_LENGTH } from './keys.ts';
 import { resolveLimits } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
-import { configError, type Origins } from './problem.ts';
+import { configError, type Origins } from './config-error.ts';
 import type {
   ConfiguredNode,
   ObserveConfig,

@@ -9,7 +9,7 @@ import type { ResolvedBackup } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig, ResolvedJwt } from './jwt-config.ts';
 import type { NodeLimits } from './limits.ts';
-import type { Origins } from './problem.ts';
+import type { Origins } from './config-error.ts';
 import type { ResolvedTls } from './tls-config.ts';
 
 export interface ConfiguredNode {

@@ -4,9 +4,9 @@ import { BACKUP_SECRETS } from './backup.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { isTable } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
-import type { Origins } from './problem.ts';
+import type { Origins } from './config-error.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
-import { shownTls } from './tls.ts';
+import { redactedTls } from './tls.ts';
 
 /**
  * A key or table member (`limits.maxNesting`) with its JSON value and its origin, which is
@@ -58,7 +58,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'backup':
       return resolved.backup && Object.fromEntries(Object.entries(resolved.backup).map(redacted));
     case 'tls':
-      return resolved.tls ? shownTls(resolved.tls) : null;
+      return resolved.tls ? redactedTls(resolved.tls) : null;
     case 'engine':
       return typeof resolved.engine === 'string' ? resolved.engine : resolved.engine.id.name;
     case 'observe':

@@ -1,5 +1,5 @@
 /** The commented TOML file that `quorlite config init` writes. */
-import { environmentName, flagName, KEY_TEXTS } from './key-texts.ts';
+import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { type LimitName, NODE_LIMITS } from './limits.ts';
 import { LIMIT_HELP } from './limits-help.ts';
@@ -55,19 +55,19 @@ export function configTemplate(values: TemplateValues): string {
   ];
   for (const key of CONFIG_KEY_NAMES) {
     if (key === 'nodes' || key === 'checkpoint' || key === 'limits') continue;
-    const flag = KEY_TEXTS[key].flagAlias ?? flagName(key);
-    lines.push('', `# ${sentence(KEY_TEXTS[key].help)}`);
+    const flag = KEY_SYNTAX[key].flagAlias ?? flagName(key);
+    lines.push('', `# ${sentence(KEY_SYNTAX[key].help)}`);
     lines.push(`# Flag --${flag}, environment variable ${environmentName(key)}.`);
     if (key === 'secretRaft' || key === 'secretApi') {
       lines.push('# Also accepts "file:PATH" or "env:NAME". Must be the same on all nodes.');
     }
     lines.push(keyLine(key, values));
   }
-  lines.push('', `# ${sentence(KEY_TEXTS.nodes.help)}`, '[nodes]');
+  lines.push('', `# ${sentence(KEY_SYNTAX.nodes.help)}`, '[nodes]');
   for (const [id, url] of Object.entries(values.nodes)) lines.push(`${id} = "${url}"`);
-  lines.push('', `# ${sentence(KEY_TEXTS.checkpoint.help)}`, '[checkpoint]');
+  lines.push('', `# ${sentence(KEY_SYNTAX.checkpoint.help)}`, '[checkpoint]');
   lines.push('# bytes = "8MiB"', '# ms = "60s"');
-  lines.push('', `# ${sentence(KEY_TEXTS.limits.help)}`, '[limits]');
+  lines.push('', `# ${sentence(KEY_SYNTAX.limits.help)}`, '[limits]');
   for (const name of Object.keys(NODE_LIMITS) as LimitName[]) {
     const spec = NODE_LIMITS[name];
     lines.push(`# ${name} = ${spec.default}  # ${spec.unit}: ${LIMIT_HELP[name]}`);

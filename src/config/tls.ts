@@ -1,10 +1,10 @@
 /** Validation of the `tls` option, including its consistency with the node URLs. */
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import type { NodeConfig } from './node-config.ts';
-import { configError } from './problem.ts';
+import { configError } from './config-error.ts';
 import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';
 import type { ResolvedTls, TlsConfig } from './tls-config.ts';
-import { isRecord } from './values.ts';
+import { isRecord } from './validators.ts';
 
 /** A certificate allows offline guessing of the secret, so it must be longer than other secrets. */
 export const MIN_TLS_SECRET_LENGTH = 32;
@@ -95,7 +95,7 @@ export function withTls(
 }
 
 /** Redacts the secret and PEM data. */
-export function shownTls(tls: ResolvedTls): ResolvedTls {
+export function redactedTls(tls: ResolvedTls): ResolvedTls {
   const shown = (given: string | null) => (given !== null && isPem(given) ? '(set)' : given);
   const secret = tls.secret && '(set)';
   return { ...tls, secret, cert: shown(tls.cert), key: shown(tls.key), ca: shown(tls.ca) };

@@ -4,13 +4,13 @@ import { type ExportRequest, openFreshExport } from '../node/reads/fresh-export.
 import type { DatabaseExport } from '../state-machine/export.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { asQuorliteError } from '../wire/error.ts';
-import type { ExportForm } from '../wire/export-form.ts';
+import type { ExportForm } from '../wire/export-format.ts';
 import { readSchema } from './schema.ts';
 import { Snapshot } from './snapshot.ts';
 import { fileChunks } from './sqlite-file/tables.ts';
 import { textChunks } from './text/files.ts';
 
-export { readForm } from './form.ts';
+export { readForm } from './options.ts';
 
 /** An open export. The caller closes it. */
 export interface Export {

@@ -2,8 +2,8 @@
 
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
-import { didYouMean } from '../wire/nearest.ts';
-import { folded, quotedName } from '../wire/sql-names.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
+import { foldCase, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
 
@@ -44,16 +44,16 @@ export function readSchema(snapshot: Snapshot, tables?: readonly string[]): Sche
 
 function chosen(objects: readonly SchemaObject[], tables: readonly string[]): SchemaObject[] {
   const owners = objects.map(({ owner }) => owner);
-  const known = new Set(owners.map(folded));
-  const missing = tables.find((table) => !known.has(folded(table)));
+  const known = new Set(owners.map(foldCase));
+  const missing = tables.find((table) => !known.has(foldCase(table)));
   if (missing !== undefined) {
     const message = `there is no table ${JSON.stringify(missing)}${didYouMean(missing, owners)}`;
     throw new QuorliteError('NOT_FOUND', message, {
       hint: 'list the tables with .tables in quorlite sql',
     });
   }
-  const wanted = new Set(tables.map(folded));
-  return objects.filter(({ owner }) => wanted.has(folded(owner)));
+  const wanted = new Set(tables.map(foldCase));
+  return objects.filter(({ owner }) => wanted.has(foldCase(owner)));
 }
 
 export interface Columns {
@@ -91,10 +91,10 @@ export function columnsOf(
 /** Whether a trigger or an external-content virtual table uses the rowids of `table`. */
 function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   if (kind === 'trigger')
-    return folded(owner) === folded(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
+    return foldCase(owner) === foldCase(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
   if (kind !== 'virtual') return false;
   const key = fullTextOption(sql!, 'content_rowid') ?? 'rowid';
-  return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === folded(table);
+  return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === foldCase(table);
 }
 
 /** Returns statements that restore AUTOINCREMENT counters, `user_version` and `application_id`. */

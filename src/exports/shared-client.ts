@@ -70,7 +70,7 @@ export type {
 } from '../modules/counters/client.ts';
 export type { CounterChange } from '../modules/counters/operations.ts';
 export type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
-export type { HeldLock } from '../modules/locks/held.ts';
+export type { HeldLock } from '../modules/locks/fencing.ts';
 export type { TokenEntry, TokenOptions, Tokens } from '../modules/tokens/client.ts';
 export type {
   ListenOptions,

@@ -33,7 +33,7 @@ export interface RowBlock extends RowsHead {
 export type Part = SourceStatement | RowBlock;
 
 /** The caller writes a row's values to `out` between `beginRow` and `endRow`. */
-export class Blocks {
+export class BlockBuilder {
   readonly out: ByteWriter = new ByteWriter(2 * BLOCK_BYTES);
   #ready: RowBlock[] = [];
   #head: RowsHead | null = null;
@@ -107,7 +107,7 @@ export function blocksOf({
   rows,
   lines,
 }: SourceRows): RowBlock[] {
-  const blocks = new Blocks();
+  const blocks = new BlockBuilder();
   const head = { table, columns: columns ?? [], conflict: 0, hasGenerated };
   for (const [at, row] of rows.entries()) {
     blocks.beginRow(lines[at] ?? 0);

@@ -1,6 +1,6 @@
 /** Imports an exported directory: `schema.sql`, and one file of rows per table. */
 import { QuorliteError } from '../wire/error.ts';
-import { fileNameOf } from '../wire/export-form.ts';
+import { fileNameOf } from '../wire/export-format.ts';
 import type { Part } from './blocks.ts';
 import type { ImportFile } from './contract.ts';
 import { readLayout } from './csv/layout.ts';
@@ -10,7 +10,7 @@ import type { Notation } from './csv/values.ts';
 import { objectsOf, rowsByKeys } from './json/source.ts';
 import type { Source, SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
-import { meaningOf } from './sql/statements.ts';
+import { classifyStatement } from './sql/statements.ts';
 
 const EXPORTED: Notation = { null: '', decimal: undefined, quotesAll: false, exact: true };
 /** Suffixes of the shadow tables of FTS5 and R-Tree. */
@@ -30,7 +30,7 @@ export function openFolder(
     const without: string[] = [];
     for await (const part of openSql(schema).parts()) {
       yield part;
-      const meaning = part.kind === 'statement' ? meaningOf(part.sql) : null;
+      const meaning = part.kind === 'statement' ? classifyStatement(part.sql) : null;
       if (meaning?.verb !== 'create' || meaning.type !== 'table') continue;
       const { name, module } = meaning;
       const key = ['.csv', '.tsv', '.jsonl']

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import type { QuorliteError } from '../wire/error.ts';
 import type { ImportFile, ImportOptions } from './contract.ts';
 import { openCsv } from './csv/source.ts';
-import { formatOf } from './format.ts';
+import { formatOf } from './detect-format.ts';
 import { ObjectReader } from './json/objects.ts';
 import { openJson } from './json/source.ts';
 import { openXlsx } from './xlsx/source.ts';

@@ -2,26 +2,26 @@
  * Entry point of an import (decision 0030). The phases are read, plan, stage, check, publish and
  * sweep. After a transient failure, staged data is retained so that the import can resume.
  */
-import type { ImportMeans } from '../client/importer.ts';
+import type { ImportDeps } from '../client/importer.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { Cluster, type Unfinished } from './cluster.ts';
+import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
 import type { ImportFile, ImportInput, ImportOptions, ImportResult } from './contract.ts';
 import { Inputs } from './input.ts';
 import { Job } from './job.ts';
 import { checkOptions } from './options.ts';
-import { identify, inTurns, openReading } from './reading.ts';
+import { identify, yieldingFile, openInput } from './open-source.ts';
 
 /** The same input would fail again with these errors, so its staged data is deleted. */
 const FINAL = /^(BAD_REQUEST|SQL_ERROR|SQL_CONSTRAINT|SQL_NOT_ALLOWED)$/;
 
 /** Implements `Client.import`. */
 export async function runImport(
-  means: ImportMeans,
+  means: ImportDeps,
   input: ImportInput,
   options: ImportOptions = {},
 ): Promise<ImportResult> {
   checkOptions(options);
-  const cluster = new Cluster(means.client, means.driver, options);
+  const cluster = new ClusterClient(means.client, means.driver, options);
   const inputs = new Inputs(means.spool, options.signal);
   try {
     const file = await inputs.open(
@@ -29,10 +29,10 @@ export async function runImport(
       options.name ?? (input as Partial<ImportFile> | null)?.name ?? 'input',
     );
     const wal = options.wal && (await inputs.open(options.wal, `${file.name}-wal`));
-    return await importFile(cluster, inTurns(cluster, file), wal && inTurns(cluster, wal), {
+    return await importFile(cluster, yieldingFile(cluster, file), wal && yieldingFile(cluster, wal), {
       ...options,
       name: file.name,
-      tableFiles: options.tableFiles?.map((one) => inTurns(cluster, one)),
+      tableFiles: options.tableFiles?.map((one) => yieldingFile(cluster, one)),
     });
   } catch (error) {
     throw asQuorliteError(error, 'not-applied');
@@ -43,24 +43,24 @@ export async function runImport(
 
 /** Implements `Client.discardImport`. */
 export async function discardImport(
-  means: ImportMeans,
+  means: ImportDeps,
   options: ImportOptions = {},
 ): Promise<boolean> {
-  const cluster = new Cluster(means.client, means.driver, options);
+  const cluster = new ClusterClient(means.client, means.driver, options);
   const unfinished = await cluster.unfinished();
   if (unfinished !== null) await cluster.sweep(unfinished.id);
   return unfinished !== null;
 }
 
 async function importFile(
-  cluster: Cluster,
+  cluster: ClusterClient,
   file: ImportFile,
   wal: ImportFile | undefined,
   options: ImportOptions,
 ): Promise<ImportResult> {
   const unfinished = await cluster.unfinished();
   const id = await identify(wal ? [file, wal] : [file, ...(options.tableFiles ?? [])], options);
-  const reading = await openReading(cluster, file, wal, options);
+  const reading = await openInput(cluster, file, wal, options);
   const earlier = options.dryRun ? null : await resumeOrSweep(cluster, unfinished, id, options);
   if (earlier?.state === 'published') {
     const notes = [`an earlier attempt imported all of ${file.name} before it was interrupted`];
@@ -74,8 +74,8 @@ async function importFile(
     };
   }
   const job = await Job.plan({ cluster, reading, options, id, earlier });
-  options.onPlan?.(job.told);
-  if (options.dryRun) return job.rehearse();
+  options.onPlan?.(job.publicPlan);
+  if (options.dryRun) return job.dryRun();
 
   await job.begin();
   let result: ImportResult;
@@ -97,11 +97,11 @@ async function importFile(
  * while another import is unfinished.
  */
 async function resumeOrSweep(
-  cluster: Cluster,
-  unfinished: Unfinished | null,
+  cluster: ClusterClient,
+  unfinished: UnfinishedImport | null,
   id: string,
   { restart }: ImportOptions,
-): Promise<Unfinished | null> {
+): Promise<UnfinishedImport | null> {
   if (unfinished === null) return null;
   if (unfinished.id === id && unfinished.state !== 'discarded' && !restart) return unfinished;
   if (unfinished.state === 'loading' && !restart) {
@@ -120,7 +120,7 @@ async function resumeOrSweep(
 
 /** Sets the error's outcome and hint, and deletes the import if it cannot be resumed. */
 async function afterFailure(
-  cluster: Cluster,
+  cluster: ClusterClient,
   id: string,
   error: QuorliteError,
   wasPublishing: boolean,

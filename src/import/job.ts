@@ -2,44 +2,44 @@
 import { crc32c } from '../wire/crc32c.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../wire/error.ts';
 import { type Begin, objectKey, STAGED } from '../wire/import-steps.ts';
-import type { Cluster, Unfinished } from './cluster.ts';
+import type { ClusterClient, UnfinishedImport } from './cluster-client.ts';
 import type { ImportOptions, ImportPlan, ImportProgress, ImportResult } from './contract.ts';
 import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
-import { probe } from './load/probes.ts';
-import { cannotGoOn, sendSlices, slicesOf } from './load/slices.ts';
+import { probe } from './load/probe-views-and-triggers.ts';
+import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
-import { doesNotFit, limitsOf, type Room } from './plan/fit.ts';
+import { doesNotFit, limitsOf, type ClusterCapacity } from './plan/required-settings.ts';
 import { Plan } from './plan/plan.ts';
 import { type LiveSchema, Survey } from './plan/survey.ts';
-import type { Reading } from './reading.ts';
+import type { OpenInput } from './open-source.ts';
 
 /** Appending this many rows adds a note that other writes will wait. */
 const MANY_APPENDED = 100_000;
 
-export interface JobParts {
-  readonly cluster: Cluster;
-  readonly reading: Reading;
+export interface JobOptions {
+  readonly cluster: ClusterClient;
+  readonly reading: OpenInput;
   readonly options: ImportOptions;
   readonly id: string;
   /** The unfinished attempt to resume. */
-  readonly earlier: Unfinished | null;
+  readonly earlier: UnfinishedImport | null;
 }
 
 export class Job {
-  readonly told: ImportPlan;
+  readonly publicPlan: ImportPlan;
   isPublishing = false;
-  readonly #parts: JobParts;
+  readonly #parts: JobOptions;
   readonly #plan: Plan;
   readonly #pragmas: readonly string[];
   readonly #begin: Begin;
   readonly #totalRows: number;
-  #settings: Room['settings'];
+  #settings: ClusterCapacity['settings'];
   #sent = { slices: 0, resumedRows: 0 };
   #staged = new Map<string, number>();
   #checksKeysLater = false;
 
   /** Reads the whole input without writing anything. */
-  static async plan(parts: JobParts): Promise<Job> {
+  static async plan(parts: JobOptions): Promise<Job> {
     const { cluster, options, earlier } = parts;
     const live = await cluster.schema();
     let survey = await surveyOf(parts, live);
@@ -53,7 +53,7 @@ export class Job {
     });
   }
 
-  private constructor(parts: JobParts, plan: Plan, pragmas: readonly string[], capacity: Room) {
+  private constructor(parts: JobOptions, plan: Plan, pragmas: readonly string[], capacity: ClusterCapacity) {
     const { name, format, preview, notes = [] } = parts.reading;
     this.#parts = parts;
     this.#plan = plan;
@@ -82,18 +82,18 @@ export class Job {
       );
     }
     const limits = limitsOf(plan, capacity, (line) => this.#placeOf(line));
-    this.told = { format, tables: plan.tables, limits, notes: [...notes, ...plan.notes], preview };
+    this.publicPlan = { format, tables: plan.tables, limits, notes: [...notes, ...plan.notes], preview };
   }
 
   /** The cluster creates the schema and rolls it back. */
-  async rehearse(): Promise<ImportResult> {
-    if (this.told.limits.length === 0) await this.#create(true);
-    return { ...this.told, resumedRows: 0, index: null };
+  async dryRun(): Promise<ImportResult> {
+    if (this.publicPlan.limits.length === 0) await this.#create(true);
+    return { ...this.publicPlan, resumedRows: 0, index: null };
   }
 
   async begin(): Promise<void> {
     const { cluster, options, earlier } = this.#parts;
-    const { limits } = this.told;
+    const { limits } = this.publicPlan;
     if (limits.length > 0) {
       if (!options.raiseLimits) throw doesNotFit(limits);
       this.#settings = await cluster.settings(
@@ -101,7 +101,7 @@ export class Job {
       );
     }
     if (earlier === null) await this.#create(false);
-    else if (earlier.slices === 0 && earlier.checksum !== this.#begin.checksum) throw cannotGoOn();
+    else if (earlier.slices === 0 && earlier.checksum !== this.#begin.checksum) throw cannotResume();
   }
 
   async load(): Promise<void> {
@@ -141,11 +141,11 @@ export class Job {
       isScript: plan.followsKeysPragma || options.allowDangling === true,
       checksKeys: this.#checksKeysLater,
     });
-    const tables = this.told.tables.map((table) => {
+    const tables = this.publicPlan.tables.map((table) => {
       const counted = plan.countedBy(table.name);
       return { ...table, loaded: (this.#staged.get(counted) ?? 0) + (counts.get(counted) ?? 0) };
     });
-    return { ...this.told, tables, resumedRows: this.#sent.resumedRows, index };
+    return { ...this.publicPlan, tables, resumedRows: this.#sent.resumedRows, index };
   }
 
   /** Sweeps the staging data, and returns notes on views and triggers that do not work. */
@@ -198,7 +198,7 @@ export class Job {
 }
 
 async function surveyOf(
-  { reading, options }: JobParts,
+  { reading, options }: JobOptions,
   live: LiveSchema,
   plainParts?: number,
 ): Promise<Survey> {
@@ -213,7 +213,7 @@ async function surveyOf(
 
 /** Preserves an existing `user_version` or `application_id` unless tables are replaced. */
 async function pragmasOf(
-  { cluster, options }: JobParts,
+  { cluster, options }: JobOptions,
   { survey, notes }: Plan,
 ): Promise<string[]> {
   const pragmas: string[] = [];

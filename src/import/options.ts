@@ -1,8 +1,8 @@
 /** Validates import options. An ignored option would silently load wrong rows. */
 import { badRequest } from '../wire/error.ts';
-import { didYouMean } from '../wire/nearest.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import type { ImportFormat, ImportOptions } from './contract.ts';
-import { FORMAT_OPTIONS, type OptionText, ROW_OPTIONS, TEXT_OPTIONS } from './option-texts.ts';
+import { FORMAT_OPTIONS, type OptionSpec, ROW_OPTIONS, OPTION_SPECS } from './option-specs.ts';
 
 /** The options that have no string form, with their `typeof`. */
 const OTHERS: { readonly [name: string]: string } = {
@@ -19,7 +19,7 @@ const OTHERS: { readonly [name: string]: string } = {
 export function checkOptions(options: ImportOptions): void {
   if (typeof options !== 'object' || options === null)
     throw badRequest('the import options must be an object');
-  const known = Object.keys({ ...TEXT_OPTIONS, ...OTHERS });
+  const known = Object.keys({ ...OPTION_SPECS, ...OTHERS });
   for (const [name, value] of Object.entries(options)) {
     if (!known.includes(name))
       throw badRequest(`import has no option '${name}'${didYouMean(name, known)}`);
@@ -29,7 +29,7 @@ export function checkOptions(options: ImportOptions): void {
     )
       continue;
     const wanted =
-      name in OTHERS ? `of type ${OTHERS[name]}` : wantedFor(TEXT_OPTIONS[name]!, value);
+      name in OTHERS ? `of type ${OTHERS[name]}` : wantedFor(OPTION_SPECS[name]!, value);
     if (wanted !== null) throw badRequest(`\`${name}\` must be ${wanted}`);
   }
 }
@@ -43,7 +43,7 @@ export function misplacedOption(options: ImportOptions, format: ImportFormat): s
 }
 
 /** Describes the expected value; null if `value` is valid. */
-function wantedFor({ kind }: OptionText, value: unknown): string | null {
+function wantedFor({ kind }: OptionSpec, value: unknown): string | null {
   switch (kind) {
     case 'text':
       return typeof value === 'string' ? null : 'a string';

@@ -1,10 +1,10 @@
 /** Shared by the formats that hold the rows of one table: CSV, TSV, JSON and Excel. */
 import { badRequest } from '../wire/error.ts';
-import { didYouMean } from '../wire/nearest.ts';
-import { folded, quotedName } from '../wire/sql-names.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
+import { foldCase, quotedName } from '../wire/sql-names.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { CsvOptions, ImportFile, ImportOptions, ImportPreview } from './contract.ts';
-import { wrongAt } from './csv/records.ts';
+import { errorAt } from './csv/records.ts';
 import type { Source, SourceRows, Target } from './source.ts';
 
 const PREVIEW = { rows: 5, characters: 60 } as const;
@@ -47,25 +47,25 @@ export function existingColumn(
   name: string,
   place: { readonly file: string; readonly line: number; readonly hint: string },
 ): Column | null {
-  const column = existing!.find((one) => folded(one.name) === folded(name));
+  const column = existing!.find((one) => foldCase(one.name) === foldCase(name));
   if (column !== undefined) return column;
-  if (generated.some((one) => folded(one) === folded(name))) return null;
+  if (generated.some((one) => foldCase(one) === foldCase(name))) return null;
   const near = didYouMean(
     name,
     existing!.map((one) => one.name),
   );
   const what = `the table has no column ${JSON.stringify(name)}${near}`;
-  throw wrongAt(place.file, place.line, what, place.hint);
+  throw errorAt(place.file, place.line, what, place.hint);
 }
 
 /** Appends `_2`, `_3`, … to repeated names, and adds a note for each. SQLite ignores case in names. */
 export function uniqueNames(names: readonly string[], notes: string[]): string[] {
-  const taken = new Set(names.map(folded));
+  const taken = new Set(names.map(foldCase));
   const counts = new Map<string, number>();
   return names.map((name) => {
-    let count = (counts.get(folded(name)) ?? 0) + 1;
-    while (count > 1 && taken.has(folded(`${name}_${count}`))) count++;
-    counts.set(folded(name), count);
+    let count = (counts.get(foldCase(name)) ?? 0) + 1;
+    while (count > 1 && taken.has(foldCase(`${name}_${count}`))) count++;
+    counts.set(foldCase(name), count);
     if (count === 1) return name;
     const unique = `${name}_${count}`;
     notes.push(
@@ -86,12 +86,12 @@ export function givenTypes(
     const type = String(written).trim().toUpperCase();
     if (!TYPES.includes(type))
       throw badRequest(`types: ${JSON.stringify(written)} is not one of ${TYPES.join(', ')}`);
-    if (!names.some((one) => folded(one) === folded(name))) {
+    if (!names.some((one) => foldCase(one) === foldCase(name))) {
       throw badRequest(
         `types: the file has no column ${JSON.stringify(name)}${didYouMean(name, names)}`,
       );
     }
-    given.set(folded(name), type);
+    given.set(foldCase(name), type);
   }
   return given;
 }

@@ -11,7 +11,7 @@ export function textIn(given: BoundValue | undefined, what: string, max: number)
   throw badRequest(`${what} is a text of 1 to ${max} characters`);
 }
 
-export function wholeIn(
+export function integerIn(
   given: BoundValue | undefined,
   what: string,
   min: number,
@@ -24,7 +24,7 @@ export function wholeIn(
 
 /** How long a read may wait for a change. Default: 0. */
 export function waitIn(given: BoundValue | undefined): number {
-  return wholeIn(given ?? 0, 'waitMs', 0, Number.MAX_SAFE_INTEGER);
+  return integerIn(given ?? 0, 'waitMs', 0, Number.MAX_SAFE_INTEGER);
 }
 
 /** One day. */

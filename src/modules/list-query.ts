@@ -1,7 +1,7 @@
 /** The query parameters (`prefix`, `after`, `limit`) and response schema of listing routes. */
-import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/answer.ts';
+import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/responses.ts';
 import type { Call } from '../api/context.ts';
-import { freshnessQuery } from '../api/freshness.ts';
+import { freshnessQuery } from '../api/read-consistency.ts';
 import { readOnce } from '../api/read.ts';
 import { described, type JsonSchema, type Shape } from '../api/shape.ts';
 import type { QueryResult } from '../node/contract.ts';
@@ -35,7 +35,7 @@ export function readList(call: Call<unknown>, { name }: ModuleOperation): Promis
 }
 
 /** The schema of a response whose field `list` has entries with these properties. */
-export function listAnswer(
+export function listSchema(
   name: string,
   list: string,
   properties: { readonly [name: string]: JsonSchema },

@@ -1,10 +1,10 @@
 /** Registry of all module operations, by code and by name. */
 
 import type { ModuleOperation } from '../wire/module-operation.ts';
-import { CACHE_OPERATIONS, VOLATILE_TWINS } from './cache/operations.ts';
+import { CACHE_OPERATIONS, VOLATILE_OPERATIONS } from './cache/operations.ts';
 import { CHANGES } from './changes/operations.ts';
 import { COUNTER_OPERATIONS } from './counters/operations.ts';
-import { HOLD } from './locks/held.ts';
+import { HOLD } from './locks/fencing.ts';
 import { LOCK_OPERATIONS } from './locks/operations.ts';
 import { RESTORE_OPERATIONS } from './restore/operations.ts';
 import { TOKEN_OPERATIONS } from './tokens/operations.ts';
@@ -26,7 +26,7 @@ export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...WEBHOOK_OPERATIONS,
   ...TOKEN_OPERATIONS,
   ...RESTORE_OPERATIONS,
-  ...VOLATILE_TWINS,
+  ...VOLATILE_OPERATIONS,
 ];
 
 const KNOWN = new Map<number | string, ModuleOperation>();

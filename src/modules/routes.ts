@@ -7,7 +7,7 @@ import { cachePart, cacheRoutes } from './cache/routes.ts';
 import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters/routes.ts';
 import { lockCondition, lockRoutes } from './locks/routes.ts';
-import type { ModulePart } from './parts.ts';
+import type { ModulePart } from './transaction-parts.ts';
 import { tokenRoutes } from './tokens/routes.ts';
 import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';

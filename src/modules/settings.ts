@@ -1,6 +1,6 @@
 /** Registry of the modules' cluster settings. */
 
-import type { SettingSpec } from '../state-machine/setting.ts';
+import type { SettingSpec } from '../state-machine/setting-spec.ts';
 import { CACHE_SETTINGS, type CacheSetting } from './cache/settings.ts';
 import { CHANGE_SETTINGS, type ChangeSetting } from './changes/settings.ts';
 import { COUNTER_SETTINGS, type CounterSetting } from './counters/settings.ts';

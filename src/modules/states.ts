@@ -1,6 +1,6 @@
 /** Registry of the modules that the state machine runs. */
 
-import type { AnyModule } from '../state-machine/module.ts';
+import type { AnyModule } from '../state-machine/module-contract.ts';
 import { cache } from './cache/state.ts';
 import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';

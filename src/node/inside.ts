@@ -11,8 +11,8 @@ import type { PartOptions } from './part-options.ts';
 import type { LagMeter } from './peers/lag.ts';
 import type { PeerDirectory } from './peers/peer-directory.ts';
 import type { PeerRequests } from './peers/requests.ts';
-import type { NodeIdentity } from './recovery/node-memory.ts';
-import type { CatchUp } from './replica/caught-up.ts';
+import type { NodeIdentity } from './recovery/node-identity.ts';
+import type { CatchUp } from './replica/catch-up.ts';
 import type { Replica } from './replica/replica.ts';
 import type { Timing } from './replica/timing.ts';
 import type { VolatilePart } from './volatile/contract.ts';
@@ -48,7 +48,7 @@ export interface NodeInside {
   readonly failure: Error | null;
   shuttingDown: boolean;
   /** Deadline for a leadership transfer, set by the first `handOver`. */
-  staysUntil?: number;
+  handOverDeadline?: number;
   /** Number of elections in which this node was a candidate. */
   readonly elections: number;
   /** Monotonic milliseconds. */

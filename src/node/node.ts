@@ -5,7 +5,7 @@
 
 import type { SoftState } from '../raft/contract.ts';
 import type { Identity } from '../storage/contract.ts';
-import { type Peer, REPLACED, SILENT, STOPS } from '../transport/contract.ts';
+import { type Peer, REPLACED, SILENT, NODE_STOPPING } from '../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
@@ -17,7 +17,7 @@ import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
 import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
-import { HibernatingLearners } from './members/sleepers.ts';
+import { HibernatingLearners } from './members/hibernation.ts';
 import type { NodeOptions } from './node-options.ts';
 import type { NodeParts } from './parts.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
@@ -25,18 +25,18 @@ import { LagMeter } from './peers/lag.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
 import { PeerTraffic } from './peers/peer-traffic.ts';
 import { PeerRequests } from './peers/requests.ts';
-import { threadsOf } from './reads/threads-of.ts';
-import { NodeIdentity } from './recovery/node-memory.ts';
+import { openThreadPool } from './reads/open-thread-pool.ts';
+import { NodeIdentity } from './recovery/node-identity.ts';
 import { recover, removedBefore, intactBoot } from './recovery/recover.ts';
-import { CatchUp } from './replica/caught-up.ts';
+import { CatchUp } from './replica/catch-up.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica, type ReplicaHooks } from './replica/replica.ts';
 import { Ticker } from './replica/ticker.ts';
 import { type Timing, timing } from './replica/timing.ts';
-import { idText } from './reports/id-text.ts';
+import { formatId } from './reports/format-id.ts';
 import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
-import { notReadyReason } from './reports/waits-for.ts';
+import { notReadyReason } from './reports/not-ready-reason.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
 import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
@@ -67,7 +67,7 @@ export class Node implements NodeParts {
   readonly features: FeatureLevels = new FeatureLevels(this);
   #membership: MembershipManager | null = null;
   readonly requests: PeerRequests;
-  company: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
+  peering: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
   volatile: VolatilePart | null = null;
   readonly backups: BackupPart | undefined;
   readonly memory: NodeIdentity;
@@ -78,7 +78,7 @@ export class Node implements NodeParts {
   removedAt: LogIndex | null = null;
   failure: Error | null = null;
   shuttingDown = false;
-  staysUntil?: number;
+  handOverDeadline?: number;
   elections = 0;
   recovering: boolean;
   joinedCluster = 0;
@@ -112,13 +112,13 @@ export class Node implements NodeParts {
       log: storage.log,
       stateMachine: recovered.stateMachine,
       start: recovered.start,
-      threads: threadsOf(options),
+      threads: openThreadPool(options),
       hooks: this.#hooks(),
     });
     this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica);
     const now = (): number => this.now();
     this.requests = new PeerRequests(
-      (to, id, request) => this.company?.traffic.ask(to, id, request) === true,
+      (to, id, request) => this.peering?.traffic.ask(to, id, request) === true,
       now,
     );
     this.invitations = new Invitations(now, () => this.#updatePeers());
@@ -171,7 +171,7 @@ export class Node implements NodeParts {
 
   /** A node without an address or peers has no membership work until a change is requested. */
   #stepMembership(): void {
-    if (this.#membership || this.company || this.options.url !== '') this.membership.step();
+    if (this.#membership || this.peering || this.options.url !== '') this.membership.step();
   }
 
   /** Starts the transport and the ticker. A sole configured voter bootstraps immediately. */
@@ -179,7 +179,7 @@ export class Node implements NodeParts {
     const { transport, logger, node } = this.options;
     logger.info('node starts', {
       node,
-      replica: idText(this.self),
+      replica: formatId(this.self),
       boot: this.identity.boot,
       pristine: this.pristine,
       index: this.replica.raft.lastIndex,
@@ -190,7 +190,7 @@ export class Node implements NodeParts {
       up: (peer) => this.#up(peer),
       changed: (peer) => this.#changed(peer),
       down: (peer, reason, clean) => this.#down(peer, reason, clean),
-      frame: (peer, _lane, bytes) => this.company?.traffic.receive(peer, bytes),
+      frame: (peer, _lane, bytes) => this.peering?.traffic.receive(peer, bytes),
       refused: (url, reason) => {
         if (this.replica.raft.leader === 0) this.#refusal = reason;
         logger.warn('connection refused', { url, reason });
@@ -217,12 +217,12 @@ export class Node implements NodeParts {
   }
 
   #up(peer: Peer): void {
-    if (this.company === null) {
+    if (this.peering === null) {
       const snapshots = {
         sender: new SnapshotSender(this),
         installer: new SnapshotInstaller(this),
       };
-      this.company = { ...snapshots, traffic: new PeerTraffic(this, snapshots) };
+      this.peering = { ...snapshots, traffic: new PeerTraffic(this, snapshots) };
     }
     const { replica, node, recovering } = peer.hello;
     const known = this.peers.connected(replica) !== undefined;
@@ -255,8 +255,8 @@ export class Node implements NodeParts {
     // Record exactly what the peer acknowledged, which it must still have when it returns.
     this.memory.recordProgress();
     this.requests.lost(replica);
-    this.company?.sender.lost(replica);
-    this.company?.traffic.lost(replica);
+    this.peering?.sender.lost(replica);
+    this.peering?.traffic.lost(replica);
     this.volatile?.group.lost(peer, reason, clean);
     if (clean && this.sleepers.down(peer.hello)) this.#updatePeers();
     const wasLeader = this.replica.raft.leader === replica;
@@ -266,21 +266,21 @@ export class Node implements NodeParts {
     // The leader is not considered lost if its connection was replaced, or timed out during a slow
     // command.
     const busy = reason === SILENT && this.replica.awaitsSlow;
-    if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === STOPS);
+    if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === NODE_STOPPING);
   }
 
   #hooks(): ReplicaHooks {
     return {
-      send: (message) => this.company?.traffic.send(message),
-      forward: (leader, writes) => this.company?.traffic.forward(leader, writes) === true,
+      send: (message) => this.peering?.traffic.send(message),
+      forward: (leader, writes) => this.peering?.traffic.forward(leader, writes) === true,
       openGate: () => new TransactionGate(this),
       lagMs: this.lagMs.bind(this),
-      history: () => idText(this.identity.cluster),
+      history: () => formatId(this.identity.cluster),
       isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',
       roleChanged: (state) => this.#roleChanged(state),
       membershipChanged: (membership, index) => this.#membershipChanged(membership, index),
       applied: this.#applied.bind(this),
-      snapshotWanted: (to) => this.company?.sender.start(to),
+      snapshotWanted: (to) => this.peering?.sender.start(to),
       removed: (index) => this.#removed(index),
       recovered: () => this.recovered(),
       failed: (error) => this.#failed(error),
@@ -292,7 +292,7 @@ export class Node implements NodeParts {
     this.lag.reset();
     this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
-      this.company?.sender.stop();
+      this.peering?.sender.stop();
       this.#membership?.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
     }
     if (state.leader !== 0) {
@@ -340,7 +340,7 @@ export class Node implements NodeParts {
   #applied(index: LogIndex): void {
     this.lag.applied(index);
     this.watchers.changed();
-    this.company?.traffic.flushOutcomes();
+    this.peering?.traffic.flushOutcomes();
   }
 
   #removed(index: LogIndex): void {
@@ -392,7 +392,7 @@ export class Node implements NodeParts {
     this.volatile?.tick(count);
     this.session.expire(this.replica.raft.leader !== 0);
     this.requests.expire();
-    this.company?.sender.tick();
+    this.peering?.sender.tick();
     this.invitations.expire();
     expireWhenDue(this);
     const now = this.now();
@@ -429,7 +429,7 @@ export class Node implements NodeParts {
     this.#stopError = error;
     this.#ticker.stop();
     this.volatile?.stop(error);
-    this.company?.sender.stop();
+    this.peering?.sender.stop();
     this.admin.stop(error);
     this.checkpointer.stop(error);
     this.#membership?.stop(error);

@@ -37,7 +37,7 @@ import { NodeFeed } from './observers/feed.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import { CacheTouches } from './reads/cache-touches.ts';
 import { ModuleReads } from './reads/module-reads.ts';
-import { idText } from './reports/id-text.ts';
+import { formatId } from './reports/format-id.ts';
 import { readLogPage } from './reports/log-page.ts';
 import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
@@ -256,7 +256,7 @@ class Service implements NodeService {
 
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
     const { options, watchers } = this.#node;
-    return watchers.untilLate<QuorliteError | null>(
+    return watchers.untilTimeout<QuorliteError | null>(
       () => this.#failure ?? (this.readiness().ok ? null : undefined),
       {
         timers: options.platform.timers,
@@ -275,7 +275,7 @@ class Service implements NodeService {
     const { raft } = this.#node.replica;
     const leader = raft.membership.members.find(({ replica }) => replica === raft.leader);
     const { cluster: id } = this.#node.identity;
-    if (id !== this.#cluster.id) this.#cluster = { id, text: idText(id) };
+    if (id !== this.#cluster.id) this.#cluster = { id, text: formatId(id) };
     return { clusterId: this.#cluster.text, leader: leader?.node ?? null };
   }
 

@@ -26,8 +26,8 @@ export function shutdownNode(node: NodeParts, done: (error: Error | null) => voi
 export function handOver(node: NodeParts, next: () => void): void {
   const { platform, logger } = node.options;
   // One deadline covers all calls, so that a slow successor cannot delay the shutdown repeatedly.
-  node.staysUntil ??= platform.clock.monotonicMs() + node.timing.electionMs / 2;
-  const until = node.staysUntil;
+  node.handOverDeadline ??= platform.clock.monotonicMs() + node.timing.electionMs / 2;
+  const until = node.handOverDeadline;
   let isLogged = false;
   const poll = (): void => {
     const { raft, stopped } = node.replica;

@@ -37,7 +37,7 @@ export class Watchers {
   }
 
   /** Like `until`, but completes with the value of `late` after `ms`. */
-  untilLate<T>(
+  untilTimeout<T>(
     poll: () => T | undefined,
     { timers, ms, late }: { readonly timers: Timers; readonly ms: number; late(): T },
     done: (found: T) => void,

@@ -3,7 +3,7 @@
  * and admin calls.
  */
 import {
-  type Answered,
+  type CallProgress,
   type Call,
   JsonCall,
   type ReadBody,
@@ -70,7 +70,7 @@ class ForwardedWrite extends WriteCall {
     frames.out.raw(this.#bytes);
   }
 
-  override answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
+  override answer(type: number, input: ByteReader, end: number, saw: SawIndex): CallProgress {
     return super.answer(type, input, end, (index) => saw((this.#index = index)));
   }
 }

@@ -7,7 +7,7 @@ import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { engineOf } from '../node/members/engine-name.ts';
 import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
-import { idText } from '../node/reports/id-text.ts';
+import { formatId } from '../node/reports/format-id.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -30,7 +30,7 @@ import { CatchUp } from './catch-up.ts';
 import type { ObserverCounters, ObserverOptions } from './contract.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
 import { CUT_OFF_MS, FEED_CREDIT_BYTES } from './limits.ts';
-import { ObserverStore } from './observer-storage.ts';
+import { ObserverStore } from './observer-store.ts';
 import { Resync } from './resync.ts';
 
 /** Implemented by the service that creates the observer. The interface avoids an import cycle. */
@@ -118,7 +118,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   /** The cluster id as clients see it; '' if there is no data. */
   history(): string {
-    return idText(this.#cluster);
+    return formatId(this.#cluster);
   }
 
   /** Describes what the observer is waiting for; '' during normal replication. */

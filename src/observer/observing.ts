@@ -1,6 +1,6 @@
 /** The public API for monitoring and controlling an observer. */
 import type { OnApplied } from '../node/contract.ts';
-import { onAppliedOf } from '../node/observers/asked-tables.ts';
+import { onAppliedOf } from '../node/observers/on-applied.ts';
 import type { ObserverService, ObserverState } from './contract.ts';
 
 /** Status and control of a node that runs as an observer (read replica). */

@@ -11,7 +11,7 @@ import { QuorliteError } from '../wire/error.ts';
 import type { FeedPage, FeedSection, FeedSnapshot, ObserveRequest } from '../wire/observe.ts';
 import type { ObserverOptions } from './contract.ts';
 import { HASHES_BYTES_MAX } from './limits.ts';
-import type { ObserverStore } from './observer-storage.ts';
+import type { ObserverStore } from './observer-store.ts';
 import { type SnapshotBase, SnapshotIntake } from './snapshot-intake.ts';
 
 const HASH_BYTES = 8;

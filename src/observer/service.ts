@@ -25,9 +25,9 @@ import type {
 import { AppliedListeners } from '../node/observers/applied-listeners.ts';
 import { ModuleReads } from '../node/reads/module-reads.ts';
 import { ReadGate } from '../node/reads/read-gate.ts';
-import { threadsOf } from '../node/reads/threads-of.ts';
+import { openThreadPool } from '../node/reads/open-thread-pool.ts';
 import type { ApplyWaiters } from '../node/replica/apply-waiters.ts';
-import { idText } from '../node/reports/id-text.ts';
+import { formatId } from '../node/reports/format-id.ts';
 import { machineNumbers, toMetrics } from '../node/reports/machine-metrics.ts';
 import { Watchers } from '../node/watchers.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
@@ -98,7 +98,7 @@ class Service implements ObserverService, ObserverDeps {
       limits,
       electionMs: ELECTION_MS,
       applyWaiters: observer.waiters,
-      threads: threadsOf(options),
+      threads: openThreadPool(options),
       stateMachine: () => observer.machine,
       now,
       wake: () => {},
@@ -274,7 +274,7 @@ class Service implements ObserverService, ObserverDeps {
   // Status, administration and lifecycle.
 
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
-    return this.#watchers.untilLate<QuorliteError | null>(
+    return this.#watchers.untilTimeout<QuorliteError | null>(
       () => this.#failure ?? (this.readiness().ok ? null : undefined),
       {
         timers: this.#options.platform.timers,
@@ -485,7 +485,7 @@ function observerStatus(observer: Observer): ClusterStatus {
     term: machine.applied.term,
     index: machine.applied.index,
     node: 0,
-    replica: idText(store.identity.replica),
+    replica: formatId(store.identity.replica),
     role: 'observer',
     members: (members?.members ?? []).map(
       ({ id, url }): MemberStatus => ({

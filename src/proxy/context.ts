@@ -2,25 +2,25 @@
 import type { NodeLimits } from '../config/limits.ts';
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 import type { Pool } from './cluster/pool.ts';
-import type { Watch } from './cluster/watch.ts';
-import type { Admission } from './copy/admission.ts';
+import type { HealthMonitor } from './cluster/health-monitor.ts';
+import type { Admission } from './local-replica/admission.ts';
 import type { Traffic } from './traffic.ts';
 
 /** It contains no token, so code that serves a client cannot use the proxy's own. */
 export interface ProxyContext {
   readonly pool: Pool;
-  readonly watch: Pick<Watch, 'heard' | 'learn'>;
+  readonly watch: Pick<HealthMonitor, 'heard' | 'learn'>;
   readonly admission: Admission;
   readonly limits: NodeLimits;
   readonly traffic: Traffic;
   /** Total size of the buffered request bodies. */
-  keptBytes: number;
+  bufferedBytes: number;
   /** Callbacks that close each event stream and WebSocket when the proxy stops. */
-  readonly lasting: Set<() => void>;
+  readonly onShutdown: Set<() => void>;
 }
 
 /** Unauthenticated clients can see this error, so it names no address. */
-export function clusterAway(outcome: Outcome = 'not-applied'): QuorliteError {
+export function clusterUnreachable(outcome: Outcome = 'not-applied'): QuorliteError {
   return new QuorliteError('NO_QUORUM', 'the proxy cannot reach a ready node', {
     outcome,
     hint: 'see the proxy log for the state of each node',

@@ -5,15 +5,15 @@ const MIB = 1024 * KIB;
 /** Interval between probes of a node. */
 export const PROBE_MS = 200;
 /** Probe timeout. A node that exceeds it gets no new requests. */
-export const SILENT_MS = 1_500;
+export const PROBE_TIMEOUT_MS = 1_500;
 /** Interval between requests for the member list. */
 export const MEMBERS_MS = 10_000;
 /** The proxy closes idle connections before a node would. */
 export const IDLE_MS = 5_000;
 /** Maximum buffered bytes of one request. A larger request is streamed, and cannot be retried. */
-export const KEPT_BYTES: number = MIB;
+export const MAX_REQUEST_BUFFER_BYTES: number = MIB;
 /** Maximum buffered bytes of all HTTP requests. Further requests are streamed. */
-export const ALL_KEPT_BYTES: number = 64 * MIB;
+export const MAX_TOTAL_BUFFER_BYTES: number = 64 * MIB;
 /**
  * Maximum size of a body that is parsed for its consistency level. A larger request goes to the
  * leader.

@@ -11,7 +11,7 @@ import type { NodeServer } from '../runtime/servers/listening.ts';
 import { sample } from '../telemetry/monitor.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ProxyContext } from './context.ts';
-import { refuse } from './http/answer.ts';
+import { refuse } from './http/response.ts';
 import { pathOf } from './http/routing.ts';
 
 const NO_UPGRADES: UpgradeHandler = { handle: () => false, close() {}, terminate() {} };
@@ -53,7 +53,7 @@ function poolSamples({ pool }: ProxyContext): Metric[] {
       sample(
         'quorlite_proxy_node_requests',
         'In-flight requests and open WebSockets to a node.',
-        node.users.size,
+        node.inFlight.size,
         labels,
       ),
     ]),

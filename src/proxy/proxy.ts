@@ -9,18 +9,18 @@ import type { NodeServer } from '../runtime/servers/listening.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
 import { Pool } from './cluster/pool.ts';
 import { Prober } from './cluster/probe.ts';
-import { Watch, type WatchOptions } from './cluster/watch.ts';
+import { HealthMonitor, type HealthMonitorOptions } from './cluster/health-monitor.ts';
 import type { ProxyContext } from './context.ts';
-import { Admission } from './copy/admission.ts';
-import { openCopy, type StartObserver } from './copy/copy.ts';
-import { serveHttp, serveUpgrades } from './doors.ts';
+import { Admission } from './local-replica/admission.ts';
+import { openCopy, type StartObserver } from './local-replica/replica.ts';
+import { serveHttp, serveUpgrades } from './handlers.ts';
 import { listenForScrapes } from './metrics.ts';
 import { openProxyTls, type ProxyTls } from './tls.ts';
 import { Traffic } from './traffic.ts';
 import { Upstream } from './upstream/upstream.ts';
 
 /** The proxy gets no token, only the two functions that need one: `askStatus` and `startCopy`. */
-export interface ProxyOptions extends ProxyTls, Pick<WatchOptions, 'askStatus'> {
+export interface ProxyOptions extends ProxyTls, Pick<HealthMonitorOptions, 'askStatus'> {
   readonly listen: HostPort;
   /** Address of the Prometheus endpoint. */
   readonly metrics: HostPort | undefined;
@@ -45,7 +45,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   const { front, trust } = await openProxyTls(options);
   const pool = new Pool();
   const prober = new Prober(createNodePlatform().timers);
-  const watch = new Watch({
+  const watch = new HealthMonitor({
     ...options,
     pool,
     prober,
@@ -60,8 +60,8 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     admission,
     limits,
     traffic: new Traffic(),
-    keptBytes: 0,
-    lasting: new Set(),
+    bufferedBytes: 0,
+    onShutdown: new Set(),
   };
   const onFull = (): void =>
     logger.warn('dropping client connections: limits.maxConnections reached');

@@ -14,7 +14,7 @@ export class Traffic {
    * Records that an HTTP response began after `ms`. The status is 0 if the connection was lost
    * before that.
    */
-  answered(status: number, ms: number): void {
+  recordResponse(status: number, ms: number): void {
     this.#responses.set(status, (this.#responses.get(status) ?? 0) + 1);
     this.#durations.observe(ms);
   }

@@ -3,7 +3,7 @@
  */
 import { type Entry, EntryKind, makeEntry } from '../wire/entry.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
-import { encodeMembershipEntry } from '../wire/membership-bytes.ts';
+import { encodeMembershipEntry } from '../wire/membership-encoding.ts';
 import type { Core } from './core.ts';
 import { isJoint } from './membership.ts';
 

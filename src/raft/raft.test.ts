@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { EntryKind, makeEntry, type ReplicaId } from '../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
-import { encodeMembershipEntry } from '../wire/membership-bytes.ts';
+import { encodeMembershipEntry } from '../wire/membership-encoding.ts';
 import { MessageType } from '../wire/message.ts';
 import type { Raft, RaftLimits, RaftStart } from './contract.ts';
 import { draft } from './draft.ts';

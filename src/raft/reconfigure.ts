@@ -5,7 +5,7 @@
 import { assert } from '../wire/assert.ts';
 import { type Entry, EntryKind, entryPayload, type ReplicaId } from '../wire/entry.ts';
 import type { Membership, MembershipEntry } from '../wire/membership.ts';
-import { decodeMembershipEntry } from '../wire/membership-bytes.ts';
+import { decodeMembershipEntry } from '../wire/membership-encoding.ts';
 import { MessageType } from '../wire/message.ts';
 import type { ProposeRefusal } from './contract.ts';
 import type { Core } from './core.ts';

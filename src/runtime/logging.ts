@@ -6,7 +6,7 @@ import type { Platform } from '../platform/contract.ts';
 import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
 
 /** A runtime's log output, with its default format. */
-export interface Lines {
+export interface LogOutput {
   readonly format: 'json' | 'pretty';
   write(line: string): void;
   readonly fields?: LogFields;
@@ -18,7 +18,7 @@ export interface Lines {
 export function openLog(
   { log, logFormat, warnings }: ResolvedConfig,
   { clock }: Platform,
-  lines: Lines,
+  lines: LogOutput,
 ): Logger {
   const logger =
     typeof log === 'object'
@@ -34,7 +34,7 @@ export function openLog(
 }
 
 /** Wraps the service with statement logging and error explanations. */
-export function toldService(
+export function loggedService(
   core: NodeService,
   {
     resolved,

@@ -2,7 +2,7 @@
  * Connects a node's monitor to its service, on servers and in Workers: build info, readiness and
  * embedded client metrics.
  */
-import { configError } from '../config/problem.ts';
+import { configError } from '../config/config-error.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
@@ -53,7 +53,7 @@ export function monitoredServices(
   monitor: Monitor,
   wrap: (hooks: StatementHooks) => NodeService,
 ): { readonly service: NodeService; readonly embedded: NodeService } {
-  const { meter } = monitor.door('embedded');
+  const { meter } = monitor.endpoint('embedded');
   const service = wrap({});
   const counted = wrap({ wrote: meter.countWrite, read: meter.countRead });
   for (const one of [service, counted]) {

@@ -19,7 +19,7 @@ export interface CampaignResult {
 export interface CampaignPlan {
   readonly from: number;
   /** Called before each seed. */
-  goesOn(sofar: { readonly seeds: number; readonly failures: number }): boolean;
+  shouldContinue(sofar: { readonly seeds: number; readonly failures: number }): boolean;
   /** Called after each run. */
   ran?(result: RunResult): void;
 }
@@ -31,7 +31,7 @@ export async function runCampaign(
   const sums = { node: new Sums(), core: new Sums() };
   const failures: RunResult[] = [];
   let seeds = 0;
-  for (; plan.goesOn({ seeds, failures: failures.length }); seeds++) {
+  for (; plan.shouldContinue({ seeds, failures: failures.length }); seeds++) {
     const result = await simulate(plan.from + seeds, options);
     sums[result.kind].add(result.counts);
     if (result.failure !== null) failures.push(result);

@@ -30,14 +30,14 @@ export interface RunResult {
 }
 
 /** The healed cluster failed to make required progress. */
-export class Standstill extends Error {
+export class LivenessFailure extends Error {
   override readonly name = 'Standstill';
 }
 
 /** Classifies a thrown value. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Violation) return { kind: 'safety', message: error.message };
-  if (error instanceof Standstill) return { kind: 'liveness', message: error.message };
+  if (error instanceof LivenessFailure) return { kind: 'liveness', message: error.message };
   return { kind: 'crash', message: stackOf(error) };
 }
 

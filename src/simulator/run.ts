@@ -9,7 +9,7 @@
 import type { VirtualWorld, VirtualWorldOptions } from '../runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
 import { openMacrotasks } from './macrotasks.ts';
-import { type Failure, failureOf, Standstill } from './result.ts';
+import { type Failure, failureOf, LivenessFailure } from './result.ts';
 
 /** More events than this within one virtual millisecond count as a livelock. */
 const LIVELOCK_EVENTS = 200_000;
@@ -75,7 +75,7 @@ export class Run {
   within<T>(maxMs: number, work: Promise<T>, describe: () => string): Promise<T> {
     return new Promise((resolve, reject) => {
       const onTimeout = (): void =>
-        reject(new Standstill(`timed out after ${maxMs / 1000} s: ${describe()}`));
+        reject(new LivenessFailure(`timed out after ${maxMs / 1000} s: ${describe()}`));
       work.then(resolve, reject).finally(this.world.after(maxMs, onTimeout));
     });
   }
@@ -93,9 +93,9 @@ export class Run {
     while (!ended && this.#failure === null) {
       if (this.world.nowMs >= moment + 1) [moment, events] = [this.world.nowMs, 0];
       if (++events > LIVELOCK_EVENTS)
-        this.fail(new Standstill('livelock: events keep firing but virtual time does not advance'));
+        this.fail(new LivenessFailure('livelock: events keep firing but virtual time does not advance'));
       this.#guarded(() => {
-        if (!this.world.step()) throw new Standstill('deadlock: no events are pending');
+        if (!this.world.step()) throw new LivenessFailure('deadlock: no events are pending');
       });
       do await macrotasks.next();
       while (this.#checkAndWake());

@@ -10,23 +10,23 @@ import { RestoreDrill } from './backups/drill.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { type Release, thisRelease } from './cluster/machine.ts';
 import { ObserverMachine } from './cluster/observer.ts';
-import { makeWhole } from './cluster/operator.ts';
+import { reconcileMembers } from './cluster/operator.ts';
 import { Violation, type Workload } from './contract.ts';
 import { clockJump } from './faults/clocks.ts';
-import type { Fault, Scene } from './faults/contract.ts';
-import { FAULTS } from './faults/list.ts';
-import { churn, recallFounders } from './faults/members.ts';
+import type { Fault, FaultContext } from './faults/contract.ts';
+import { FAULTS } from './faults/registry.ts';
+import { churn, rejoinInitialMachines } from './faults/members.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { heldAt, upgrade } from './faults/upgrade.ts';
 import { watchAdmission } from './invariants/admission.ts';
 import { watchDurability } from './invariants/durability.ts';
 import { compareReplicas } from './invariants/replicas.ts';
-import { Invariants } from './invariants/running.ts';
-import { Load } from './load.ts';
-import { type RunResult, Standstill } from './result.ts';
+import { Invariants } from './invariants/safety.ts';
+import { WorkloadRunner } from './workload-runner.ts';
+import { type RunResult, LivenessFailure } from './result.ts';
 import { Run } from './run.ts';
 import { drawSwarm, type Swarm } from './swarm.ts';
-import { WORKLOADS } from './workloads/list.ts';
+import { WORKLOADS } from './workloads/registry.ts';
 
 /**
  * The timeout for each step on a healed cluster, in virtual time. It allows the retry of a join
@@ -90,7 +90,7 @@ class Scenario {
   readonly #run: Run;
   readonly #options: ScenarioOptions;
   readonly #cluster: Cluster;
-  readonly #load: Load;
+  readonly #load: WorkloadRunner;
   readonly #invariants: Invariants;
   readonly #bucket: Bucket | null;
   readonly #observer: ObserverMachine | null;
@@ -110,7 +110,7 @@ class Scenario {
       : null;
     watchDurability(this.#cluster);
     watchAdmission(this.#cluster);
-    this.#load = new Load(this.#cluster, {
+    this.#load = new WorkloadRunner(this.#cluster, {
       soleVoter: swarm.voters === 1 || options.faults.includes(churn),
       clockJumps: options.faults.includes(clockJump),
       driftPpm: swarm.driftPpm,
@@ -130,7 +130,7 @@ class Scenario {
     await this.#beginLoad(swarm.upgrade ? swarm.upgradeFrom : 0, NEWEST_LEVEL);
     await this.#faultPhase('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
     await this.#run.within(STEP_TIMEOUT_MS, load.stop(), () =>
-      this.#describeFailure(`${load.acting} hang`),
+      this.#describeFailure(`${load.unfinishedActors} hang`),
     );
     await this.#withTimeout('the checks do not finish', load.check());
     if (swarm.backups) await this.#restore();
@@ -156,18 +156,18 @@ class Scenario {
   async #faultPhase(
     phase: string,
     ms: number,
-    work?: (context: Scene) => Promise<void>,
+    work?: (context: FaultContext) => Promise<void>,
   ): Promise<void> {
     const cluster = this.#cluster;
     const random = this.#run.world.random.split(phase);
     const nemesis = new Nemesis(cluster, random, this.#options.faults);
-    if (work) nemesis.alongside(work);
+    if (work) nemesis.addStrand(work);
     for (const target of this.#options.faults.length > 0 ? [this.#bucket, this.#observer] : [])
-      if (target) nemesis.alongside((context) => target.trouble(context));
+      if (target) nemesis.addStrand((context) => target.injectFaults(context));
     await this.#run.sleep(ms);
     await this.#withTimeout('the healed cluster does not recover', nemesis.heal());
-    recallFounders(cluster);
-    await this.#withTimeout('nodes do not rejoin', makeWhole(cluster, random));
+    rejoinInitialMachines(cluster);
+    await this.#withTimeout('nodes do not rejoin', reconcileMembers(cluster, random));
     await this.#waitFor('not every node is ready', () =>
       cluster.members.every(({ node }) => node?.service.readiness().ok),
     );
@@ -187,7 +187,7 @@ class Scenario {
         drill.tryRestore(),
       );
     await this.#waitFor('a restore does not finish', () => drill.hasEnded);
-    drill.judge();
+    drill.check();
     await client.close();
   }
 
@@ -239,7 +239,7 @@ class Scenario {
 
   async #waitFor(problem: string, holds: () => boolean): Promise<void> {
     if (await this.#run.until(holds, STEP_TIMEOUT_MS)) return;
-    throw new Standstill(
+    throw new LivenessFailure(
       `timed out after ${STEP_TIMEOUT_MS / 1000} s: ${this.#describeFailure(problem)}`,
     );
   }

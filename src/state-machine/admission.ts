@@ -10,14 +10,14 @@ import { QuorliteError } from '../wire/error.ts';
 import {
   decodeOperation,
   FIRST_MODULE_CODE,
-  FLAG_TEXT_ABOVE,
+  FLAG_REPEATS_SQL,
   hasCalls,
   Op,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
-import type { KeyRecord, Keys } from './keys.ts';
+import type { KeyRecord, Keys } from './idempotency-keys.ts';
 import type { Session, Sessions } from './sessions/sessions.ts';
-import type { Settings } from './settings-module.ts';
+import type { Settings } from './settings-state.ts';
 
 /** Minimum size of a command: three varints, flags and length. */
 const COMMAND_BYTES = 8;
@@ -149,7 +149,7 @@ export class Admission implements AdmittedEntry {
       }
       const { start } = command;
       const isExecute = input.bytes[start] === Op.execute;
-      if (isExecute && (input.bytes[start + 1]! & FLAG_TEXT_ABOVE) === 0) textAt = start + 2;
+      if (isExecute && (input.bytes[start + 1]! & FLAG_REPEATS_SQL) === 0) textAt = start + 2;
       this.starts[ordinal] = start;
       this.texts[ordinal] = isExecute ? textAt : 0;
       this.ends[ordinal] = input.at;

@@ -19,10 +19,10 @@ import type { Membership } from '../wire/membership.ts';
 import type { Column, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { OutcomeListener } from './admission.ts';
-import type { EntryThread } from './database/entry-work.ts';
+import type { EntryThread } from './database/offload.ts';
 import type { DatabaseExport } from './export.ts';
 import type { Modules } from './modules.ts';
-import type { ApplyTurns } from './pace.ts';
+import type { ApplyScheduler } from './time-slicing.ts';
 import type { PendingRead } from './pending-read.ts';
 
 export interface StateMachineOptions {
@@ -36,9 +36,9 @@ export interface StateMachineOptions {
   /** Limit on page memory when there is no `pages`. Exceeding it is a crash, never a result. */
   readonly maxPageBytes: number;
   /** Disk storage for pages that do not fit in the cache. Without it, all pages are in memory. */
-  readonly pages?: PagePlaces | undefined;
+  readonly pages?: PageStorage | undefined;
   /** Lets long entries yield to the event loop. Without it, entries are applied synchronously. */
-  readonly turns?: ApplyTurns | undefined;
+  readonly turns?: ApplyScheduler | undefined;
   /**
    * Applies entries that would block the event loop; needs `turns`. The state machine closes it.
    */
@@ -46,7 +46,7 @@ export interface StateMachineOptions {
 }
 
 /** Storage for a database that is larger than its page cache. */
-export interface PagePlaces {
+export interface PageStorage {
   readonly cacheBytes: number;
   /** Opens an empty scratch backing, which the state machine closes. Throws `STORAGE_FAILED`. */
   openBacking(): PageBacking;

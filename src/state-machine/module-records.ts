@@ -8,8 +8,8 @@ import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
 import type { Steps } from '../wire/long-result.ts';
 import { DueHeap, type Place } from './due-heap.ts';
-import { firstKeys, type Page } from './first-keys.ts';
-import { atOnce } from './pace.ts';
+import { firstKeys, type Page } from './key-paging.ts';
+import { runToCompletion } from './time-slicing.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from './state-module.ts';
 
@@ -253,7 +253,7 @@ export class ModuleRecords<V> implements ModuleState {
    * `after`.
    */
   list(prefix: string, after: string, most: number, now: number): [string, V][] {
-    return atOnce(this.scan([prefix, after, most], now));
+    return runToCompletion(this.scan([prefix, after, most], now));
   }
 
   /** Like `list`, in slices between which entries may be applied. */

@@ -5,11 +5,11 @@
  */
 
 import { cache } from '../modules/cache/state.ts';
-import { FeedKeeper } from '../modules/changes/keeper.ts';
+import { FeedWriter } from '../modules/changes/feed-writer.ts';
 import { changes } from '../modules/changes/state.ts';
-import { HOLD } from '../modules/locks/held.ts';
+import { HOLD } from '../modules/locks/fencing.ts';
 import { moduleOperation } from '../modules/operations.ts';
-import { isRestored, Staging, type StagingHost } from '../modules/restore/staging.ts';
+import { isRestored, Staging, type StagingDeps } from '../modules/restore/staging.ts';
 import { type Pause, restore, writesPause } from '../modules/restore/state.ts';
 import { ACTING_MODULES } from '../modules/states.ts';
 import { admitScope, tokens } from '../modules/tokens/state.ts';
@@ -26,21 +26,21 @@ import { type BoundValue, readParams } from '../wire/value.ts';
 import type { AdmittedEntry } from './admission.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
-import { andThen, KEYS_PER_STEP } from './first-keys.ts';
+import { andThen, KEYS_PER_STEP } from './key-paging.ts';
 import { runTranscript } from './interactive/replay.ts';
 import type {
-  ActingModule,
+  RecordModule,
   AnyModule,
-  ModuleAnswer,
-  Moment,
+  ModuleResult,
+  OperationContext,
   Operate,
   StoreModule,
-} from './module.ts';
+} from './module-contract.ts';
 import { ModuleRecords } from './module-records.ts';
-import type { Sliced } from './pace.ts';
+import type { Sliced } from './time-slicing.ts';
 import { type PendingRead, waiting } from './pending-read.ts';
 import { enforceScope } from './scope/enforce.ts';
-import type { Settings } from './settings-module.ts';
+import type { Settings } from './settings-state.ts';
 import { runImport } from './staging/run-import.ts';
 import type { ModuleState, StateModule } from './state-module.ts';
 import { callsOf } from './well-formed.ts';
@@ -65,7 +65,7 @@ type Records = Parameters<ReturnType<Operate<unknown>>>[0];
 /** An operation with validated arguments, and its module. */
 interface ResolvedOperation {
   readonly module: AnyModule;
-  readonly run: (state: ModuleState | Records, at: Moment) => ModuleAnswer;
+  readonly run: (state: ModuleState | Records, at: OperationContext) => ModuleResult;
 }
 
 /**
@@ -128,7 +128,7 @@ export class Modules {
   readonly #all: StateModule[];
   readonly #records = new Map<string, ModuleState>();
   /** Absent until the change feed is turned on. */
-  #feed: FeedKeeper | undefined;
+  #feed: FeedWriter | undefined;
   #elapsed = 0;
   #wall = 0;
   #seed = 0;
@@ -157,11 +157,11 @@ export class Modules {
   }
 
   /** Undefined if the module has never been used. */
-  recordsIfAny<V>(module: ActingModule<V>): ModuleRecords<V> | undefined {
+  recordsIfAny<V>(module: RecordModule<V>): ModuleRecords<V> | undefined {
     return this.#records.get(module.section) as ModuleRecords<V> | undefined;
   }
 
-  #recordsOf<V>(module: ActingModule<V>): ModuleRecords<V>;
+  #recordsOf<V>(module: RecordModule<V>): ModuleRecords<V>;
   #recordsOf<S extends ModuleState>(module: StoreModule<S>): S;
   #recordsOf(module: AnyModule): ModuleState;
   #recordsOf(module: AnyModule): ModuleState {
@@ -178,7 +178,7 @@ export class Modules {
   capture(index: LogIndex): Capture | undefined {
     const { current } = this.#settings;
     if (current.changeMs > 0 || this.#feed !== undefined) {
-      this.#feed = new FeedKeeper(this.#recordsOf(changes), current, index);
+      this.#feed = new FeedWriter(this.#recordsOf(changes), current, index);
     }
     return this.#feed?.capture;
   }
@@ -265,7 +265,7 @@ export class Modules {
   }
 
   /** Advances the restore in progress, after the entry's commands have run. */
-  *restore(entry: AdmittedEntry, host: StagingHost): Sliced<void> {
+  *restore(entry: AdmittedEntry, host: StagingDeps): Sliced<void> {
     const caches = this.#recordsOf(cache);
     yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
     this.settle(true);
@@ -273,7 +273,7 @@ export class Modules {
 
   /** Commits the entry. `wall` is its timestamp in the change feed. */
   commit(wall: number = 0): void {
-    this.#feed?.keep(this.#index, wall, this.#elapsed);
+    this.#feed?.append(this.#index, wall, this.#elapsed);
     if (this.#answers.size > 0) this.#answers.clear();
     this.seen = this.#elapsed;
     for (const records of this.#records.values()) records.commit(this.#settings.current);

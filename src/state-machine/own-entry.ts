@@ -1,5 +1,5 @@
 /** Decides which writes get their own log entry. Safety never depends on this decision. */
-import { FLAG_TEXT_ABOVE, Op, operationIsSlow } from '../wire/operation.ts';
+import { FLAG_REPEATS_SQL, Op, operationIsSlow } from '../wire/operation.ts';
 import { isRedoProne, maintenanceOf } from './sql-text.ts';
 
 const UPPER = 0xdf;
@@ -19,7 +19,7 @@ export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): bo
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return false;
   if (operationIsSlow(bytes, start)) return true;
   // SQL that refers to an earlier command has already been allowed into a batch.
-  if (op !== Op.execute || (bytes[start + 1]! & FLAG_TEXT_ABOVE) !== 0) return false;
+  if (op !== Op.execute || (bytes[start + 1]! & FLAG_REPEATS_SQL) !== 0) return false;
   // The SQL follows its length, a varint.
   let at = start + 2;
   let length = 0;

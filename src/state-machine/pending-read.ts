@@ -1,6 +1,6 @@
 /** Long polling for module reads. */
 import type { StatementResult } from '../wire/result.ts';
-import type { ModuleAnswer } from './module.ts';
+import type { ModuleResult } from './module-contract.ts';
 import type { ModuleRecords } from './module-records.ts';
 
 /** A module read that has no result yet. */
@@ -22,7 +22,7 @@ export interface PendingRead {
 export function waiting(
   section: string,
   records: Pick<ModuleRecords<unknown>, 'watch'>,
-  { columns, rows, waitMs, waitsFor, isOver }: ModuleAnswer,
+  { columns, rows, waitMs, waitsFor, isOver }: ModuleResult,
 ): StatementResult & { readonly pending: PendingRead } {
   const changed = records.watch(waitsFor);
   const pending: PendingRead = {

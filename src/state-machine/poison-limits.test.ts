@@ -5,7 +5,7 @@ import { execute } from '../../test/kit/entries.ts';
 import { codes, expectAlive, select, send, setting, start, trio } from '../../test/kit/poison.ts';
 import { hardStepLimit, memoryMargin } from '../../wasm/limits.ts';
 import { DEFAULT_SETTINGS } from './settings.ts';
-import { engineLimits } from './settings-module.ts';
+import { engineLimits } from './settings-state.ts';
 
 afterEach(() => trio.close());
 

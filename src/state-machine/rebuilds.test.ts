@@ -11,7 +11,7 @@ import type { StateMachine } from './contract.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './interactive/transcript.ts';
 import { View } from './interactive/view.ts';
 import type { ViewResult } from './interactive/view-contract.ts';
-import { atOnce, Pace } from './pace.ts';
+import { runToCompletion, Pace } from './time-slicing.ts';
 import { tableChangeAt } from './rebuilds.ts';
 import type { ClusterSettings } from './settings.ts';
 
@@ -62,7 +62,7 @@ function interactive(machine: StateMachine, steps: readonly string[], moves = fa
     const flags = sql.includes(';') ? FLAG_SCRIPT : 0;
     const statement = { bytes: encodeStatement(sql, []), position, flags, wall: 1, digest: 0 };
     const work = { opening: position === 0 || moves ? opening : null, statement };
-    const result = atOnce(view.run(work, pages));
+    const result = runToCompletion(view.run(work, pages));
     results.push(result);
     if (result.type !== 'answered') break;
     past.push({ ...statement, digest: result.digest });

@@ -2,7 +2,7 @@
  * Recognises table rebuilds in SQL. A rebuild drops a table and later renames another table to its name. With foreign keys on,
  * SQLite would run the ON DELETE actions of the dropped table's children; from feature level 3 a rebuild keeps them.
  */
-import { folded, quotedText } from '../wire/sql-names.ts';
+import { foldCase, quotedText } from '../wire/sql-names.ts';
 import { skipBlank, Tokens } from '../wire/sql-tokenizer.ts';
 
 /** A CREATE TABLE, DROP TABLE or ALTER TABLE statement. Names are unquoted and folded. */
@@ -18,15 +18,15 @@ export function tableChangeAt(sql: string, from: number = 0): TableChange | null
   VERB.lastIndex = start;
   if (!VERB.test(sql)) return null;
   const tokens = new Tokens(sql, start);
-  const verb = folded(tokens.next());
+  const verb = foldCase(tokens.next());
   if (!tokens.take('TABLE')) return null;
   if (!tokens.take('IF', 'EXISTS')) tokens.take('IF', 'NOT', 'EXISTS');
   const first = tokens.name();
-  const table = folded(tokens.take('.') ? tokens.name() : first);
+  const table = foldCase(tokens.take('.') ? tokens.name() : first);
   if (verb === 'create' || verb === 'drop') return { verb, table };
   if (verb !== 'alter') return null;
   if (tokens.take('ADD')) return { verb: 'addColumn', table };
-  return tokens.take('RENAME', 'TO') ? { verb: 'rename', table, to: folded(tokens.name()) } : null;
+  return tokens.take('RENAME', 'TO') ? { verb: 'rename', table, to: foldCase(tokens.name()) } : null;
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import { MODULE_SETTINGS, type ModuleSetting } from '../modules/settings.ts';
-import type { SettingSpec } from './setting.ts';
+import type { SettingSpec } from './setting-spec.ts';
 
 const MIB = 1024 * 1024;
 

@@ -31,7 +31,7 @@ import type {
   DetachedRead,
   FrozenState,
   OutcomeListener,
-  PagePlaces,
+  PageStorage,
   ReadCursor,
   ReadRequest,
   SchemaSource,
@@ -39,16 +39,16 @@ import type {
   StateMachineOptions,
 } from './contract.ts';
 import { Database } from './database/database.ts';
-import { TableMarks } from './database/tables.ts';
+import { TableMarks } from './database/table-marks.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
-import { RetainedResults } from './kept.ts';
-import { Keys } from './keys.ts';
+import { RetainedResults } from './result-sizes.ts';
+import { Keys } from './idempotency-keys.ts';
 import { Modules } from './modules.ts';
-import { Pace, type Sliced } from './pace.ts';
+import { Pace, type Sliced } from './time-slicing.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
 import { Sessions } from './sessions/sessions.ts';
-import { Settings } from './settings-module.ts';
-import { SkippedCommandLog } from './skipped.ts';
+import { Settings } from './settings-state.ts';
+import { SkippedCommandLog } from './skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
 import { validateOperation } from './validate.ts';
 
@@ -409,7 +409,7 @@ function openPageStore(options: StateMachineOptions): PageStore {
  */
 function openOver(
   checkpoint: CheckpointContent,
-  pages: PagePlaces,
+  pages: PageStorage,
   cached: CachedPageStoreOptions,
 ): PageStore {
   const images = pages.images();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { applyNext, execute, openTestMachine, rowsOf, run } from '../../test/kit/entries.ts';
-import { FLAG_TEXT_ABOVE } from '../wire/operation.ts';
+import { FLAG_REPEATS_SQL } from '../wire/operation.ts';
 
 const INSERT = 'INSERT INTO t VALUES (?)';
 
@@ -36,7 +36,7 @@ it('later commands can refer to the SQL of a command that does not run', () => {
 it('a reference to missing SQL is rejected, and other commands run', () => {
   const machine = openTestMachine();
   run(machine, 'CREATE TABLE t (a)');
-  const bare = new Uint8Array([1, FLAG_TEXT_ABOVE, 0]);
+  const bare = new Uint8Array([1, FLAG_REPEATS_SQL, 0]);
   const outcomes = applyNext(machine, { operation: bare }, execute(INSERT, [1]));
   expect(outcomes.map((outcome) => (outcome.ok ? 'ok' : outcome.error.code))).toEqual([
     'BAD_REQUEST',

@@ -2,7 +2,7 @@
  * Checks that an operation is well-formed without creating its strings, of which it may have a
  * hundred thousand.
  */
-import { ByteReader, refuseNoUtf8 } from '../wire/bytes.ts';
+import { ByteReader, refuseInvalidUtf8 } from '../wire/bytes.ts';
 import {
   type DecodedStatement,
   Op,
@@ -50,7 +50,7 @@ class ValidatingReader extends ByteReader {
     const from = this.at;
     this.skip(length);
     if (length >= LONG_TEXT || !isAscii(this.bytes, from, this.at)) {
-      refuseNoUtf8(this.bytes.subarray(from, this.at));
+      refuseInvalidUtf8(this.bytes.subarray(from, this.at));
     }
     return '';
   }

@@ -12,7 +12,7 @@
  */
 import { assert, must } from '../wire/assert.ts';
 import { VERSIONED_MAP_SWEEP } from './limits.ts';
-import { PartedMap } from './parted-map.ts';
+import { ShardedMap } from './sharded-map.ts';
 
 /** A point in the history of a map. Marks increase. */
 export type Mark = number;
@@ -77,7 +77,7 @@ interface Written<K> {
  * fork.get('a'); // 1
  */
 export class VersionedMap<K extends string | number, V> {
-  readonly #cells = new PartedMap<K, Cell<V>>();
+  readonly #cells = new ShardedMap<K, Cell<V>>();
   /** Epochs after the last forgotten mark, oldest first. The last one is open. */
   #written: Written<K>[] = [{ epoch: 1, keys: [] }];
   /** Open forks, oldest first. */

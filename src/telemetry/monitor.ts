@@ -9,10 +9,10 @@ import { RequestMeter } from './metrics/requests.ts';
 import type { NodeTracing, TraceParent } from './tracing/contract.ts';
 
 /** `stream` is the protocol of `connect()`, over WebSocket or HTTP. */
-export type DoorName = 'embedded' | 'stream' | 'http' | 'hrana' | 'rqlite';
+export type ProtocolName = 'embedded' | 'stream' | 'http' | 'hrana' | 'rqlite';
 
 /** The metrics and tracing of one protocol. */
-export interface Door {
+export interface MeteredEndpoint {
   readonly meter: RequestMeter;
   readonly traces: boolean;
   /** Wraps a service with metrics and tracing. Without tracing, the wrapper is cached. */
@@ -27,7 +27,7 @@ export class Monitor {
   readonly applies: Histogram = new Histogram();
   readonly tracing: NodeTracing | undefined;
   readonly #monotonicMs: () => number;
-  readonly #endpoints = new Map<DoorName, Door>();
+  readonly #endpoints = new Map<ProtocolName, MeteredEndpoint>();
   readonly #sources: (() => readonly Metric[])[] = [];
 
   constructor(monotonicMs: () => number, tracing?: NodeTracing) {
@@ -35,12 +35,12 @@ export class Monitor {
     this.tracing = tracing;
   }
 
-  door(name: DoorName): Door {
+  endpoint(name: ProtocolName): MeteredEndpoint {
     if (!this.#endpoints.has(name)) this.#endpoints.set(name, this.#createEndpoint(name));
     return this.#endpoints.get(name)!;
   }
 
-  #createEndpoint(name: DoorName): Door {
+  #createEndpoint(name: ProtocolName): MeteredEndpoint {
     const meter = new RequestMeter();
     const known = new WeakMap<NodeService, NodeService>();
     this.collect(() => meter.samples(name));

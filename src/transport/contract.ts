@@ -83,7 +83,7 @@ export const SILENT = 'silent for too long';
  * Close reason of a stopping server. A member of release 0.1 may still be the leader when it sends
  * this to its peers.
  */
-export const STOPS = 'the node stops';
+export const NODE_STOPPING = 'the node stops';
 
 /** The node's callbacks. The transport never calls them from within `send`. */
 export interface TransportHandler {

@@ -3,7 +3,7 @@
  * avoid copying a large entry in one event-loop iteration.
  */
 import { malformed } from '../wire/bytes.ts';
-import { getU53, setU53 } from '../wire/u53.ts';
+import { getU53, setU53 } from '../wire/bytes.ts';
 import { FRAME_HEADER_BYTES, FrameKind, joinFrame } from './frames.ts';
 
 /** Lower bound for a peer's message size limit. */

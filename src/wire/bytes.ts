@@ -30,10 +30,10 @@ const LONG_TEXT = 16 * 1024;
  * times the string's size.
  */
 const CODES: number[][] = [];
-let nativeUtf8: QuickText | null = null;
+let nativeUtf8: NativeUtf8 | null = null;
 
 /** A runtime's faster alternative to `TextDecoder` for long strings. */
-export interface QuickText {
+export interface NativeUtf8 {
   /**
    * Returns null to fall back to `TextDecoder`, for example for invalid UTF-8 or a byte-order mark.
    */
@@ -41,7 +41,7 @@ export interface QuickText {
   isUtf8(bytes: Uint8Array): boolean;
 }
 
-export function speedUpTexts(implementation: QuickText): void {
+export function useNativeUtf8(implementation: NativeUtf8): void {
   nativeUtf8 = implementation;
 }
 
@@ -189,7 +189,7 @@ export class ByteWriter {
       this.#pieces(pieces);
       return;
     }
-    if (label) refuseHalfPairs(value, label);
+    if (label) refuseLoneSurrogates(value, label);
     if (units >= LONG_TEXT) {
       this.#longText(value);
       return;
@@ -260,7 +260,7 @@ function uintBytes(value: number): number {
  * Throws `BAD_REQUEST` for a lone surrogate, which UTF-8 cannot represent. `label` starts the
  * message.
  */
-export function refuseHalfPairs(value: string, label: string): void {
+export function refuseLoneSurrogates(value: string, label: string): void {
   // This takes constant time for one-byte strings.
   if (value.isWellFormed()) return;
   throw badRequest(`${label} has half a surrogate pair at ${value.search(/\p{Cs}/u)}`);
@@ -394,7 +394,7 @@ export function decodeUtf8(bytes: Uint8Array, keepBom: boolean = false): string 
 }
 
 /** Throws `BAD_REQUEST` where `decodeUtf8` would. */
-export function refuseNoUtf8(bytes: Uint8Array): void {
+export function refuseInvalidUtf8(bytes: Uint8Array): void {
   if (nativeUtf8 === null || !nativeUtf8.isUtf8(bytes)) decodeUtf8(bytes);
 }
 

@@ -17,7 +17,7 @@
  */
 import { ByteReader, ByteWriter, malformed, type Slabs, type SqlDeduplicator } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
-import { FLAG_TEXT_ABOVE, Op } from './operation.ts';
+import { FLAG_REPEATS_SQL, Op } from './operation.ts';
 
 export const SEED_BYTES = 32;
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
@@ -156,7 +156,7 @@ export class BatchBuilder implements SqlDeduplicator {
     if (operation[0] === Op.execute) {
       if (this.#repeatsEncoded(operation)) {
         writer.u8(Op.execute);
-        writer.u8(operation[1]! | FLAG_TEXT_ABOVE);
+        writer.u8(operation[1]! | FLAG_REPEATS_SQL);
         writer.raw(operation.subarray(TEXT_AT + this.textBytes));
         return;
       }
@@ -252,7 +252,7 @@ export function writeWithText(
   text.skip(text.uint());
   out.u32(end - start + text.at - textAt);
   out.u8(bytes[start]!);
-  out.u8(bytes[start + 1]! & ~FLAG_TEXT_ABOVE);
+  out.u8(bytes[start + 1]! & ~FLAG_REPEATS_SQL);
   out.raw(bytes.subarray(textAt, text.at));
   out.raw(bytes.subarray(start + 2, end));
 }

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { constraintOf } from './constraint.ts';
-import { readConstraintNotes, writeConstraintNotes } from './constraint-notes.ts';
-import { amendError, QuorliteError, withReading } from './error.ts';
+import { readConstraintTrailer, writeConstraintTrailer } from './constraint-trailer.ts';
+import { amendError, QuorliteError, withParsedDetails } from './error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from './result.ts';
 import { codeName, codeNumber } from './sqlite-codes.ts';
-import { readSqlite } from './sqlite-reading.ts';
+import { parseSqliteError } from './sqlite-error-details.ts';
 
 test('result codes convert between name and number', () => {
   for (const [name, code] of [
@@ -56,11 +56,11 @@ describe('the constraint trailer', () => {
   const error = amendError(plain, { constraint });
 
   test('a known constraint survives parsing of the SQLite error', () => {
-    expect(withReading(plain, readSqlite)).toMatchObject({
+    expect(withParsedDetails(plain, parseSqliteError)).toMatchObject({
       sqliteErrno: 2067,
       constraint: { kind: 'unique' },
     });
-    expect(withReading(error, readSqlite)).toMatchObject({ sqliteErrno: 2067, constraint });
+    expect(withParsedDetails(error, parseSqliteError)).toMatchObject({ sqliteErrno: 2067, constraint });
   });
 
   const outcomes: readonly CommandOutcome[] = [
@@ -76,12 +76,12 @@ describe('the constraint trailer', () => {
     const out = new ByteWriter(64);
     writeOutcome(out, outcome);
     const { length } = out;
-    writeConstraintNotes(out, outcome);
+    writeConstraintTrailer(out, outcome);
     const input = new ByteReader(out.take());
     const read = readOutcome(input);
     expect(input.at).toBe(length);
     expect(JSON.stringify(read)).not.toContain('"constraint"');
-    expect(readConstraintNotes(input, input.bytes.length, read)).toEqual(outcome);
-    expect(readConstraintNotes(input, input.at, read)).toBe(read);
+    expect(readConstraintTrailer(input, input.bytes.length, read)).toEqual(outcome);
+    expect(readConstraintTrailer(input, input.at, read)).toBe(read);
   });
 });

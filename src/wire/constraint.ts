@@ -48,13 +48,13 @@ const INDEX = /^index '(.*)'$/s;
 /**
  * The part of SQLite's message that names the constraint; null if it is absent or may be truncated.
  */
-export function brokenNames(message: string): string | null {
+export function violatedNames(message: string): string | null {
   if (message.length > MESSAGE_UNITS) return null;
   return NAMES.exec(message)?.[1] ?? null;
 }
 
 /** Extracts the name from `index 'name'`; null for any other string. */
-export function brokenIndex(names: string): string | null {
+export function violatedIndex(names: string): string | null {
   return INDEX.exec(names)?.[1]?.replaceAll("''", "'") ?? null;
 }
 
@@ -62,7 +62,7 @@ export function brokenIndex(names: string): string | null {
 export function constraintOf(sqliteCode: string, message: string): Constraint | undefined {
   const code = CODE.exec(sqliteCode);
   if (code === null) return undefined;
-  const names = brokenNames(message);
+  const names = violatedNames(message);
   // R-Tree reports uniqueness without an extended code. A trigger's RAISE always has one, so it
   // cannot be confused.
   const isUnique = code[1] === undefined && names !== null && message.startsWith('UNIQUE');
@@ -72,7 +72,7 @@ export function constraintOf(sqliteCode: string, message: string): Constraint | 
   if (kind === 'check') return { kind, name: names };
   const dot = names.indexOf('.');
   if (dot < 0) {
-    const name = brokenIndex(names);
+    const name = violatedIndex(names);
     return name === null ? { kind } : { kind, name };
   }
   const isAmbiguous = names.includes('.', dot + 1) || names.includes(', ');

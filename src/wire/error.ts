@@ -190,7 +190,7 @@ export function amendError(
 }
 
 /** Whether the error has a SQLite code whose details have not been parsed yet. */
-export function lacksReading({ sqliteCode, sqliteErrno }: QuorliteError): boolean {
+export function lacksSqliteDetails({ sqliteCode, sqliteErrno }: QuorliteError): boolean {
   return sqliteCode !== undefined && sqliteErrno === undefined;
 }
 
@@ -198,12 +198,12 @@ export function lacksReading({ sqliteCode, sqliteErrno }: QuorliteError): boolea
  * Adds the details that `read` (`parseSqliteError`) finds in the code and message. An existing
  * constraint takes precedence.
  */
-export function withReading(
+export function withParsedDetails(
   error: QuorliteError,
   read: (sqliteCode: string, message: string) => ErrorDetails,
 ): QuorliteError {
   const { sqliteCode, message, constraint } = error;
-  if (sqliteCode === undefined || !lacksReading(error)) return error;
+  if (sqliteCode === undefined || !lacksSqliteDetails(error)) return error;
   const reading = read(sqliteCode, message);
   return amendError(error, constraint === undefined ? reading : { ...reading, constraint });
 }

@@ -1,11 +1,11 @@
 /** Reads the definition of a full-text table, to find the table whose rows it shows. */
-import { folded } from './sql-names.ts';
+import { foldCase } from './sql-names.ts';
 import { Tokens } from './sql-tokenizer.ts';
 
 /** The folded module name and the arguments of a CREATE VIRTUAL TABLE statement. */
 function moduleOf(sql: string): { module: string; args: string[] } {
   const tokens = new Tokens(sql);
-  const module = tokens.pass('USING') ? folded(tokens.name()) : '';
+  const module = tokens.pass('USING') ? foldCase(tokens.name()) : '';
   const args: string[] = [];
   let depth = tokens.take('(') ? 1 : 0;
   for (let from = tokens.at, to = from; depth > 0 && tokens.token !== ''; ) {
@@ -28,7 +28,7 @@ export function fullTextOption(sql: string, option: 'content' | 'content_rowid')
   const { module, args } = moduleOf(sql);
   for (const arg of module === 'fts5' ? args : []) {
     const tokens = new Tokens(arg);
-    const given = folded(tokens.next());
+    const given = foldCase(tokens.next());
     // FTS5 accepts any prefix of an option's name, and takes the first option in this order that matches.
     const name = ['content', 'contentless_delete', 'content_rowid'].find((known) =>
       known.startsWith(given),
@@ -40,7 +40,7 @@ export function fullTextOption(sql: string, option: 'content' | 'content_rowid')
 
 /** The folded name of an FTS5 table's external content table. Null if it stores its content itself, or has none. */
 export function contentTableOf(sql: string): string | null {
-  return folded(fullTextOption(sql, 'content') ?? '') || null;
+  return foldCase(fullTextOption(sql, 'content') ?? '') || null;
 }
 
 /** The other table whose rows a virtual table shows at a feature level, or null. */
@@ -62,7 +62,7 @@ function sourceAtLevel2(definition: string): string | null {
     /\b(?:c|co|con|cont|conte|content?)\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(
       definition,
     );
-  return folded(found?.[1] ?? found?.[2] ?? '') || null;
+  return foldCase(found?.[1] ?? found?.[2] ?? '') || null;
 }
 
 /**

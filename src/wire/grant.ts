@@ -1,8 +1,8 @@
 /** A token's permissions (rights, restrictions and limits) and their validation. */
 import { badRequest } from './error.ts';
 import type { Role } from './module-operation.ts';
-import { didYouMean } from './nearest.ts';
-import { folded } from './sql-names.ts';
+import { didYouMean } from './did-you-mean.ts';
+import { foldCase } from './sql-names.ts';
 
 /** A right of a token. Every right includes `read`, and `admin` includes all rights. `observe` lets an observer replicate the database. */
 export type Right = Role | 'observe';
@@ -61,7 +61,7 @@ export function hasRight({ rights }: Grant, right: Right): boolean {
 }
 
 /** Whether the grant has any restriction list. */
-export function isNarrowed(grant: Grant): boolean {
+export function isRestricted(grant: Grant): boolean {
   return SCOPE_NAMES.some((name) => grant[name] !== undefined);
 }
 
@@ -88,7 +88,7 @@ export function readGrant(given: unknown): Grant {
   }
   for (const name of SCOPE_NAMES) checkNames(name, grant[name]);
   checkLimits(limits);
-  if (hasRight(grant, 'observe') && (isNarrowed(grant) || limits.rows || limits.bytes)) {
+  if (hasRight(grant, 'observe') && (isRestricted(grant) || limits.rows || limits.bytes)) {
     throw badRequest(
       'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
     );
@@ -104,8 +104,8 @@ export function readGrant(given: unknown): Grant {
  * intended.
  */
 function checkReadTables({ rights, tables = [], readTables = [] }: Grant): void {
-  const written = rights.includes('write') ? tables.map(folded) : [];
-  const both = readTables.find((name) => covers(written, folded(name)));
+  const written = rights.includes('write') ? tables.map(foldCase) : [];
+  const both = readTables.find((name) => covers(written, foldCase(name)));
   if (both === undefined) return;
   throw badRequest(
     `tables lets it write ${both}, and readTables takes nothing away: narrow tables`,

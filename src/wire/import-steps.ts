@@ -5,7 +5,7 @@
 
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { flagged, type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
-import { folded } from './sql-names.ts';
+import { foldCase } from './sql-names.ts';
 
 /**
  * The single-row table of an unfinished import. All of the import's objects start with this name.
@@ -164,5 +164,5 @@ export function* stepsIn(bytes: Uint8Array): Generator<Step> {
 
 /** A key that is equal for objects whose names conflict. Triggers have their own namespace. */
 export function objectKey(type: string, name: string): string {
-  return (type === 'trigger' ? '!' : ' ') + folded(name);
+  return (type === 'trigger' ? '!' : ' ') + foldCase(name);
 }

@@ -2,7 +2,7 @@
  * Incremental UTF-8 encoding and decoding of long strings, so that they do not block the event
  * loop.
  */
-import { type ByteReader, decodeUtf8, refuseHalfPairs } from './bytes.ts';
+import { type ByteReader, decodeUtf8, refuseLoneSurrogates } from './bytes.ts';
 import type { Steps } from './long-result.ts';
 
 /** Strings of at least this many UTF-16 units are processed incrementally. */
@@ -20,7 +20,7 @@ export function* encodeLongText(value: string, label: string): Steps<Uint8Array[
     // Do not split a surrogate pair.
     if (end < value.length && (value.charCodeAt(end - 1) & 0xfc00) === 0xd800) end--;
     const piece = value.slice(at, end);
-    if (!piece.isWellFormed()) refuseHalfPairs(value, label);
+    if (!piece.isWellFormed()) refuseLoneSurrogates(value, label);
     pieces.push(encoder.encode(piece));
     at = end;
     yield;

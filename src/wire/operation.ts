@@ -6,7 +6,7 @@
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
 import { QuorliteError } from './error.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
-import { ofStatement } from './input.ts';
+import { errorAtStatement } from './parameter-input.ts';
 import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import {
   type BoundValue,
@@ -132,7 +132,7 @@ const FLAG_GUARD = 4;
  * Only in log entries: this `execute` omits its SQL, which equals the last SQL before it in the
  * entry.
  */
-export const FLAG_TEXT_ABOVE = 8;
+export const FLAG_REPEATS_SQL = 8;
 /**
  * The client converts rows to objects, so duplicate column names are an error. Feature level 1
  * ignores this flag.
@@ -227,7 +227,7 @@ export function writeExecute(
   const flags = (slow ? FLAG_SLOW : 0) | (distinct ? FLAG_DISTINCT : 0);
   out.u8(Op.execute);
   if (deduplicator?.repeats(sql)) {
-    out.u8(flags | FLAG_TEXT_ABOVE);
+    out.u8(flags | FLAG_REPEATS_SQL);
   } else {
     out.u8(flags);
     const at = out.length;
@@ -289,7 +289,7 @@ function writeStatement(out: ByteWriter, statement: Statement, position: number)
     if (many) for (run = 0; run < many.length; run++) writeParams(out, many[run]);
     else writeParams(out, params);
   } catch (error) {
-    throw ofStatement(error, position, run);
+    throw errorAtStatement(error, position, run);
   }
 }
 
@@ -359,7 +359,7 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
       throw malformed(`operation ${code}`);
     case 'execute': {
       const flags = input.u8();
-      const sql = flags & FLAG_TEXT_ABOVE ? previousSql : input.text(SQL_TEXT);
+      const sql = flags & FLAG_REPEATS_SQL ? previousSql : input.text(SQL_TEXT);
       // A client's operation has no previous SQL, and must never refer to another client's.
       if (sql === null) throw malformed('a text that stands elsewhere');
       return { op: 'execute', slow: (flags & FLAG_SLOW) !== 0, sql, params: readParams(input) };

@@ -2,8 +2,8 @@
  * The scope of a request: its token and the tables that it may access. A scope is a string with the
  * id of the stored token, if any, followed by a `TableScope` as JSON if the token is restricted.
  */
-import { covers, type Grant, isNarrowed } from './grant.ts';
-import { folded } from './sql-names.ts';
+import { covers, type Grant, isRestricted } from './grant.ts';
+import { foldCase } from './sql-names.ts';
 
 /** Case-folded names and patterns. */
 export type TableScope = readonly [written: readonly string[], onlyRead: readonly string[]];
@@ -11,8 +11,8 @@ export type TableScope = readonly [written: readonly string[], onlyRead: readonl
 /** Returns null if the grant allows all tables. */
 export function tableScopeOf(grant: Grant): TableScope | null {
   const { tables = [], readTables = [] } = grant;
-  if (!isNarrowed(grant) || tables.includes('*')) return null;
-  return [tables.map(folded), readTables.map(folded)];
+  if (!isRestricted(grant) || tables.includes('*')) return null;
+  return [tables.map(foldCase), readTables.map(foldCase)];
 }
 
 /** The `TableScope` part of a scope; '' if it has none. */
@@ -26,7 +26,7 @@ export function tablesPart(scope: string): string {
  * reveal data of all tables.
  */
 export function mayTouch([written, onlyRead]: TableScope, table: string, writes: boolean): boolean {
-  const name = folded(table);
+  const name = foldCase(table);
   if (/^(sqlite|quorlite)_/.test(name)) return !writes && /^sqlite_(master|schema)$/.test(name);
   return covers(written, name) || (!writes && covers(onlyRead, name));
 }

@@ -9,6 +9,6 @@ export function quotedText(text: string): string {
 }
 
 /** Folds a name as SQLite does, which lower-cases ASCII letters only. */
-export function folded(name: string): string {
+export function foldCase(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }

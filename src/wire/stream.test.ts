@@ -5,7 +5,7 @@ import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
 import { type FrameType, FrameWriter, finishFrame, readFrames, restOfFrame } from './stream.ts';
 import * as StreamFrame from './stream-frames.ts';
-import { readHello, writeChallenge, writeLeader, writeWelcome } from './stream-greeting.ts';
+import { readHello, writeChallenge, writeLeader, writeWelcome } from './stream-handshake-server.ts';
 import {
   NONCE_BYTES,
   readChallenge,
@@ -20,7 +20,7 @@ import {
   writeQueryHeader,
   writeQueryStatement,
 } from './stream-requests.ts';
-import { readCall, readQuery, writeResult } from './stream-service.ts';
+import { readCall, readQuery, writeResult } from './stream-requests-server.ts';
 import {
   checkTokenProof,
   createTokenVerifier,

@@ -121,7 +121,7 @@ export function ownedStep(
 }
 
 /** The leader's response to a step other than a commit. */
-export interface StepAnswer {
+export interface StepResponse {
   /** One of `State`. */
   readonly state: number;
   readonly ticket: number;
@@ -133,14 +133,14 @@ export interface StepAnswer {
  * Wraps a response in a successful write outcome, so that no intermediary retries the step or
  * treats its outcome as unknown.
  */
-export function stepOutcome({ state, ticket, results }: StepAnswer): CommandOutcome {
+export function stepOutcome({ state, ticket, results }: StepResponse): CommandOutcome {
   const head = { rowsAffected: state, lastInsertRowid: ticket };
   const rest = 'code' in results ? [{ error: results }] : results;
   return { ok: true, index: 0, result: { type: 'statements', results: [head, ...rest] } };
 }
 
 /** The inverse of `stepOutcome`. */
-export function stepAnswer(parts: readonly (StatementResult | StatementFailure)[]): StepAnswer {
+export function stepResponseOf(parts: readonly (StatementResult | StatementFailure)[]): StepResponse {
   const [head, ...results] = parts as StatementResult[];
   const error = (parts[1] as StatementFailure | undefined)?.error;
   return {

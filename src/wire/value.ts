@@ -2,9 +2,9 @@
  * SQL values and parameters: conversion from JavaScript, and their encoding as a tag byte followed
  * by the value.
  */
-import { type ByteReader, type ByteWriter, malformed, refuseHalfPairs, repeated } from './bytes.ts';
+import { type ByteReader, type ByteWriter, malformed, refuseLoneSurrogates, repeated } from './bytes.ts';
 import { badRequest, type QuorliteError } from './error.ts';
-import { bytesOf, type NamedInput, noValue, ofParameter } from './input.ts';
+import { bytesOf, type NamedInput, invalidValueError, errorAtParameter } from './parameter-input.ts';
 
 /** A value in a result. An INTEGER is a `number` if it is a safe integer, and a `bigint` otherwise. A BLOB is a `Uint8Array`. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
@@ -130,7 +130,7 @@ function writeObject(out: ByteWriter, value: SqlInput | Ref): void {
 
 function writeBytes(out: ByteWriter, value: unknown): void {
   const bytes = bytesOf(value);
-  if (bytes === null) throw noValue(value);
+  if (bytes === null) throw invalidValueError(value);
   out.u8(TAG_BLOB);
   out.blob(bytes);
 }
@@ -218,7 +218,7 @@ export function writeParams(out: ByteWriter, params: Params<SqlInput | Ref> | un
     try {
       for (; at < params.length; at++) writeValue(out, params[at]);
     } catch (error) {
-      throw ofParameter(error, at + 1);
+      throw errorAtParameter(error, at + 1);
     }
   } else {
     writeNamed(out, namedParams(params));
@@ -234,7 +234,7 @@ function writeNamed(out: ByteWriter, params: { readonly [name: string]: SqlInput
     try {
       writeValue(out, params[name]!);
     } catch (error) {
-      throw ofParameter(error, name);
+      throw errorAtParameter(error, name);
     }
   }
 }
@@ -277,7 +277,7 @@ export function toSqlValue(value: SqlInput): BoundValue {
     return value;
   }
   const bytes = bytesOf(value);
-  if (bytes === null) throw noValue(value);
+  if (bytes === null) throw invalidValueError(value);
   return bytes;
 }
 
@@ -288,7 +288,7 @@ export function toSqlParams(params: Params | undefined): Params<BoundValue> | un
 }
 
 function toBoundValue(value: SqlInput): BoundValue {
-  if (typeof value === 'string') refuseHalfPairs(value, 'text');
+  if (typeof value === 'string') refuseLoneSurrogates(value, 'text');
   return toSqlValue(value);
 }
 
@@ -322,7 +322,7 @@ function mapOne<V, R>(value: V, parameter: number | string, map: (value: V) => R
   try {
     return map(value);
   } catch (error) {
-    throw ofParameter(error, parameter);
+    throw errorAtParameter(error, parameter);
   }
 }
 

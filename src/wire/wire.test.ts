@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../test/kit/any-text.ts';
-import { quickText } from '../runtime/servers/quick-text.ts';
-import { atOnce } from '../state-machine/pace.ts';
-import { ByteReader, ByteWriter, speedUpTexts } from './bytes.ts';
+import { quickText } from '../runtime/servers/fast-utf8.ts';
+import { runToCompletion } from '../state-machine/time-slicing.ts';
+import { ByteReader, ByteWriter, useNativeUtf8 } from './bytes.ts';
 import { BatchBuilder, decodeCommand, readBatchHeader, readCommand } from './command.ts';
 import {
   ENTRY_HEADER_BYTES,
@@ -22,7 +22,7 @@ import {
   decodeMembershipEntry,
   encodeMembership,
   encodeMembershipEntry,
-} from './membership-bytes.ts';
+} from './membership-encoding.ts';
 import { MessageType, readMessage, writeMessage } from './message.ts';
 import { decodeOperation, type Operation, writeExecute, writeOperation } from './operation.ts';
 import { decodeOutcome, encodeOutcome } from './result.ts';
@@ -74,7 +74,7 @@ describe('long strings', () => {
 
   test('round-trip with a native decoder', () => {
     let decoded = 0;
-    speedUpTexts({
+    useNativeUtf8({
       ...quickText,
       decode(bytes) {
         const text = quickText.decode(bytes);
@@ -95,15 +95,15 @@ describe('long strings', () => {
     for (const text of [...texts, `\ufeff${'\ufeff€'.repeat(300_000)}`]) {
       if (!text.isWellFormed()) continue;
       const out = new ByteWriter();
-      out.encoded = new Map([[text, atOnce(encodeLongText(text, 'it'))]]);
+      out.encoded = new Map([[text, runToCompletion(encodeLongText(text, 'it'))]]);
       out.text(text);
       const { bytes } = written((whole) => whole.text(text));
       expect(Buffer.compare(out.view(), bytes)).toBe(0);
-      const read = atOnce(readLongText(new ByteReader(out.view())));
+      const read = runToCompletion(readLongText(new ByteReader(out.view())));
       expect(read === new ByteReader(out.view()).text()).toBe(true);
     }
     const half = `${'x'.repeat(262_143)}\ud83d${'x'.repeat(300_000)}`;
-    expect(() => atOnce(encodeLongText(half, 'it'))).toThrow(
+    expect(() => runToCompletion(encodeLongText(half, 'it'))).toThrow(
       'it has half a surrogate pair at 262143',
     );
   });
@@ -181,7 +181,7 @@ describe('entries', () => {
         (term, index, payload, bit) => {
           const entry = makeEntry(term, index, EntryKind.commands, payload, 1);
           expect(verifyEntry(entry)).toBe(true);
-          expect(atOnce(verifyInSteps(entry))).toBe(true);
+          expect(runToCompletion(verifyInSteps(entry))).toBe(true);
           const read = readEntry(entry.bytes);
           expect(read).toEqual(entry);
           expect(entryPayload(read)).toEqual(payload);

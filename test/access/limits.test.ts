@@ -100,7 +100,7 @@ test('a flood of rejections is delayed and paced, and holds at most half of the 
   const { cluster, pass } = await secured('holdback');
   const member = cluster.leader()!;
   const gate = gateAt(member);
-  const turns = Array.from({ length: 5200 }, () => gate.refusalTurn());
+  const turns = Array.from({ length: 5200 }, () => gate.refusalDelay());
   const held = turns.filter((turn) => turn !== undefined);
   expect([turns.indexOf(held[0]), held.length]).toEqual([100, 5000]);
   let released = 0;
@@ -112,7 +112,7 @@ test('a flood of rejections is delayed and paced, and holds at most half of the 
   expect(released).toBeLessThan(250);
   await Promise.all(held);
   await pass(1000);
-  expect(gate.refusalTurn()).toBeUndefined();
+  expect(gate.refusalDelay()).toBeUndefined();
 });
 
 test('abandoned requests release their concurrency slots', async () => {

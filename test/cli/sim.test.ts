@@ -1,8 +1,8 @@
 /** `quorlite sim`: output, filters and exit codes. */
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Violation } from '../../src/simulator/contract.ts';
-import { Standstill } from '../../src/simulator/result.ts';
-import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { LivenessFailure } from '../../src/simulator/result.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { runHere } from '../support/cli.ts';
 
 const LONG = { timeout: 300_000 };
@@ -44,7 +44,7 @@ test('a campaign prints a summary', LONG, async () => {
 test.each([
   [5, 'crash', new TypeError('odd')],
   [6, 'safety', new Violation('odd')],
-  [7, 'liveness', new Standstill('odd')],
+  [7, 'liveness', new LivenessFailure('odd')],
 ])(
   'exit code %i means %s, and the command to reproduce it is printed',
   LONG,

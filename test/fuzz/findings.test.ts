@@ -5,17 +5,17 @@ import { encodeObject, getHeader } from '../../src/backup/format/object.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { S3Store } from '../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
-import { collect } from '../../src/backup/waiting.ts';
-import { Differences } from '../../src/client/live/differences.ts';
+import { collect } from '../../src/backup/async-helpers.ts';
+import { Differences } from '../../src/client/live/row-diff.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
-import { parseAnswer } from '../../src/client/rqlite/json.ts';
+import { parseResponse } from '../../src/client/rqlite/json.ts';
 import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { readFrame, replyFrame } from '../../src/node/peers/frames.ts';
-import { type RoomParts, RtcRoom } from '../../src/runtime/browser/links/rtc-room.ts';
+import { type RtcTransportOptions, RtcTransport } from '../../src/runtime/browser/links/rtc-transport.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
-import { atOnce } from '../../src/state-machine/pace.ts';
+import { runToCompletion } from '../../src/state-machine/time-slicing.ts';
 import { BlockCursor, type BlockReader } from '../../src/storage/checkpoint/block-file.ts';
 import { replaceFile } from '../../src/storage/file-io.ts';
 import { readHeader, writeHeader } from '../../src/storage/file-log/record.ts';
@@ -25,7 +25,7 @@ import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
 import { openRowFolder } from '../../src/storage/row-folder.ts';
 import { createRowLogStore } from '../../src/storage/row-log.ts';
 import { ByteReader } from '../../src/wire/bytes.ts';
-import { readConstraintNotes } from '../../src/wire/constraint-notes.ts';
+import { readConstraintTrailer } from '../../src/wire/constraint-trailer.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import { badRequest } from '../../src/wire/error.ts';
 import { withHead } from '../../src/wire/live.ts';
@@ -68,7 +68,7 @@ test('rows without columns, which take no bytes, are refused', () => {
     new Uint8Array(2),
   ]);
   expect(() => decodeOutcome(bytes)).toThrow(BAD_REQUEST);
-  expect(() => atOnce(readLongOutcome(new ByteReader(bytes)))).toThrow(BAD_REQUEST);
+  expect(() => runToCompletion(readLongOutcome(new ByteReader(bytes)))).toThrow(BAD_REQUEST);
 });
 
 test('JSON within bytes that is none is malformed', () => {
@@ -79,7 +79,7 @@ test('JSON within bytes that is none is malformed', () => {
   const notes = concat([Uint8Array.of(1), counted]);
   const done = { ok: true, index: 1, result: { type: 'done' } } as const;
   expect(() => readFrame(replyFrame(1, null, 1).with(-1, 0))).toThrow(BAD_REQUEST);
-  expect(() => readConstraintNotes(new ByteReader(notes), notes.length, done)).toThrow(BAD_REQUEST);
+  expect(() => readConstraintTrailer(new ByteReader(notes), notes.length, done)).toThrow(BAD_REQUEST);
   expect(() => decodePage([[null, 1, 1, 0, 1, 0, counted], ['1']], null)).toThrow(BAD_REQUEST);
 });
 
@@ -102,7 +102,7 @@ test.each([
   '{"values":[1]}',
   '{"values":[[{}]]}',
 ])('%s is no result of rqlite', (result) => {
-  expect(parseAnswer(`{"results":[${result}]}`)).toBeNull();
+  expect(parseResponse(`{"results":[${result}]}`)).toBeNull();
 });
 
 describe('what makes no sense behind a good checksum is damage', () => {
@@ -234,7 +234,7 @@ describe('the client for SQL alone, at an answer of another shape', () => {
 
 test('the head of a live query may not name more rows than there are', () => {
   const answer = withHead('{"version":"1","runs":[[0,5]]}');
-  expect(() => atOnce(new Differences([], badRequest).take(answer))).toThrow(BAD_REQUEST);
+  expect(() => runToCompletion(new Differences([], badRequest).take(answer))).toThrow(BAD_REQUEST);
 });
 
 describe('a listing of S3', () => {
@@ -285,7 +285,7 @@ describe('rows of a Durable Object', () => {
 test('WebRTC: a candidate without a session is passed over', () => {
   const said = { quorlite: 1, from: 'b.rtc', to: 'a.rtc', agent: '', body: { kind: 'candidate' } };
   const receive = vi.fn((_: (text: string) => void) => () => {});
-  const room = new RtcRoom({ self: 'http://a.rtc', signal: { receive } } as unknown as RoomParts);
+  const room = new RtcTransport({ self: 'http://a.rtc', signal: { receive } } as unknown as RtcTransportOptions);
   expect(() => receive.mock.calls[0]![0](JSON.stringify(said))).not.toThrow();
   room.close();
 });

@@ -1,7 +1,7 @@
 /** Incidents 57 to 60: what clients are told, and SQL that could make replicas differ. */
 import { expect, onTestFinished, test } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
-import { engineLimits } from '../../src/state-machine/settings-module.ts';
+import { engineLimits } from '../../src/state-machine/settings-state.ts';
 import { Lane } from '../../src/transport/contract.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { Engine, EngineHost } from '../../wasm/engine.ts';

@@ -1,6 +1,6 @@
 /** Histories made from a seed, to judge checkers by: those of a correct store, and the same with one answer changed. */
 import type { Random } from '../../src/runtime/virtual/random.ts';
-import type { Call, Ending } from '../../src/simulator/checkers/history.ts';
+import type { Call, CallStatus } from '../../src/simulator/checkers/history.ts';
 import type { ListStep, ListTransaction } from '../../src/simulator/checkers/list-append.ts';
 import type {
   RegisterCall,
@@ -25,7 +25,7 @@ function correctHistory<Input, Output>(
 ): Call<Input, Output>[] {
   return Array.from({ length: calls }, (_, at) => {
     const input = ask();
-    const ending: Ending = random.chance(2 * unknown) ? random.pick(['fail', 'unknown']) : 'ok';
+    const ending: CallStatus = random.chance(2 * unknown) ? random.pick(['fail', 'unknown']) : 'ok';
     const applies = ending === 'ok' || (ending === 'unknown' && random.chance(0.5));
     const output = applies ? apply(input) : undefined;
     return {

@@ -1,8 +1,8 @@
 /** Log entries made of operations, and a state machine to apply them to: for tests of every room. */
 
 import type { StateMachine } from '../../src/state-machine/contract.ts';
-import type { EntryThread } from '../../src/state-machine/database/entry-work.ts';
-import type { ApplyTurns } from '../../src/state-machine/pace.ts';
+import type { EntryThread } from '../../src/state-machine/database/offload.ts';
+import type { ApplyScheduler } from '../../src/state-machine/time-slicing.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent, CheckpointCut } from '../../src/storage/contract.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
@@ -90,7 +90,7 @@ export function execute(
 export interface TestMachineOptions {
   readonly checkpoint?: CheckpointContent | null | undefined;
   readonly maxPageBytes?: number | undefined;
-  readonly turns?: ApplyTurns | undefined;
+  readonly turns?: ApplyScheduler | undefined;
   readonly thread?: EntryThread | undefined;
 }
 

@@ -18,7 +18,7 @@ export async function startThreaded(
     {
       platform: createNodePlatform(),
       threads,
-      faces: () => import('../../src/runtime/servers/faces.ts'),
+      loadApiServers: () => import('../../src/runtime/servers/api-servers.ts'),
       createDialer: createWebSocketDialer,
       listen: listenNode,
       mount: createUpgradeHandler,

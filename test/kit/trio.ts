@@ -14,14 +14,14 @@
 
 import { expect } from 'vitest';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
-import { applyWork } from '../../src/state-machine/database/apply-work.ts';
-import { applyInThread, type EntryThread } from '../../src/state-machine/database/entry-work.ts';
-import { WrongForecast } from '../../src/state-machine/database/forecast.ts';
+import { applyWork } from '../../src/state-machine/database/offload-worker.ts';
+import { applyInThread, type EntryThread } from '../../src/state-machine/database/offload.ts';
+import { WrongForecast } from '../../src/state-machine/database/module-forecast.ts';
 import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent } from '../../src/storage/contract.ts';
 import type { Entry } from '../../src/wire/entry.ts';
-import { executedEntry } from '../../src/wire/executed-entry.ts';
+import { executedEntry } from '../../src/wire/observer-entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../../src/wire/result.ts';

@@ -1,7 +1,7 @@
 /** From the names in a mutant's entry to options of the simulator. */
-import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import type { SimulateOptions } from '../../src/simulator/simulate.ts';
-import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import type { Runs } from './mutant.ts';
 
 /** Throws for a name that the simulator does not know. */

@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Finding } from '../../src/cli/doctor/check.ts';
-import type { Figures } from '../../src/cli/top/figures.ts';
+import type { Finding } from '../../src/cli/doctor/finding.ts';
+import type { ClusterStats } from '../../src/cli/top/stats.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { RELEASES, releasedCommand } from '../kit/released.ts';
 import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
@@ -113,7 +113,7 @@ test('top shows rates, codes and plans, and sends no control character of a stat
     });
     while (!isOver)
       await Promise.allSettled([db.query('SELECT * FROM t'), db.query('SELECT * FROM missing')]);
-    const figures: Figures = JSON.parse((await screen).stdout);
+    const figures: ClusterStats = JSON.parse((await screen).stdout);
     return figures.operations.length > 0 ? figures : null;
   });
   expect(operations).toMatchObject([

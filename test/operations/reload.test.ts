@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { RELOADABLE } from '../../src/config/reloadable.ts';
+import { RELOADABLE } from '../../src/config/reload.ts';
 import { startNode } from '../../src/exports/index.ts';
 import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
 import { runHere } from '../support/cli.ts';

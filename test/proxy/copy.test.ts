@@ -4,8 +4,8 @@ import { DEFAULT_LIMITS as limits } from '../../src/config/limits.ts';
 import { Pool } from '../../src/proxy/cluster/pool.ts';
 import { Prober } from '../../src/proxy/cluster/probe.ts';
 import type { ProxyContext } from '../../src/proxy/context.ts';
-import { Admission } from '../../src/proxy/copy/admission.ts';
-import { serveHttp, serveUpgrades } from '../../src/proxy/doors.ts';
+import { Admission } from '../../src/proxy/local-replica/admission.ts';
+import { serveHttp, serveUpgrades } from '../../src/proxy/handlers.ts';
 import { Traffic } from '../../src/proxy/traffic.ts';
 import { Upstream } from '../../src/proxy/upstream/upstream.ts';
 import { listenHttp } from '../../src/runtime/node/server.ts';
@@ -28,8 +28,8 @@ test('a client that stays at a node without a leader loses the copy', async () =
     admission: new Admission(pool, new Prober(createNodePlatform().timers)),
     limits,
     traffic: new Traffic(),
-    keptBytes: 0,
-    lasting: new Set(),
+    bufferedBytes: 0,
+    onShutdown: new Set(),
   };
   const proxy = await listenHttp(
     { host: '127.0.0.1', port: 0 },

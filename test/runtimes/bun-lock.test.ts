@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { serverRuntime } from '../kit/runtimes.ts';
 
 const MODULE = fileURLToPath(
-  new URL('../../src/runtime/servers/lock-by-handle.ts', import.meta.url),
+  new URL('../../src/runtime/servers/lock-bun-windows.ts', import.meta.url),
 );
 
 const BUN = serverRuntime('bun');

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import { swarmOf } from '../../src/simulator/simulate-nodes.ts';

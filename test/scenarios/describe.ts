@@ -3,7 +3,7 @@ import type { ProgressView, Raft, StorageWrite } from '../../src/raft/contract.t
 import type { Entry, LogIndex } from '../../src/wire/entry.ts';
 import { EntryKind, entryPayload } from '../../src/wire/entry.ts';
 import type { Membership } from '../../src/wire/membership.ts';
-import { decodeMembershipEntry } from '../../src/wire/membership-bytes.ts';
+import { decodeMembershipEntry } from '../../src/wire/membership-encoding.ts';
 import { type Message, MessageType } from '../../src/wire/message.ts';
 
 const NAMES = Object.entries(MessageType);

@@ -1,7 +1,7 @@
 /** The world behind raft transcripts: nothing happens in it but what a command says. */
 import type { ProposeRefusal, RaftLimits } from '../../src/raft/contract.ts';
 import {
-  foundOn,
+  bootstrapDisk,
   memberOf,
   type ReplicaEvents,
   VirtualReplica,
@@ -240,7 +240,7 @@ export class RaftWorld {
     this.#relaxed = words.includes('relaxed');
     for (const id of ids) this.#add(id);
     const founder = this.#replicas.get(ids[0]!)!;
-    foundOn(founder.disk, ids);
+    bootstrapDisk(founder.disk, ids);
     for (const id of ids) this.#replicas.get(id)!.start();
     founder.apply();
     this.#out = [];
@@ -252,7 +252,7 @@ export class RaftWorld {
     const state = Object.fromEntries(words.slice(0, at).map((word) => word.split('=')));
     const terms = words.slice(at + 1).map(Number);
     if (replica.up) replica.kill();
-    foundOn(disk, [...this.#replicas.keys()]);
+    bootstrapDisk(disk, [...this.#replicas.keys()]);
     for (const term of terms) disk.entries.push(makeEntry(term, disk.last + 1, EntryKind.empty));
     const { term, vote, commit } = state;
     disk.hardState = { term: Number(term), vote: Number(vote), commit: Number(commit) };

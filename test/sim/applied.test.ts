@@ -1,7 +1,7 @@
 /** Listeners of `onApplied` on the members of a cluster, in virtual time. */
 import { describe, expect, test } from 'vitest';
 import type { AppliedChange } from '../../src/node/contract.ts';
-import { askedTables } from '../../src/node/observers/asked-tables.ts';
+import { parseWatchedTables } from '../../src/node/observers/on-applied.ts';
 import { VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 
 function started(seed: number, options: VirtualClusterOptions = {}): VirtualCluster {
@@ -108,7 +108,7 @@ describe('onApplied', () => {
     [() => {}, 't'],
     [() => {}, [1]],
   ])('refuses %s, %s', (listener, tables) => {
-    expect(() => askedTables(listener, tables as never)).toThrow(
+    expect(() => parseWatchedTables(listener, tables as never)).toThrow(
       expect.objectContaining({ code: 'BAD_REQUEST' }),
     );
   });

@@ -6,7 +6,7 @@ import {
   type BillingView,
   type Input,
   LIVE_SQL,
-  type News,
+  type WorkerMessage,
 } from '../../browser-demo/src/sim/protocol.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
@@ -21,7 +21,7 @@ function begin(seed: string) {
   function after(ms: number, ...inputs: Input[]): BillingView {
     for (const input of inputs) player.act(player.now, input);
     player.forward(ms);
-    history.add(player.news() as Extract<News, { type: 'news' }>);
+    history.add(player.takeUpdate() as Extract<WorkerMessage, { type: 'news' }>);
     return history.moment(player.now)!.billing!;
   }
   function rows(node: number, sql: string): unknown[][] {
@@ -62,6 +62,6 @@ test('a run that is executed again shows the same', () => {
   const first = after(6000, { type: 'kill', node: after(0).billers[0]!.node });
   player.act(7000, { type: 'healAll' });
   player.forward(5000);
-  const { frames } = player.news() as Extract<News, { type: 'news' }>;
+  const { frames } = player.takeUpdate() as Extract<WorkerMessage, { type: 'news' }>;
   expect(frames.findLast(({ billing }) => billing)!.billing).toEqual(first);
 });

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import { Player } from '../../browser-demo/src/sim/player.ts';
 import {
-  type AnswerView,
+  type ResultView,
   type Input,
-  type News,
+  type WorkerMessage,
   ROWS_SHOWN,
   type TimedInput,
 } from '../../browser-demo/src/sim/protocol.ts';
@@ -14,8 +14,8 @@ function playerOf(seed: string, inputs: readonly TimedInput[] = []): Player {
   return new Player(engineUnderTest(), { seed, inputs });
 }
 
-function newsOf(player: Player): Extract<News, { type: 'news' }> {
-  const news = player.news();
+function newsOf(player: Player): Extract<WorkerMessage, { type: 'news' }> {
+  const news = player.takeUpdate();
   if (news.type !== 'news') throw new Error(`expected news, got ${news.type}`);
   return news;
 }
@@ -93,12 +93,12 @@ test('a world that waited in the past goes on as one that began anew', () => {
   const player = new Player(engineUnderTest(), run, { most: 8, apart: 500 });
   player.boot(10_000);
   // Who looks at an early moment is prepared for first.
-  player.look(5000);
+  player.focus(5000);
   let slices = 0;
-  player.rehearse(() => player.waiting.length === 0 && slices++ < 10_000);
+  player.advanceStandbys(() => player.waiting.length === 0 && slices++ < 10_000);
   expect(player.waiting.length).toBe(1);
   expect(player.waiting[0]).toBeLessThanOrEqual(5000);
-  player.rehearse(() => true);
+  player.advanceStandbys(() => true);
   expect(player.waiting.length).toBeGreaterThan(1);
   const [waiting] = player.waiting;
   const moment = waiting! + 500;
@@ -172,7 +172,7 @@ test('a table of any length can be read: the first rows are shown', () => {
   const player = playerOf('long');
   player.boot(null);
   player.forward(1000);
-  const ask = (sql: string): AnswerView => {
+  const ask = (sql: string): ResultView => {
     act(player, { type: 'sql', node: leaderOf(player), sql, level: 'linearizable' });
     player.forward(1000);
     return newsOf(player).answers.findLast(({ answered }) => answered !== null)!;

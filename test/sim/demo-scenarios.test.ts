@@ -1,7 +1,7 @@
 /** The demo's ready-made situations: each shows what it promises, breaks no rule, and is the same every time. */
 import { describe, expect, test } from 'vitest';
 import { Player } from '../../browser-demo/src/sim/player.ts';
-import type { News } from '../../browser-demo/src/sim/protocol.ts';
+import type { WorkerMessage } from '../../browser-demo/src/sim/protocol.ts';
 import { runOf, SCENARIOS, type Scenario } from '../../browser-demo/src/sim/scenarios.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
@@ -55,7 +55,7 @@ function played({ name, inputs, over }: Scenario): { player: Player; told: reado
   const player = new Player(engineUnderTest(), { seed: name, inputs });
   player.boot(null);
   player.forward(over - player.now);
-  const news = player.news() as Extract<News, { type: 'news' }>;
+  const news = player.takeUpdate() as Extract<WorkerMessage, { type: 'news' }>;
   return { player, told: news.events.map(({ text }) => text) };
 }
 

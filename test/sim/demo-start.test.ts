@@ -15,7 +15,7 @@ test.each([0, 10, 30, 60, 100, 200])(
       while (!answers.mock.lastCall?.[0].answered) run.advance();
       return answers.mock.lastCall![0];
     }
-    while (!run.led) run.advance();
+    while (!run.hasLeader) run.advance();
     for (let left = ms; left > 0; left--) run.advance();
     expect(ask(1, "INSERT INTO notes (text) VALUES ('early')").error).toBe('');
     const { id } = run.members.find(({ inside }) => inside?.replica.raft.role === 'leader')!;

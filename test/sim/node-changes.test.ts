@@ -37,7 +37,7 @@ test('members and observers have one feed, by the log, by snapshots and after re
   // Virtual nodes send no webhooks.
   const params = ['w', 'http://n1/hidden', 'hidden'.repeat(3)];
   const { ok, index } = cluster.write(id, { op: 'call', code: SET.code, params });
-  const [fed] = service.feed!().entriesBehind(index - 1, 1e6)!;
+  const [fed] = service.feed!().entriesAfter(index - 1, 1e6)!;
   expect([ok, Buffer.from(fed!.bytes).includes('hidden')]).toEqual([true, false]);
   expect(OBSERVED_SECTIONS).not.toContain('webhooks');
   const inTxn = cluster.write(id, {

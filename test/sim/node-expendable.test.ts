@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { engineOf } from '../../src/node/members/engine-name.ts';
-import { askExpendable } from '../../src/node/members/expendable.ts';
+import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { TRANSPORT_LIMITS } from '../kit/connection-limits.ts';
@@ -17,7 +17,7 @@ function ask(cluster: VirtualCluster, id: number): { answer: string | null | und
   const asked: { answer: string | null | undefined } = { answer: undefined };
   const size = cluster.members.length;
   cluster.world.createProcess(`asks for ${id}`, ({ platform, dialer }) => {
-    askExpendable(
+    checkQuorumWithout(
       {
         node: id,
         url: urlOf(id),

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { type CampaignPlan, runCampaign } from '../../src/simulator/campaign.ts';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
-import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import { heldAt } from '../../src/simulator/faults/upgrade.ts';
 import { type SimulateOptions, simulate } from '../../src/simulator/simulate.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
@@ -48,7 +48,7 @@ function small(options: Partial<SimulateOptions> = {}): SimulateOptions {
 }
 
 test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
-  const plan: CampaignPlan = { from: 1, goesOn: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
+  const plan: CampaignPlan = { from: 1, shouldContinue: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
   const { failures, tallies } = await runCampaign(plan, { engine });
   expect(failures).toEqual([]);
   expect([tallies.node.runs, tallies.core.runs]).toEqual([SAMPLE / 2, SAMPLE / 2]);

@@ -13,13 +13,13 @@ import {
 } from '../../src/simulator/checkers/list-append.ts';
 import { Cluster } from '../../src/simulator/cluster/cluster.ts';
 import { thisRelease } from '../../src/simulator/cluster/machine.ts';
-import { makeWhole } from '../../src/simulator/cluster/operator.ts';
-import { post } from '../../src/simulator/cluster/post.ts';
+import { reconcileMembers } from '../../src/simulator/cluster/operator.ts';
+import { post } from '../../src/simulator/cluster/direct-writes.ts';
 import { clientRuntime } from '../../src/simulator/cluster/virtual-clients.ts';
 import { urlOf } from '../../src/simulator/cluster/virtual-node.ts';
-import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import { Nemesis } from '../../src/simulator/faults/nemesis.ts';
-import { Invariants } from '../../src/simulator/invariants/running.ts';
+import { Invariants } from '../../src/simulator/invariants/safety.ts';
 import { Run } from '../../src/simulator/run.ts';
 import { swarmOf } from '../../src/simulator/simulate-nodes.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../src/wire/operation.ts';
@@ -28,7 +28,7 @@ import {
   encodeStatement,
   MODES,
   type Step,
-  stepAnswer,
+  stepResponseOf,
   writeStep,
 } from '../../src/wire/transaction-steps.ts';
 import { engineUnderTest } from '../kit/engine.ts';
@@ -107,7 +107,7 @@ class Clients {
     function* ask(action: Step['action'], statement?: Uint8Array): Dialogue<unknown> {
       const outcome = yield { ...head, action, statement, number: head.number++ };
       if (!outcome?.ok || outcome.result.type !== 'statements') throw FAILED;
-      const { ticket, results } = stepAnswer(outcome.result.results);
+      const { ticket, results } = stepResponseOf(outcome.result.results);
       head.ticket = ticket;
       if (!('code' in results)) return results[0]?.rows?.[0]?.[0];
       expect(['CONFLICT', 'TRANSACTION_ENDED']).toContain(results.code);
@@ -181,7 +181,7 @@ async function story(cluster: Cluster, random: Random): Promise<void> {
       cluster.members.map(({ id }) => urlOf(id)),
       { runtime },
     );
-  await makeWhole(cluster, random);
+  await reconcileMembers(cluster, random);
   const many = Array.from({ length: KEYS }, (_, key) => [key]);
   await connected().txn([
     { sql: 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)' },

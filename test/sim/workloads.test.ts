@@ -8,7 +8,7 @@ import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import { cache } from '../../src/simulator/workloads/cache.ts';
 import { eviction } from '../../src/simulator/workloads/eviction.ts';
-import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { retention } from '../../src/simulator/workloads/retention.ts';
 import { topics } from '../../src/simulator/workloads/topics.ts';
 import { QuorliteError } from '../../src/wire/error.ts';

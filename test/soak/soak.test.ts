@@ -3,7 +3,7 @@
  * `npm run soak` passes its flags in `SOAK`.
  */
 import { beforeAll, expect, test } from 'vitest';
-import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { FAULTS } from './faults.ts';

@@ -1,10 +1,10 @@
 /** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
 import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { afterPatience } from '../../src/client/remote/patience.ts';
-import { plainHashing } from '../../src/client/remote/plain-hashing.ts';
+import { setLenientTimeout } from '../../src/client/remote/lenient-timeout.ts';
+import { plainHashing } from '../../src/client/remote/hashing.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
-import { ListenerTurns } from '../../src/node/reads/listener-turns.ts';
+import { ListenerThrottle } from '../../src/node/reads/listener-throttle.ts';
 import { clientRuntime, drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
 
 function founded(seed: string) {
@@ -19,7 +19,7 @@ function founded(seed: string) {
 test('patience does not run out in a turn for which the own process stood still', async () => {
   const order: string[] = [];
   await new Promise<void>((resolve) => {
-    afterPatience(webClock().timers, 20, resolve);
+    setLenientTimeout(webClock().timers, 20, resolve);
     setTimeout(() => order.push('answer'), 30);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
   });
@@ -44,7 +44,7 @@ test('a client that takes long over its proof neither gives up its node nor dial
 
 test('listeners are served in their order, a few in a turn, but for those who left', () => {
   const next: (() => void)[] = [];
-  const turns = new ListenerTurns({ ...webClock().timers, soon: (run) => next.push(run) });
+  const turns = new ListenerThrottle({ ...webClock().timers, soon: (run) => next.push(run) });
   const served: number[][] = [[]];
   const all = [...Array(20).keys()];
   all.map((n) => turns.take(() => served.at(-1)!.push(n)))[9]!();

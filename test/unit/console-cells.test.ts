@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeBase64 } from '../../src/wire/base64.ts';
-import { faultOf, parameterOf, storedCell } from '../../ui/console/logic/cells.ts';
+import { validationError, parameterOf, storedCell } from '../../ui/console/logic/cells.ts';
 import { withLiterals } from '../../ui/console/logic/statement.ts';
 import { fullText, type JsonValue, type ValueKind } from '../../ui/kit/values.ts';
 
@@ -10,7 +10,7 @@ const RUNS = { seed: 8, numRuns: 1000 };
 
 function throughForm(kind: ValueKind, value: JsonValue): JsonValue {
   const cell = storedCell(kind, value);
-  expect(faultOf(cell)).toBe('');
+  expect(validationError(cell)).toBe('');
   return parameterOf(cell);
 }
 
@@ -40,7 +40,7 @@ test('a text without a fault is a literal of its type', () => {
   const typed = fc.string({ unit: fc.constantFrom(..."0019eF.+- x'\n"), maxLength: 5 });
   fc.assert(
     fc.property(fc.constantFrom('integer', 'real', 'blob'), typed, (kind, text) => {
-      fc.pre(faultOf({ kind, text }) === '');
+      fc.pre(validationError({ kind, text }) === '');
       expect(withLiterals([{ value: parameterOf({ kind, text }) }])).toMatch(literals[kind]);
     }),
     RUNS,

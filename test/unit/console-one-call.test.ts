@@ -1,6 +1,6 @@
 /** Which scripts the console runs as one transaction. */
 import { expect, test } from 'vitest';
-import { needsOneCall } from '../../ui/console/logic/one-call.ts';
+import { needsTransaction } from '../../ui/console/logic/needs-transaction.ts';
 
 test.each([
   [true, ['DROP TABLE a', 'SELECT 1', 'ALTER TABLE b RENAME TO a']],
@@ -9,5 +9,5 @@ test.each([
   [false, ['SELECT 1', 'SELECT changes()']],
   [false, ['DELETE FROM a', 'INSERT INTO changes (a) SELECT * FROM changes']],
 ])('%s for %j', (expected, statements) => {
-  expect(needsOneCall(statements)).toBe(expected);
+  expect(needsTransaction(statements)).toBe(expected);
 });

@@ -1,7 +1,7 @@
 /** What the demo's tabs keep of promises, and what they say of themselves. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { entryView } from '../../browser-demo/src/tabs/entry-words.ts';
+import { entryView } from '../../browser-demo/src/tabs/describe-entry.ts';
 import { equality, explain, list, wipeRisk } from '../../browser-demo/src/tabs/explain.ts';
 import type { MemberView, OtherTab, View } from '../../browser-demo/src/tabs/protocol.ts';
 import { addTo } from '../../browser-demo/src/tabs/ranges.ts';

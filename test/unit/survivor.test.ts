@@ -10,11 +10,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openSurvivor, type Survivor } from '../../src/node/recovery/survivor.ts';
+import { openClusterRecovery, type ClusterRecovery } from '../../src/node/recovery/force-new-cluster.ts';
 import { timing } from '../../src/node/replica/timing.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { resolveNodeConfig } from '../../src/runtime/servers/config.ts';
-import { openSurvivorFolder } from '../../src/runtime/servers/open-survivor.ts';
+import { openFolderForRecovery } from '../../src/runtime/servers/open-for-recovery.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
 import { openStorage } from '../../src/runtime/servers/storage.ts';
 import {
@@ -65,11 +65,11 @@ function fragile<T extends object>(store: T): T {
 }
 
 /** The folder, whose storage fails at one step of the recovery as a crash would end it there. */
-async function failing(step: string): Promise<Survivor> {
+async function failing(step: string): Promise<ClusterRecovery> {
   const resolved = resolveNodeConfig({ dataDir });
   const platform = createNodePlatform();
   const storage = await openStorage(resolved, platform);
-  const survivor = await openSurvivor({
+  const survivor = await openClusterRecovery({
     node: 1,
     url: '',
     before: null,
@@ -99,7 +99,7 @@ async function failing(step: string): Promise<Survivor> {
 async function recoverAndRead(
   before: number | null = null,
 ): Promise<{ id: string; rows: unknown }> {
-  const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), before);
+  const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), before);
   const { clusterId: id } = await survivor.restart();
   await survivor.close();
   const node = await startNode({ dataDir, log: 'silent' });
@@ -124,7 +124,7 @@ test.each(['save', 'append', 'write', 'reset'])(
 );
 
 test('reading changes nothing: the node goes on as it was', async () => {
-  const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), null);
+  const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   expect(survivor.report).toMatchObject({
     node: 1,
     clusterId,
@@ -139,11 +139,11 @@ test('reading changes nothing: the node goes on as it was', async () => {
 
 test('--before cuts the log; the checkpoint cannot be cut', async () => {
   const config = resolveNodeConfig({ dataDir });
-  await expect(openSurvivorFolder(config, 2)).rejects.toThrow(
+  await expect(openFolderForRecovery(config, 2)).rejects.toThrow(
     'the checkpoint already includes index',
   );
   await expect(
-    openSurvivorFolder(resolveNodeConfig({ dataDir, id: 2, nodes: { 2: 'http://a:1' } }), null),
+    openFolderForRecovery(resolveNodeConfig({ dataDir, id: 2, nodes: { 2: 'http://a:1' } }), null),
   ).rejects.toThrow('belongs to node 1');
   const { rows } = await recoverAndRead(lastIndex);
   expect(rows).toEqual([1, 2, 3, 4, 100]);
@@ -161,7 +161,7 @@ test('a damaged log: goes on from the checkpoint as far as the log is good, name
     message: expect.stringContaining(`${file} at offset`),
     hint: expect.stringContaining(`quorlite cluster recover --data-dir ${dataDir}`),
   });
-  const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), null);
+  const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   expect(survivor.report).toMatchObject({
     clusterId,
     damage: expect.stringContaining(file),
@@ -181,7 +181,7 @@ test('a damaged log: goes on from the checkpoint as far as the log is good, name
 test('a file of the log that was cut: nobody can tell how much is lost', async () => {
   const file = join(dataDir, 'log-1.seg');
   truncateSync(file, entryOffsets(readFileSync(file)).at(-2)!);
-  const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), null);
+  const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   expect(survivor.report).toMatchObject({
     damage: expect.stringContaining('truncated'),
     lost: { from: lastIndex - 1, to: null },
@@ -201,7 +201,7 @@ function entryOffsets(log: Uint8Array): number[] {
 
 test.each(['identity', 'log'])('what is left without its %s', async (lost) => {
   for (const name of readdirSync(dataDir)) if (name.startsWith(lost)) rmSync(join(dataDir, name));
-  const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), null);
+  const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   const whole = lost === 'identity';
   expect(survivor.report.lost).toEqual(whole ? null : { from: expect.any(Number), to: null });
   await survivor.restart();

@@ -5,7 +5,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
-import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedNode } from '../kit/released-node.ts';

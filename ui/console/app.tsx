@@ -5,14 +5,14 @@ import { useEffect, useRef } from 'preact/hooks';
 import { Icon, type IconName } from '../icons.tsx';
 import { count } from '../kit/format.ts';
 import { switchTheme } from '../kit/theme.ts';
-import { termStyle } from './logic/terms.ts';
-import { cluster, clusterProblem, self, version } from './state/live.ts';
+import { termStyle } from './logic/term-colours.ts';
+import { cluster, clusterProblem, self, version } from './state/node-status.ts';
 import { isOffered } from './state/rights.ts';
 import { linkTo, route, VIEWS, type View } from './state/route.ts';
-import { answering, canSignOut, holder, signedIn, signOut } from './state/session.ts';
+import { isNodeReachable, canSignOut, holder, signedIn, signOut } from './state/session.ts';
 import { ClusterView } from './views/cluster-view.tsx';
 import { CountersView } from './views/counters-view.tsx';
-import { LateView } from './views/late-view.tsx';
+import { LazyView } from './views/lazy-view.tsx';
 import { LogView } from './views/log-view.tsx';
 import { MetricsView } from './views/metrics-view.tsx';
 import { ProblemNote } from './views/problem.tsx';
@@ -78,8 +78,8 @@ function Main(): JSX.Element {
   }, [view, holder.value]);
   return (
     <main ref={box} class="main" tabIndex={-1} aria-label={NAMES[view][0]}>
-      {!answering.value && <NodeUnreachable view={view} />}
-      {answering.value && clusterProblem.value && (
+      {!isNodeReachable.value && <NodeUnreachable view={view} />}
+      {isNodeReachable.value && clusterProblem.value && (
         <div class="away">
           <ProblemNote problem={clusterProblem.value} />
         </div>
@@ -99,17 +99,17 @@ function CurrentView({ view }: { readonly view: View }): JSX.Element {
     <>
       {view === 'cluster' && <ClusterView />}
       {view === 'sql' && <SqlView />}
-      {view === 'tables' && <LateView name="TablesView" />}
+      {view === 'tables' && <LazyView name="TablesView" />}
       {view === 'counters' && <CountersView />}
-      {view === 'live' && <LateView name="LiveView" />}
-      {view === 'changes' && <LateView name="ChangesView" />}
-      {view === 'caches' && <LateView name="CachesView" />}
-      {view === 'locks' && <LateView name="LocksView" />}
-      {view === 'topics' && <LateView name="TopicsView" />}
+      {view === 'live' && <LazyView name="LiveView" />}
+      {view === 'changes' && <LazyView name="ChangesView" />}
+      {view === 'caches' && <LazyView name="CachesView" />}
+      {view === 'locks' && <LazyView name="LocksView" />}
+      {view === 'topics' && <LazyView name="TopicsView" />}
       {view === 'log' && <LogView />}
       {view === 'metrics' && <MetricsView />}
-      {view === 'backup' && <LateView name="BackupView" />}
-      {view === 'tokens' && <LateView name="TokensView" />}
+      {view === 'backup' && <LazyView name="BackupView" />}
+      {view === 'tokens' && <LazyView name="TokensView" />}
     </>
   );
 }
@@ -170,7 +170,7 @@ function Summary(): JSX.Element {
   const status = cluster.value;
   if (status === null) return <p class="soft summary">loading…</p>;
   const { leader, term, index, waiting } = status;
-  if (!answering.value) {
+  if (!isNodeReachable.value) {
     return (
       <p class="summary">
         <span class="chip doubt-text" style={termStyle(0)}>

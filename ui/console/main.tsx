@@ -2,7 +2,7 @@
 import { render } from 'preact';
 import { startTheme } from '../kit/theme.ts';
 import { App } from './app.tsx';
-import { watchNode } from './state/live.ts';
+import { watchNode } from './state/node-status.ts';
 
 startTheme();
 watchNode();

@@ -19,10 +19,10 @@ interface Exports {
 }
 
 /** Continues the checksum `previous` over `bytes`, whose length must be a multiple of 8. */
-export type SumOfEights = (bytes: Uint8Array, previous: number) => number;
+export type AlignedCrc32c = (bytes: Uint8Array, previous: number) => number;
 
 /** Throws on runtimes that forbid compiling WebAssembly. */
-export function createCrc32c(): SumOfEights {
+export function createCrc32c(): AlignedCrc32c {
   const code = Uint8Array.from(atob(CRC32C_MODULE), (letter) => letter.charCodeAt(0));
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(code));
   const { memory, sum } = exports as unknown as Exports;

@@ -25,7 +25,7 @@ export class ReaderCache {
   }
 
   /** Returns the connection for a read. The page store must already show that read's snapshot. */
-  take({ epoch, stale, limits }: ReadMessage): Reader {
+  acquire({ epoch, stale, limits }: ReadMessage): Reader {
     const limitsText = JSON.stringify(limits);
     if (limitsText !== this.#limits) this.#drop();
     this.#limits = limitsText;
@@ -41,7 +41,7 @@ export class ReaderCache {
   }
 
   /** Called when the read has finished. */
-  give(failed: boolean): void {
+  release(failed: boolean): void {
     if (failed || (this.#readers?.memoryBytes() ?? 0) > MAX_REUSED_BYTES) this.#drop();
     else this.#reader?.clearStatements();
   }

@@ -55,7 +55,7 @@ class Joined {
     this.pin?.release();
     this.pin = this.store.pin();
     const { epoch, pageCount } = this.pin;
-    this.remote.become(epoch, pageCount, known ? this.pin.changedSince(this.#seen) : null);
+    this.remote.switchTo(epoch, pageCount, known ? this.pin.changedSince(this.#seen) : null);
     this.#seen = epoch;
   }
 

@@ -19,7 +19,7 @@ export class PagesGone extends Error {
 }
 
 /** Sends a page request. The response is in the slot once `CONTROL.answers` has changed. */
-export type PageAsker = (first: PageNumber, count: number) => void;
+export type RequestPages = (first: PageNumber, count: number) => void;
 
 /** Implements only the part of `PageStore` that readers use. */
 export class RemotePages implements PageStore {
@@ -28,7 +28,7 @@ export class RemotePages implements PageStore {
   pageCount = 0;
   readonly #slot: Uint8Array;
   readonly #sleeper: Sleeper;
-  readonly #ask: PageAsker;
+  readonly #ask: RequestPages;
   readonly #frames: Frames;
   /** Maps a page to its frame, to `ABSENT`, or to 0 if it is not cached. */
   #frameOf: Int32Array = new Int32Array(0);
@@ -37,7 +37,7 @@ export class RemotePages implements PageStore {
   #window = MIN_WINDOW;
   readonly #listeners = new Set<() => void>();
 
-  constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: PageAsker, cachePages: number) {
+  constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: RequestPages, cachePages: number) {
     assert(cachePages > SLOT_PAGES, 'a cache for less than one answer');
     this.#slot = new Uint8Array(slot);
     this.#sleeper = sleeper;
@@ -54,13 +54,13 @@ export class RemotePages implements PageStore {
   }
 
   /** Switches to another pin. Evicts the pages in `stale`, or all pages if it is null. */
-  become(epoch: number, pageCount: number, stale: Int32Array | null): void {
+  switchTo(epoch: number, pageCount: number, stale: Int32Array | null): void {
     const before = this.#frameOf;
     const after = new Int32Array(pageCount + 1);
     if (stale === null) {
       for (const frame of before) this.#free(frame);
     } else {
-      for (const page of stale) this.forget(page);
+      for (const page of stale) this.evict(page);
       for (const frame of before.subarray(pageCount + 1)) this.#free(frame);
       after.set(before.subarray(0, pageCount + 1));
     }
@@ -79,7 +79,7 @@ export class RemotePages implements PageStore {
   }
 
   /** Evicts `page`. */
-  protected forget(page: PageNumber): void {
+  protected evict(page: PageNumber): void {
     if (page >= this.#frameOf.length) return;
     this.#free(this.#frameOf[page]!);
     this.#frameOf[page] = 0;
@@ -132,7 +132,7 @@ export class RemotePages implements PageStore {
     const { words } = this.#sleeper;
     const before = Atomics.load(words, CONTROL.answers);
     this.#ask(page, count);
-    this.#sleeper.whileIs(CONTROL.answers, before);
+    this.#sleeper.waitWhile(CONTROL.answers, before);
     const received = Atomics.load(words, CONTROL.answered);
     if (received < 1) throw new PagesGone('the owner of the pages has ended this read');
     return received;
@@ -145,11 +145,11 @@ export class RemotePages implements PageStore {
       this.#frameOf[page] = ABSENT;
       return;
     }
-    this.keep(page, this.#slot.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE));
+    this.cache(page, this.#slot.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE));
   }
 
   /** Copies `bytes` into the cache as `page`. */
-  protected keep(page: PageNumber, bytes: Uint8Array): void {
+  protected cache(page: PageNumber, bytes: Uint8Array): void {
     if (page >= this.#frameOf.length) {
       const longer = new Int32Array(Math.max(2 * this.#frameOf.length, page + 1));
       longer.set(this.#frameOf);

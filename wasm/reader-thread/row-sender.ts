@@ -43,7 +43,7 @@ export class RowSender {
   flush(): void {
     if (this.#batch.length === 0) return;
     const { words } = this.#sleeper;
-    this.#sleeper.whileIs(CONTROL.credits, 0);
+    this.#sleeper.waitWhile(CONTROL.credits, 0);
     Atomics.sub(words, CONTROL.credits, 1);
     this.#host.send({
       op: 'rows',

@@ -71,18 +71,18 @@ class ReadingThread {
   run(read: ReadMessage): void {
     const { id, epoch, pageCount, stale } = read;
     this.#sleeper.begin(id);
-    this.#pages.become(epoch, pageCount, stale);
+    this.#pages.switchTo(epoch, pageCount, stale);
     const rows = new RowSender(id, this.#sleeper, this.#host);
     let statement: Statement | null = null;
     let error: ThreadError | null = null;
     try {
-      statement = prepare(this.#readerCache.take(read), read);
+      statement = prepare(this.#readerCache.acquire(read), read);
       this.#step(statement, read, rows);
     } catch (thrown) {
       error = this.#errorOf(thrown);
     }
     const columns = columnsOf(statement);
-    this.#readerCache.give(error !== null);
+    this.#readerCache.release(error !== null);
     rows.flush();
     this.#host.send({ op: 'end', id, columns, error });
   }

@@ -32,7 +32,7 @@ export class Sleeper {
   }
 
   /** Blocks while the word at `index` equals `value`. */
-  whileIs(index: number, value: number): void {
+  waitWhile(index: number, value: number): void {
     if (Atomics.load(this.words, index) !== value) return;
     const start = this.#now();
     Atomics.store(this.words, CONTROL.asleep, 1);

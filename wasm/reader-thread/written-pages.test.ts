@@ -73,7 +73,7 @@ test('thread and owner match a model store after every step', () => {
       const model = createMemoryPageStore({ maxBytes: 2 ** 26 });
       const bytes = new Uint8Array(PAGE_SIZE);
       const expected = new Uint8Array(PAGE_SIZE);
-      thread.become(0, 0, null);
+      thread.switchTo(0, 0, null);
       for (const one of steps) {
         switch (one.op) {
           case 'write':

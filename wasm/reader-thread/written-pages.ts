@@ -4,7 +4,7 @@
  */
 import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
-import { type PageAsker, RemotePages } from './remote-pages.ts';
+import { type RequestPages, RemotePages } from './remote-pages.ts';
 import type { Sleeper } from './sleep.ts';
 import type { WriteBatch } from './write-batch.ts';
 
@@ -30,7 +30,7 @@ export class WrittenPages extends RemotePages {
   constructor(
     slot: SharedArrayBuffer,
     sleeper: Sleeper,
-    ask: PageAsker,
+    ask: RequestPages,
     cachePages: number,
     sender: WriteSender,
   ) {
@@ -38,8 +38,8 @@ export class WrittenPages extends RemotePages {
     this.#sender = sender;
   }
 
-  override become(epoch: number, pageCount: number, stale: Int32Array | null): void {
-    super.become(epoch, pageCount, stale);
+  override switchTo(epoch: number, pageCount: number, stale: Int32Array | null): void {
+    super.switchTo(epoch, pageCount, stale);
     this.#batch = null;
     this.#gathered = 0;
   }
@@ -51,7 +51,7 @@ export class WrittenPages extends RemotePages {
 
   override write(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {
     this.#begin().add(page);
-    this.keep(page, bytes);
+    this.cache(page, bytes);
     if (page > this.pageCount) this.pageCount = page;
     this.#batch ??= this.#sender.open();
     this.#batch.put(this.#gathered++, page, bytes, hashLo, hashHi);
@@ -70,7 +70,7 @@ export class WrittenPages extends RemotePages {
   override truncate(pages: number): void {
     const pending = this.#begin();
     for (let page = pages + 1; page <= this.pageCount; page++) {
-      this.forget(page);
+      this.evict(page);
       pending.add(page);
     }
     this.pageCount = pages;
@@ -88,7 +88,7 @@ export class WrittenPages extends RemotePages {
   override abort(): void {
     if (this.#pending === null) return;
     this.#gathered = 0;
-    for (const page of this.#pending) this.forget(page);
+    for (const page of this.#pending) this.evict(page);
     this.#pending = null;
     this.pageCount = this.#pageCount;
     this.#sender.aborted();

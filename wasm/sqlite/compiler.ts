@@ -15,7 +15,7 @@ import { ASK, NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
 import { readError, refusedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import type { Authorized } from './linked.ts';
+import type { Authorized } from './linked-instance.ts';
 import { Script } from './script.ts';
 import { definesColumns, headOf } from './sql-text.ts';
 import { CompiledStatement, type StatementOwner } from './statement.ts';

@@ -12,11 +12,11 @@ import type {
 } from '../engine.ts';
 import { SPARE_BYTES_MAX } from '../limits.ts';
 import type { PageHasher, PageStore } from '../page-store.ts';
-import { installWrapped } from './charged.ts';
+import { installWrapped } from './charged-functions.ts';
 import { installRowidFunction } from './functions.ts';
-import { compileOptions } from './idle.ts';
+import { compileOptions } from './idle-instance.ts';
 import type { EngineModules } from './instance.ts';
-import { LinkedInstance } from './linked.ts';
+import { LinkedInstance } from './linked-instance.ts';
 import { createPageHasher } from './page-hash.ts';
 import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';

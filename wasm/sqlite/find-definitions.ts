@@ -3,7 +3,7 @@
  * names.
  */
 import { assert } from '../../src/wire/assert.ts';
-import type { WrappedFunction } from './charged.ts';
+import type { WrappedFunction } from './charged-functions.ts';
 import type { Pointer } from './exports.ts';
 import type { RowidFunction } from './functions.ts';
 import type { Instance } from './instance.ts';

@@ -3,7 +3,7 @@ import { assert } from '../../src/wire/assert.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import { createLinearFunctions } from './linear.ts';
-import type { LinkedInstance, SqlFunction } from './linked.ts';
+import type { LinkedInstance, SqlFunction } from './linked-instance.ts';
 
 const UTF8 = 1;
 const DETERMINISTIC = 0x800;

@@ -16,7 +16,7 @@ import {
   type SqliteExports,
   type TrampolineExports,
 } from './exports.ts';
-import { type StartModule, startSqlite } from './host.ts';
+import { type StartModule, startSqlite } from './module-imports.ts';
 import { decodeCString, encodeText } from './text.ts';
 
 /** The compiled modules that an engine is made of. */

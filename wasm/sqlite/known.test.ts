@@ -12,7 +12,7 @@ import { SQLJS_HASH } from '../sqljs/names.ts';
 import { SQLJS_PLACES } from '../sqljs/places.ts';
 import { sqljsStarter } from '../sqljs/start.ts';
 import { createSqliteEngine } from './engine.ts';
-import { idleInstance } from './idle.ts';
+import { idleInstance } from './idle-instance.ts';
 import { withProbed } from './known.ts';
 import { SQLITE_PLACES } from './places.ts';
 import { type KnownModule, probe } from './probe.ts';

@@ -1,5 +1,5 @@
 /** Probes a SQLite build unless it is this release's, whose probe results are recorded by hash. */
-import { idleInstance } from './idle.ts';
+import { idleInstance } from './idle-instance.ts';
 import type { EngineModules } from './instance.ts';
 import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';

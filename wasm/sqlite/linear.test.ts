@@ -14,7 +14,7 @@ import { loadSqliteEngine, readSqliteModules } from '../load/node.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';
 import { trustedRights } from './authorizer.ts';
 import type { Connection } from './connection.ts';
-import { IDLE_CALLBACKS } from './idle.ts';
+import { IDLE_CALLBACKS } from './idle-instance.ts';
 import { Instance } from './instance.ts';
 import { CompiledStatement } from './statement.ts';
 

@@ -6,7 +6,7 @@
 import { SQLITE } from './codes.ts';
 import type { Pointer } from './exports.ts';
 import { CharacterSet, decodeHex, findBytes, replaceBytes } from './linear-bytes.ts';
-import type { LinkedInstance, SqlFunction } from './linked.ts';
+import type { LinkedInstance, SqlFunction } from './linked-instance.ts';
 
 const TYPE_BLOB = 4;
 const TYPE_NULL = 5;

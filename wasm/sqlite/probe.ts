@@ -2,7 +2,7 @@
  * Probes a SQLite build for its version and memory addresses. That takes tens of milliseconds, more
  * than the rest of a start, so the results for this release's build are recorded in `places.ts`.
  */
-import type { WrappedFunction } from './charged.ts';
+import type { WrappedFunction } from './charged-functions.ts';
 import { type CounterOffsets, findCounters } from './find-counters.ts';
 import { findRowidFunction, findWrapped } from './find-definitions.ts';
 import type { RowidFunction } from './functions.ts';

@@ -8,7 +8,7 @@ import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
-import type { LinkedInstance } from './linked.ts';
+import type { LinkedInstance } from './linked-instance.ts';
 import { ReadTimer } from './read-timer.ts';
 
 /** An engine instance that reader connections share. */

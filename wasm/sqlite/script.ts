@@ -4,7 +4,7 @@ import { SQLITE } from './codes.ts';
 import { plainError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import type { NumberedText } from './numbered.ts';
+import type { NumberedText } from './numbered-parameters.ts';
 import { countNamedParameters, type GeneratedColumns, nextGenerated } from './sql-text.ts';
 import { encodeText, unitsOfBytes } from './text.ts';
 

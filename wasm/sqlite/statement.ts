@@ -6,7 +6,7 @@ import { SQLITE } from './codes.ts';
 import { plainError, readError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import type { NumberedText } from './numbered.ts';
+import type { NumberedText } from './numbered-parameters.ts';
 import type { StatementTables } from './tables.ts';
 import { decodeText, encodeText } from './text.ts';
 

@@ -11,7 +11,7 @@ import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
 import type { CounterOffsets } from './find-counters.ts';
-import type { LinkedInstance } from './linked.ts';
+import type { LinkedInstance } from './linked-instance.ts';
 
 const DBCONFIG_ENABLE_FKEY = 1002;
 const STMTSTATUS_VM_STEP = 4;

@@ -6,7 +6,7 @@
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import type { Pointer } from '../sqlite/exports.ts';
-import { hostAnswer, hostAnswers, type StartModule } from '../sqlite/host.ts';
+import { importNamed, implementedImports, type StartModule } from '../sqlite/module-imports.ts';
 import { decodeCString, encodeText } from '../sqlite/text.ts';
 import {
   ADDRESS,
@@ -96,14 +96,14 @@ function importsOf(
   maxPages: number,
 ): WebAssembly.Imports {
   const answers = {
-    ...hostAnswers(host, memory, maxPages),
+    ...implementedImports(host, memory, maxPages),
     __assert_fail: aborted,
     _abort_js: aborted,
     proc_exit: aborted,
   };
   const imports: Record<string, Record<string, WebAssembly.ImportValue>> = {};
   for (const { module: from, name } of WebAssembly.Module.imports(module)) {
-    (imports[from] ??= {})[name] = hostAnswer(answers, SQLJS_IMPORTS[name] ?? '');
+    (imports[from] ??= {})[name] = importNamed(answers, SQLJS_IMPORTS[name] ?? '');
   }
   return imports;
 }

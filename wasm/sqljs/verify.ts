@@ -7,7 +7,7 @@ import { assert } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import { WORD } from '../sqlite/control.ts';
 import type { Pointer } from '../sqlite/exports.ts';
-import { IDLE_CALLBACKS } from '../sqlite/idle.ts';
+import { IDLE_CALLBACKS } from '../sqlite/idle-instance.ts';
 import { type EngineModules, Instance } from '../sqlite/instance.ts';
 import { ADDRESS, CONFIG_WORDS } from './layout.ts';
 import { SQLJS_EXPORTS } from './names.ts';

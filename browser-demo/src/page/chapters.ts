@@ -5,7 +5,7 @@ export interface TourState {
   readonly leader: number;
   readonly follower: number;
   /** Event descriptions since the chapter began. */
-  readonly told: readonly string[];
+  readonly eventTexts: readonly string[];
   /** Statements completed since the chapter began. */
   readonly answers: readonly {
     readonly node: number;
@@ -42,7 +42,7 @@ function sql(node: number, text: string, level: 'linearizable' | 'stale' = 'line
 }
 
 function hasEvent(state: TourState, pattern: RegExp): boolean {
-  return state.told.some((text) => pattern.test(text));
+  return state.eventTexts.some((text) => pattern.test(text));
 }
 
 export const CHAPTERS: readonly Chapter[] = [

@@ -37,7 +37,7 @@ export function currentColours(): Colours {
 }
 
 /** Call when the theme changes. */
-export function forgetColours(): void {
+export function invalidateColours(): void {
   colours = null;
 }
 

@@ -1,12 +1,12 @@
 /** The page's recording of a run, so that it can display any moment without the worker. */
 import type {
-  AnswerView,
+  ResultView,
   ArrivalView,
   BillingView,
   EntryView,
   EventView,
   MessageView,
-  News,
+  WorkerMessage,
   NodeView,
 } from '../sim/protocol.ts';
 import { Syncs } from './syncs.ts';
@@ -29,7 +29,7 @@ export class History {
   events: EventView[] = [];
   readonly ends: Map<number, ArrivalView> = new Map();
   readonly entries: Map<string, EntryView> = new Map();
-  readonly answers: Map<number, AnswerView> = new Map();
+  readonly answers: Map<number, ResultView> = new Map();
   readonly syncs: Syncs = new Syncs();
 
   clear(): void {
@@ -42,7 +42,7 @@ export class History {
     this.syncs.clear();
   }
 
-  add(update: Extract<News, { type: 'news' }>): void {
+  add(update: Extract<WorkerMessage, { type: 'news' }>): void {
     for (const frame of update.frames) {
       const before = this.moments[this.moments.length - 1];
       const nodes = frame.nodes.map((node, i) => node ?? before!.nodes[i]!);
@@ -94,7 +94,7 @@ export class History {
   }
 
   /** Messages in flight at `at`. */
-  travelling(at: number): MessageView[] {
+  inFlight(at: number): MessageView[] {
     const { messages } = this;
     const to = this.#position(messages, at, (message) => message.sent);
     const found: MessageView[] = [];

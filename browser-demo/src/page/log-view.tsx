@@ -4,7 +4,7 @@ import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { NodeView } from '../sim/protocol.ts';
 import { currentColours, fitCanvas, termColour } from './colours.ts';
-import { onFrame } from './frames.ts';
+import { onFrame } from './animation-loop.ts';
 import type { Moment } from './history.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';

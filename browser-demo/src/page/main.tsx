@@ -3,13 +3,13 @@ import { effect } from '@preact/signals';
 import { render } from 'preact';
 import { startTheme, theme } from '../../../ui/kit/theme.ts';
 import { App } from './app.tsx';
-import { forgetColours } from './colours.ts';
+import { invalidateColours } from './colours.ts';
 import { begin } from './store.ts';
 
 startTheme();
 effect(() => {
   theme.value;
-  forgetColours();
+  invalidateColours();
 });
 render(<App />, document.getElementById('app')!);
 void begin();

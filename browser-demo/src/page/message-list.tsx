@@ -19,7 +19,7 @@ const ORDER: readonly MessageKind[] = [
 
 export function MessageList(): JSX.Element | null {
   if (playing.value) return null;
-  const messages = history.travelling(at.value);
+  const messages = history.inFlight(at.value);
   messages.sort((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind) || a.id - b.id);
   return (
     <div class="row messages" role="group" aria-label="Messages in flight">

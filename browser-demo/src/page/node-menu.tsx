@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { Icon } from '../../../ui/icons.tsx';
 import type { Input, NodeView } from '../sim/protocol.ts';
 import { MessageList } from './message-list.tsx';
-import { FAST_DISK_MS, isWhole, repair } from './repair.ts';
+import { FAST_DISK_MS, isHealthy, repair } from './repair.ts';
 import { isRefused, situationOf } from './situation.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
@@ -54,7 +54,7 @@ function Cluster({ count }: { readonly count: number }): JSX.Element {
         <button
           type="button"
           class="button"
-          disabled={isWhole()}
+          disabled={isHealthy()}
           title="Heals the network, restarts stopped nodes and resumes paused ones"
           onClick={repair}
         >

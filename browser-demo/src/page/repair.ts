@@ -7,7 +7,7 @@ import { act, moment } from './store.ts';
 export const FAST_DISK_MS = 14;
 
 /** Whether all nodes are running, connected and on fast disks. */
-export function isWhole(): boolean {
+export function isHealthy(): boolean {
   const shown = moment.value;
   return shown === null || (shown.cuts.length === 0 && !shown.nodes.some(isBroken));
 }

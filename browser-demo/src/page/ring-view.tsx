@@ -8,8 +8,8 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { MessageView, NodeView } from '../sim/protocol.ts';
 import { holder, LockIcon } from './billing-panel.tsx';
 import { termColour } from './colours.ts';
-import { onFrame, still } from './frames.ts';
-import { drawRing, type Point, placeOf, sideOf } from './ring.ts';
+import { onFrame, prefersReducedMotion } from './animation-loop.ts';
+import { drawRing, type Point, nodePosition, sideOf } from './ring.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { MESSAGE_SOURCES, SOURCES } from './sources.ts';
 import { act, history, moment, pick, picked, progress, selected, setPlaying } from './store.ts';
@@ -44,7 +44,7 @@ export function RingView(): JSX.Element {
         history,
         line: line.current,
         picked: picked.value?.id ?? 0,
-        still: still(),
+        still: prefersReducedMotion(),
       });
     });
     return () => {
@@ -91,7 +91,7 @@ export function RingView(): JSX.Element {
     const nodes = moment.value?.nodes ?? [];
     const groups: [number[], number[]] = [[], []];
     nodes.forEach(({ id }, i) => {
-      groups[sideOf(drawn, placeOf(i, nodes.length, width, height))]!.push(id);
+      groups[sideOf(drawn, nodePosition(i, nodes.length, width, height))]!.push(id);
     });
     if (groups[0].length > 0 && groups[1].length > 0) act({ type: 'partition', groups });
   }
@@ -127,7 +127,7 @@ export function RingView(): JSX.Element {
       />
       {width > 0 &&
         nodes.map((node, i) => (
-          <NodeButton key={node.id} node={node} place={placeOf(i, nodes.length, width, height)} />
+          <NodeButton key={node.id} node={node} place={nodePosition(i, nodes.length, width, height)} />
         ))}
       {picked.value !== null && (
         <MessageMenu

@@ -17,7 +17,7 @@ const LABELS_HEIGHT = 44;
 const MAX_ASPECT_RATIO = 1.35;
 
 /** Returns the centre of a node in a ring of `count` nodes. */
-export function placeOf(position: number, count: number, width: number, height: number): Point {
+export function nodePosition(position: number, count: number, width: number, height: number): Point {
   const angle = -Math.PI / 2 + (position * 2 * Math.PI) / count;
   const margin = NODE_RADIUS + 10;
   const radiusY = (height - 2 * margin - LABELS_HEIGHT) / 2;
@@ -63,7 +63,7 @@ export function drawRing(
   context.clearRect(0, 0, width, height);
   const count = moment.nodes.length;
   const positions = new Map(
-    moment.nodes.map((node, i) => [node.id, placeOf(i, count, width, height)] as const),
+    moment.nodes.map((node, i) => [node.id, nodePosition(i, count, width, height)] as const),
   );
   drawLinks(context, moment, positions);
   const found = scene.still ? [] : drawMessages(context, scene, positions);
@@ -137,7 +137,7 @@ function drawMessages(
   const down = new Set(
     moment.nodes.filter(({ state }) => state === 'dead' || state === 'failed').map(({ id }) => id),
   );
-  for (const message of history.travelling(at)) {
+  for (const message of history.inFlight(at)) {
     const from = positions.get(message.from);
     const to = positions.get(message.to);
     if (from === undefined || to === undefined) continue;

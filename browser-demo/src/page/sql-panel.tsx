@@ -3,7 +3,7 @@ import { computed, type ReadonlySignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { EditorControl } from '../../../ui/kit/editor/contract.ts';
 import { SqlEditor } from '../../../ui/kit/editor/sql-editor.tsx';
-import { type AnswerView, type NodeView, type ReadLevel, ROWS_SHOWN } from '../sim/protocol.ts';
+import { type ResultView, type NodeView, type ReadLevel, ROWS_SHOWN } from '../sim/protocol.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
 import {
@@ -162,7 +162,7 @@ function Answer(): JSX.Element {
 }
 
 /** Shows the statement if it differs from the editor's content. */
-function AskedText({ answer }: { readonly answer: AnswerView }): JSX.Element | null {
+function AskedText({ answer }: { readonly answer: ResultView }): JSX.Element | null {
   if (answer.sql === sqlText.value) return null;
   return (
     <p class="mono soft asked">
@@ -176,7 +176,7 @@ function changed(rows: number | null): string {
   return rows === 1 ? '1 row changed' : `${rows} rows changed`;
 }
 
-function AnswerText({ answer }: { readonly answer: AnswerView }): JSX.Element {
+function AnswerText({ answer }: { readonly answer: ResultView }): JSX.Element {
   const { answered, asked, columns, rows, error, index, why, rowsAffected, node } = answer;
   if (answered === null) {
     return (

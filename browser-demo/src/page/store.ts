@@ -3,12 +3,12 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { skipBlank } from '../../../src/wire/sql-tokenizer.ts';
 import type {
-  Ask,
+  WorkerRequest,
   CheckView,
   EventView,
   Input,
   MessageView,
-  News,
+  WorkerMessage,
   ReadLevel,
   Run,
   TimedInput,
@@ -95,14 +95,14 @@ function idsOf(count: number): readonly number[] {
   return known;
 }
 
-function send(message: Ask): void {
+function send(message: WorkerRequest): void {
   worker?.postMessage(message);
 }
 
 /** Loads the engine and the worker, and starts the URL's run or a new one. */
 export async function begin(): Promise<void> {
   worker = new Worker('./worker.js', { type: 'module' });
-  worker.onmessage = ({ data }: MessageEvent<News>) => onWorkerMessage(data);
+  worker.onmessage = ({ data }: MessageEvent<WorkerMessage>) => onWorkerMessage(data);
   worker.onerror = (event) => {
     failure.value = event.message || 'the worker could not be loaded';
   };
@@ -165,7 +165,7 @@ async function compile(url: string): Promise<WebAssembly.Module> {
   return WebAssembly.compile(await response.arrayBuffer());
 }
 
-function onWorkerMessage(update: News): void {
+function onWorkerMessage(update: WorkerMessage): void {
   progress.value = update.type === 'progress' ? update.at / Math.max(1, update.goal) : null;
   switch (update.type) {
     case 'progress':
@@ -191,7 +191,7 @@ function onWorkerMessage(update: News): void {
   }
 }
 
-function applyUpdate(update: Extract<News, { type: 'news' }>): void {
+function applyUpdate(update: Extract<WorkerMessage, { type: 'news' }>): void {
   history.add(update);
   batch(() => {
     now.value = update.now;

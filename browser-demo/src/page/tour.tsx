@@ -39,7 +39,7 @@ function stateNow(): TourState {
     // Without a leader, steps go to the follower.
     leader: leader.value || subject.value,
     follower: subject.value,
-    told: events.value.filter((event) => event.at >= begunAt.value).map(({ text }) => text),
+    eventTexts: events.value.filter((event) => event.at >= begunAt.value).map(({ text }) => text),
     answers: [...history.answers.values()].filter(
       ({ answered, asked }) => answered !== null && asked >= begunAt.value,
     ),

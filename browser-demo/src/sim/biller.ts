@@ -2,7 +2,7 @@
  * An example program on a node. It waits for a lock, then writes invoices for as long as it
  * believes that it holds the lock.
  */
-import { holding } from '../../../src/modules/locks/held.ts';
+import { fencingStatement } from '../../../src/modules/locks/fencing.ts';
 import { ACQUIRE, RENEW, TURN } from '../../../src/modules/locks/operations.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
@@ -18,7 +18,7 @@ const TIMEOUT_MS = 10_000;
 const TABLE =
   'CREATE TABLE IF NOT EXISTS invoices (id INTEGER PRIMARY KEY, token INTEGER, node TEXT)';
 
-export interface BillerHost {
+export interface BillerDeps {
   now(): number;
   acknowledged(index: number): void;
   refused(view: BillerView): void;
@@ -29,9 +29,9 @@ export class Biller {
   view: BillerView;
   readonly service: NodeService;
   readonly #member: Member;
-  readonly #deps: BillerHost;
+  readonly #deps: BillerDeps;
 
-  constructor(member: Member, deps: BillerHost, afterMs: number) {
+  constructor(member: Member, deps: BillerDeps, afterMs: number) {
     this.view = { node: member.id, token: 0, state: 'waits', renewed: 0 };
     this.service = member.service!;
     this.#member = member;
@@ -79,7 +79,7 @@ export class Biller {
       sql: 'INSERT INTO invoices (token, node) VALUES (?, ?)',
       params: [token, `n${node}`],
     };
-    this.#write({ op: 'txn', statements: [invoice, holding({ key: KEY, token })] }, (outcome) => {
+    this.#write({ op: 'txn', statements: [invoice, fencingStatement({ key: KEY, token })] }, (outcome) => {
       if (outcome.ok || outcome.error.code !== 'LOCK_LOST')
         this.#after(STEP_MS, () => this.#work());
       else {

@@ -1,7 +1,7 @@
 /** The lock and live query example: starts the billers and reports their state. */
 import { LIST } from '../../../src/modules/locks/operations.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
-import { Biller, type BillerHost, KEY } from './biller.ts';
+import { Biller, type BillerDeps, KEY } from './biller.ts';
 import type { Checker } from './checker.ts';
 import { LiveRows } from './live-rows.ts';
 import type { Member } from './member.ts';
@@ -11,7 +11,7 @@ const POLL_MS = 20;
 /** Billers start staggered, so that their order in the lock's queue is predictable. */
 const STAGGER_MS = 500;
 
-export interface BillingStage {
+export interface BillingContext {
   readonly world: VirtualWorld;
   readonly members: readonly Member[];
   readonly checker: Checker;
@@ -21,8 +21,8 @@ export interface BillingStage {
 
 /** Starts on construction. */
 export class Billing {
-  readonly #context: BillingStage;
-  readonly #billerDeps: BillerHost;
+  readonly #context: BillingContext;
+  readonly #billerDeps: BillerDeps;
   readonly #members: readonly Member[];
   readonly #billers = new Map<Member, Biller>();
   readonly #live: LiveRows;
@@ -31,7 +31,7 @@ export class Billing {
   #shown = '';
 
   /** The last of `nodes` runs the live query. The others each run a biller. */
-  constructor(context: BillingStage, nodes: readonly number[]) {
+  constructor(context: BillingContext, nodes: readonly number[]) {
     const { world, members, checker } = context;
     this.#context = context;
     this.#members = members.filter(({ id }) => nodes.slice(0, -1).includes(id));
@@ -58,7 +58,7 @@ export class Billing {
     // The invoices table exists once the first fencing token is issued.
     if (this.#lock.index > 0 || billers.some(({ token }) => token > 0)) {
       this.#readLock();
-      this.#live.look();
+      this.#live.poll();
     }
     const view = { token: this.#lock.token, billers, live: this.#live.view };
     const shown = JSON.stringify(view);

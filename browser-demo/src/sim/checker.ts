@@ -88,7 +88,7 @@ export class Checker {
     if (index < floor) this.#break(4, `n${node} read at index ${index} after ${floor} was visible`);
   }
 
-  look(members: readonly Member[]): void {
+  check(members: readonly Member[]): void {
     for (const member of members) if (member.live) this.#checkMember(member);
     for (const member of members) if (member.live) this.#checkCompleteness(member);
   }

@@ -1,5 +1,5 @@
 /** The example's live query. It moves to another node when its node fails. */
-import { Differences } from '../../../src/client/live/differences.ts';
+import { Differences } from '../../../src/client/live/row-diff.ts';
 import type { NodeService, QueryResult } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import { badRequest } from '../../../src/wire/error.ts';
@@ -32,7 +32,7 @@ export class LiveRows {
   }
 
   /** Polls for changes, unless a request to a running node is pending. */
-  look(): void {
+  poll(): void {
     const pending = this.#pending;
     if (pending?.member.serving && pending.member.service === pending.service) return;
     if (this.#world.nowMs < this.#notBefore) return;

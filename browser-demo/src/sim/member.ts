@@ -15,7 +15,7 @@ import { createLinkTransport } from '../../../src/transport/link-transport.ts';
 import type { Entry } from '../../../src/wire/entry.ts';
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeRole, NodeState, NodeView } from './protocol.ts';
-import type { Wires } from './wires.ts';
+import type { Wires } from './network.ts';
 
 /** Longer than the product's defaults, to match the demo's network latency. */
 const HEARTBEAT_MS = 300;
@@ -31,7 +31,7 @@ export interface MemberEvents {
   opened(member: Member): void;
 }
 
-export interface MemberSurroundings {
+export interface MemberDeps {
   readonly engine: Engine;
   readonly wires: Wires;
   readonly events: MemberEvents;
@@ -49,7 +49,7 @@ export class Member {
   /** A saved copy of the disk. */
   copy: ReadonlyMap<string, Uint8Array> | null = null;
   readonly #configured: readonly number[];
-  readonly #deps: MemberSurroundings;
+  readonly #deps: MemberDeps;
   #termsKey = '';
   #terms: readonly number[] = [];
   #hash = '';
@@ -60,7 +60,7 @@ export class Member {
   constructor(
     id: number,
     configured: readonly number[],
-    deps: MemberSurroundings,
+    deps: MemberDeps,
     create: (name: string, main: (runtime: VirtualProcess) => void) => VirtualProcess,
   ) {
     this.id = id;

@@ -2,18 +2,18 @@
 import { type Message, MessageType } from '../../../src/wire/message.ts';
 import type { Member } from './member.ts';
 import type { EventKind } from './protocol.ts';
-import type { Travelling } from './wires.ts';
+import type { InFlightMessage } from './network.ts';
 
-export type Tell = (node: number, kind: EventKind, text: string) => void;
+export type ReportEvent = (node: number, kind: EventKind, text: string) => void;
 
 export class Narrator {
-  readonly #report: Tell;
+  readonly #report: ReportEvent;
   readonly #members: () => readonly Member[];
   /** The latest vote request, by candidate and voter. */
   readonly #voteRequests = new Map<string, Message>();
   #membership = 0;
 
-  constructor(members: () => readonly Member[], report: Tell) {
+  constructor(members: () => readonly Member[], report: ReportEvent) {
     this.#members = members;
     this.#report = report;
   }
@@ -70,14 +70,14 @@ export class Narrator {
     this.#report(id, 'member', `membership at ${index}: ${fields['voters']} voters${more}${joint}`);
   }
 
-  sent({ from, to, message }: Travelling): void {
+  sent({ from, to, message }: InFlightMessage): void {
     if (message?.type !== MessageType.voteReply) return;
     if (message.reject) this.#refused(from, to, message.term);
     else if (from !== to)
       this.#report(from, 'vote', `n${from} votes for n${to} in term ${message.term}`);
   }
 
-  taken({ from, to, message, kind, text }: Travelling): void {
+  taken({ from, to, message, kind, text }: InFlightMessage): void {
     if (message?.type === MessageType.vote) this.#voteRequests.set(`${from} ${to}`, message);
     if (kind === 'snapshot' && text === 'snapshot start') {
       this.#report(to, 'disk', `n${to} receives a snapshot from n${from}`);

@@ -1,15 +1,15 @@
 /** Plays a run: stores its inputs, advances time, and forks the run on an input in the past. */
 import type { Engine } from '../../../wasm/engine.ts';
 import { Execution } from './execution.ts';
-import type { Input, News, Run, TimedInput } from './protocol.ts';
+import type { Input, WorkerMessage, Run, TimedInput } from './protocol.ts';
 import type { Simulation } from './simulation.ts';
-import { Understudies, type Waiting } from './understudies.ts';
+import { Standbys, type StandbyOptions } from './standbys.ts';
 
 /** Time limit for the first election, in virtual ms. */
 const BOOT_MS = 30_000;
 /** Time limit for a step, which otherwise runs until the next event. */
 const STEP_MS = 1000;
-const NO_STANDBYS: Waiting = { most: 0, apart: Number.POSITIVE_INFINITY };
+const NO_STANDBYS: StandbyOptions = { most: 0, apart: Number.POSITIVE_INFINITY };
 /** Interval between progress reports, in virtual ms. */
 const PROGRESS_MS = 500;
 
@@ -21,19 +21,19 @@ export class Player {
   readonly #seed: string;
   #inputs: TimedInput[];
   #execution: Execution;
-  readonly #standbys: Understudies;
+  readonly #standbys: Standbys;
   #inputsChanged = true;
   #checksChanged = true;
   /** The index of the schema last sent to the page, or -1. */
   #schemaAt = -1;
 
   /** @param waiting Options for standby executions. There are none by default. */
-  constructor(engine: Engine, run: Run, waiting: Waiting = NO_STANDBYS) {
+  constructor(engine: Engine, run: Run, waiting: StandbyOptions = NO_STANDBYS) {
     this.#seed = run.seed;
     this.#inputs = [...run.inputs];
     const create = (): Execution => new Execution(run.seed, engine);
     this.#execution = create();
-    this.#standbys = new Understudies(create, waiting);
+    this.#standbys = new Standbys(create, waiting);
   }
 
   get now(): number {
@@ -56,12 +56,12 @@ export class Player {
   /** Runs to `until`, or to the first leader if `until` is null. */
   boot(until: number | null, progress: Progress = () => {}): void {
     if (until === null) {
-      while (!this.simulation.led && this.now < BOOT_MS) this.#millisecond();
+      while (!this.simulation.hasLeader && this.now < BOOT_MS) this.#millisecond();
     } else {
       this.#run(until, progress);
       this.#execution.doDue(this.#inputs);
     }
-    this.simulation.picture();
+    this.simulation.recordFrame();
   }
 
   /** Advances by `ms`, or until `shouldContinue` returns false. */
@@ -73,12 +73,12 @@ export class Player {
   }
 
   /** Uses idle time to advance standby executions. */
-  rehearse(shouldContinue: () => boolean): void {
-    this.#standbys.rehearse(this.#inputs, shouldContinue);
+  advanceStandbys(shouldContinue: () => boolean): void {
+    this.#standbys.advance(this.#inputs, shouldContinue);
   }
 
   /** Hints that the visitor is viewing `at` and may fork the run there. */
-  look(at: number): void {
+  focus(at: number): void {
     this.#standbys.focus(at);
   }
 
@@ -89,7 +89,7 @@ export class Player {
       this.#millisecond();
       passed++;
     } while (!this.#recorded() && passed < STEP_MS);
-    this.simulation.picture();
+    this.simulation.recordFrame();
   }
 
   #recorded(): boolean {
@@ -134,11 +134,11 @@ export class Player {
     // Existing inputs at this exact time precede the new one.
     this.#execution.doDue(this.#inputs);
     recorder.off = false;
-    simulation.picture();
+    simulation.recordFrame();
   }
 
   /** Returns the changes since the previous call. */
-  news(): News {
+  takeUpdate(): WorkerMessage {
     const checks = this.#checksChanged ? this.simulation.checks() : null;
     const inputs = this.#inputsChanged ? this.#inputs : null;
     this.#checksChanged = false;

@@ -168,7 +168,7 @@ export interface EntryView {
 }
 
 /** A statement and its result. */
-export interface AnswerView {
+export interface ResultView {
   readonly id: number;
   readonly node: number;
   readonly sql: string;
@@ -193,7 +193,7 @@ export interface CheckView {
   readonly detail: string;
 }
 
-export type News =
+export type WorkerMessage =
   | {
       readonly type: 'news';
       readonly now: number;
@@ -203,7 +203,7 @@ export type News =
       readonly arrivals: readonly ArrivalView[];
       readonly events: readonly EventView[];
       readonly entries: readonly EntryView[];
-      readonly answers: readonly AnswerView[];
+      readonly answers: readonly ResultView[];
       readonly checks: readonly CheckView[] | null;
       readonly inputs: readonly TimedInput[] | null;
       /** Column names by table. Null if unchanged. */
@@ -219,7 +219,7 @@ export type News =
   | { readonly type: 'export'; readonly name: string; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly type: 'failed'; readonly message: string };
 
-export type Ask =
+export type WorkerRequest =
   | {
       readonly type: 'start';
       readonly run: Run;

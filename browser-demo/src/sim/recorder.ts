@@ -2,7 +2,7 @@
 import type { Entry } from '../../../src/wire/entry.ts';
 import type { Member } from './member.ts';
 import type {
-  AnswerView,
+  ResultView,
   ArrivalView,
   BillingView,
   EntryView,
@@ -12,8 +12,8 @@ import type {
   MessageView,
   NodeView,
 } from './protocol.ts';
-import type { Travelling } from './wires.ts';
-import { cutShort, entryText, isDefinition } from './words.ts';
+import type { InFlightMessage } from './network.ts';
+import { truncateLine, entryText, isDefinition } from './descriptions.ts';
 
 /** `off` is set while replaying a part of the run that is already recorded. */
 export class Recorder {
@@ -23,7 +23,7 @@ export class Recorder {
   arrivals: ArrivalView[] = [];
   events: EventView[] = [];
   entries: EntryView[] = [];
-  answers: AnswerView[] = [];
+  answers: ResultView[] = [];
   /** The last index that may have changed the schema. */
   definedAt = 0;
   /** Included in the next frame. */
@@ -39,7 +39,7 @@ export class Recorder {
     if (!this.off) this.events.push({ id, at, node, kind, text });
   }
 
-  sent(message: Travelling): void {
+  sent(message: InFlightMessage): void {
     if (this.off) return;
     const { id, from, to, kind, text, term, bytes, sent, due } = message;
     this.messages.push({ id, from, to, kind, text, term, bytes, sent, due });
@@ -49,7 +49,7 @@ export class Recorder {
     if (!this.off) this.arrivals.push(arrival);
   }
 
-  answer(answer: AnswerView): void {
+  answer(answer: ResultView): void {
     if (!this.off) this.answers.push(answer);
   }
 
@@ -61,7 +61,7 @@ export class Recorder {
     if (this.off) return;
     const text = entryText(entry);
     if (isDefinition(text)) this.definedAt = Math.max(this.definedAt, index);
-    this.entries.push({ index, term, text: cutShort(text), bytes: bytes.length });
+    this.entries.push({ index, term, text: truncateLine(text), bytes: bytes.length });
   }
 
   /** Records a frame if anything changed. With `whole`, always records the complete state. */
@@ -95,7 +95,7 @@ export class Recorder {
     arrivals: ArrivalView[];
     events: EventView[];
     entries: EntryView[];
-    answers: AnswerView[];
+    answers: ResultView[];
   } {
     const { frames, messages, arrivals, events, entries, answers } = this;
     this.frames = [];

@@ -1,5 +1,5 @@
 /** Scripted scenarios. Each has a fixed seed and inputs, so it always runs the same way. */
-import { FIRST, FOURTH, LEADER, SECOND, THIRD, WHO_LEADS } from './cast.ts';
+import { FIRST, FOURTH, LEADER, SECOND, THIRD, CURRENT_LEADER } from './node-aliases.ts';
 import type { Input, Run, TimedInput } from './protocol.ts';
 
 export interface Scenario {
@@ -99,8 +99,8 @@ export const SCENARIOS: readonly Scenario[] = [
     inputs: [
       ...at(2, load(15)),
       ...at(3, { type: 'kill', node: FOURTH }),
-      ...at(4.5, { type: 'snapshot', node: WHO_LEADS }),
-      ...at(6, { type: 'snapshot', node: WHO_LEADS }),
+      ...at(4.5, { type: 'snapshot', node: CURRENT_LEADER }),
+      ...at(6, { type: 'snapshot', node: CURRENT_LEADER }),
       ...at(6.5, { type: 'wipe', node: FOURTH }, { type: 'restart', node: FOURTH }),
       ...at(10, load(0)),
     ],
@@ -177,7 +177,7 @@ export const SCENARIOS: readonly Scenario[] = [
       ...at(2, load(30)),
       ...at(5, ...each('crash', ALL)),
       ...at(6.5, ...each('restart', ALL)),
-      ...at(12, load(0), note(WHO_LEADS, 'after the power came back')),
+      ...at(12, load(0), note(CURRENT_LEADER, 'after the power came back')),
     ],
     over: 15_000,
   },

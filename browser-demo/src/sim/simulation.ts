@@ -3,16 +3,16 @@ import type { VirtualProcess, VirtualWorld } from '../../../src/runtime/virtual/
 import { createVirtualWorld } from '../../../src/runtime/virtual/world.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
 import type { Engine } from '../../../wasm/engine.ts';
-import { Acts } from './acts.ts';
+import { Actions } from './actions.ts';
 import { Checker } from './checker.ts';
 import { Member } from './member.ts';
 import { Narrator } from './narrator.ts';
 import type { CheckView, EventKind, Input } from './protocol.ts';
 import type { Recorder } from './recorder.ts';
 import { readSchema } from './schema.ts';
-import { Wires } from './wires.ts';
+import { Wires } from './network.ts';
 
-export const FOUNDERS: readonly number[] = [1, 2, 3, 4, 5];
+export const INITIAL_NODE_IDS: readonly number[] = [1, 2, 3, 4, 5];
 /** Interval between frames. */
 const FRAME_MS = 20;
 const ADMIN_MS = 8000;
@@ -37,7 +37,7 @@ export class Simulation {
   readonly #engine: Engine;
   readonly #cuts = new Set<number>();
   /** Created on the first input. */
-  #actions: Acts | null = null;
+  #actions: Actions | null = null;
   #now = 0;
   #happened = true;
   #schemaCreated: 'no' | 'asked' | 'yes' = 'no';
@@ -63,7 +63,7 @@ export class Simulation {
     this.world.observe(() => {
       this.#happened = true;
     });
-    for (const id of FOUNDERS) this.#create(id, FOUNDERS);
+    for (const id of INITIAL_NODE_IDS) this.#create(id, INITIAL_NODE_IDS);
   }
 
   /** Whole virtual ms since the start. */
@@ -76,7 +76,7 @@ export class Simulation {
     return this.#wires.count;
   }
 
-  get led(): boolean {
+  get hasLeader(): boolean {
     return this.members.some(({ inside }) => inside?.replica.raft.role === 'leader');
   }
 
@@ -100,7 +100,7 @@ export class Simulation {
     this.#now++;
     const happened = this.#happened;
     if (happened) {
-      this.checker.look(this.members);
+      this.checker.check(this.members);
       if (this.#schemaCreated === 'no') this.#createSchema();
     }
     if (this.#now % FRAME_MS === 0) {
@@ -110,7 +110,7 @@ export class Simulation {
   }
 
   /** Records a complete frame. */
-  picture(): void {
+  recordFrame(): void {
     this.#recorder.frame(this.#now, this.members, this.cuts, true);
   }
 
@@ -151,18 +151,18 @@ export class Simulation {
     }
     this.#actions ??= this.#createActions();
     this.#actions.do(input);
-    this.picture();
+    this.recordFrame();
   }
 
-  #createActions(): Acts {
-    return new Acts({
+  #createActions(): Actions {
+    return new Actions({
       world: this.world,
       members: this.members,
       wires: this.#wires,
       checker: this.checker,
       cuts: this.#cuts,
       act: (input) => this.act(input),
-      join: (id) => this.#create(id, [...FOUNDERS, id]),
+      join: (id) => this.#create(id, [...INITIAL_NODE_IDS, id]),
       die: (member, how) => this.#die(member, how),
       billed: (view) => (this.#recorder.billing = view),
       answered: (answer) => this.#recorder.answer(answer),

@@ -2,7 +2,7 @@
 
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { type CounterChange, counterCall, GET } from '../../../src/modules/counters/operations.ts';
-import { readCounterWords } from '../../../src/modules/counters/words.ts';
+import { readCounterWords } from '../../../src/modules/counters/shell-arguments.ts';
 import type { NodeService, QueryRequest, QueryResult } from '../../../src/node/contract.ts';
 import type { QuorliteError } from '../../../src/wire/error.ts';
 import { mayRead } from '../../../src/wire/may-read.ts';
@@ -12,30 +12,30 @@ import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';
-import { type AnswerView, type ReadLevel, ROWS_SHOWN } from './protocol.ts';
+import { type ResultView, type ReadLevel, ROWS_SHOWN } from './protocol.ts';
 
 const TIMEOUT_MS = 4000;
 /** The same syntax as in the CLI shell. */
 const COUNTER = /^\s*\.counter\b/;
 
-export interface StatementsHost {
+export interface StatementsDeps {
   now(): number;
   readonly checker: Checker;
-  answered(answer: AnswerView): void;
+  answered(answer: ResultView): void;
 }
 
 export class Statements {
-  readonly #deps: StatementsHost;
+  readonly #deps: StatementsDeps;
   #last = 0;
   /** The index of the visitor's last write, which `session` reads must include. */
   #session = 0;
 
-  constructor(deps: StatementsHost) {
+  constructor(deps: StatementsDeps) {
     this.#deps = deps;
   }
 
   run(member: Member, sql: string, level: ReadLevel): void {
-    const answer: AnswerView = {
+    const answer: ResultView = {
       id: ++this.#last,
       node: member.id,
       sql,
@@ -66,7 +66,7 @@ export class Statements {
     else this.#write(service, member, answer, operationOf(statements, sql));
   }
 
-  #count(service: NodeService, member: Member, answer: AnswerView): void {
+  #count(service: NodeService, member: Member, answer: ResultView): void {
     let change: CounterChange;
     try {
       change = readCounterWords(splitWords(answer.sql).slice(1));
@@ -86,7 +86,7 @@ export class Statements {
   #read(
     service: NodeService,
     member: Member,
-    answer: AnswerView,
+    answer: ResultView,
     asked: Pick<QueryRequest, 'sql' | 'call' | 'params'>,
   ): void {
     const { floor } = this.#deps.checker;
@@ -102,7 +102,7 @@ export class Statements {
     });
   }
 
-  #shown(member: Member, answer: AnswerView, result: QueryResult, floor: number): void {
+  #shown(member: Member, answer: ResultView, result: QueryResult, floor: number): void {
     const { id } = member;
     if (answer.level === 'linearizable') this.#deps.checker.read(result.index, floor, id);
     const leads = member.inside?.replica.raft.role === 'leader';
@@ -122,7 +122,7 @@ export class Statements {
     });
   }
 
-  #write(service: NodeService, member: Member, answer: AnswerView, operation: Operation): void {
+  #write(service: NodeService, member: Member, answer: ResultView, operation: Operation): void {
     const request = {
       operation: (out: Parameters<typeof writeOperation>[0]) => writeOperation(out, operation),
       timeoutMs: TIMEOUT_MS,
@@ -130,7 +130,7 @@ export class Statements {
     service.write(request, (outcome) => this.#written(member, answer, outcome));
   }
 
-  #written(member: Member, answer: AnswerView, outcome: CommandOutcome): void {
+  #written(member: Member, answer: ResultView, outcome: CommandOutcome): void {
     if (!outcome.ok) {
       const { error, index } = outcome;
       this.#end(answer, { index, error: errorText(error) });
@@ -154,7 +154,7 @@ export class Statements {
     });
   }
 
-  #end(answer: AnswerView, end: Partial<AnswerView>): void {
+  #end(answer: ResultView, end: Partial<ResultView>): void {
     this.#deps.answered({ ...answer, ...end, answered: this.#deps.now() });
   }
 }

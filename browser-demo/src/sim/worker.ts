@@ -1,10 +1,10 @@
 /** The web worker that runs the simulation and sends updates to the page. */
-import { countingEngine } from '../../../src/runtime/counting-engine.ts';
+import { frozenClockEngine } from '../../../src/runtime/frozen-clock-engine.ts';
 import type { Engine } from '../../../wasm/engine.ts';
 import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import { createSqliteEngine } from '../../../wasm/sqlite/engine.ts';
 import { Player } from './player.ts';
-import type { Ask, News, Run } from './protocol.ts';
+import type { WorkerRequest, WorkerMessage, Run } from './protocol.ts';
 
 const TICK_MS = 16;
 /** Time budget per tick. */
@@ -21,8 +21,8 @@ const SMALL_GB = 4;
 const UNANNOUNCED_MS = 300;
 
 const page = globalThis as unknown as {
-  postMessage(news: News, transfer?: Transferable[]): void;
-  onmessage: ((event: { readonly data: Ask }) => void) | null;
+  postMessage(news: WorkerMessage, transfer?: Transferable[]): void;
+  onmessage: ((event: { readonly data: WorkerRequest }) => void) | null;
 };
 
 /** Assume a small device if the browser does not report its memory. */
@@ -49,13 +49,13 @@ function tick(): void {
     const before = player.now;
     player.forward(whole, () => performance.now() - now < BUDGET_MS);
     owed -= player.now - before;
-    page.postMessage(player.news());
+    page.postMessage(player.takeUpdate());
   }
   const busy = performance.now();
   const end = player?.playing
     ? Math.min(now + BUDGET_MS, busy + STANDBY_BUDGET_MS)
     : now + BUDGET_MS;
-  player?.rehearse(() => performance.now() < end);
+  player?.advanceStandbys(() => performance.now() < end);
 }
 
 function progressTo(goal: number): (at: number) => void {
@@ -74,19 +74,19 @@ function start(run: Run, until: number | null): void {
   owed = 0;
   const bootMs = performance.now() - begun;
   page.postMessage({ type: 'started', seed: run.seed, bootMs });
-  page.postMessage(player.news());
+  page.postMessage(player.takeUpdate());
 }
 
-function begin({ sqlite, trampolines, run, until }: Extract<Ask, { type: 'start' }>): void {
+function begin({ sqlite, trampolines, run, until }: Extract<WorkerRequest, { type: 'start' }>): void {
   // Virtual time does not advance while a statement runs.
-  engine = countingEngine(createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH }));
+  engine = frozenClockEngine(createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH }));
   // The timer is set first, because a run that fails at startup is followed by another.
   setInterval(guarded(tick), TICK_MS);
   guarded(start)(run, until);
   tickedAt = performance.now();
 }
 
-function handle(request: Exclude<Ask, { type: 'start' }>): void {
+function handle(request: Exclude<WorkerRequest, { type: 'start' }>): void {
   if (request.type === 'restart') {
     start(request.run, request.until);
     return;
@@ -96,7 +96,7 @@ function handle(request: Exclude<Ask, { type: 'start' }>): void {
     case 'play':
       player.playing = request.on;
       // Record the exact state at the pause.
-      if (!request.on) player.simulation.picture();
+      if (!request.on) player.simulation.recordFrame();
       owed = 0;
       break;
     case 'rate':
@@ -104,7 +104,7 @@ function handle(request: Exclude<Ask, { type: 'start' }>): void {
       owed = 0;
       break;
     case 'look':
-      player.look(request.at);
+      player.focus(request.at);
       return;
     case 'step':
       player.playing = false;
@@ -126,7 +126,7 @@ function handle(request: Exclude<Ask, { type: 'start' }>): void {
       break;
     }
   }
-  page.postMessage(player.news());
+  page.postMessage(player.takeUpdate());
 }
 
 /** Reports errors to the page, which offers a restart. */

@@ -5,7 +5,7 @@ import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
-import { WHO_LEADS } from './cast.ts';
+import { CURRENT_LEADER } from './node-aliases.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';
 import type { CheckView, Input } from './protocol.ts';
@@ -18,12 +18,12 @@ const SUM_MS = 2500;
 /** The invariant total of all accounts. */
 const TOTAL = ACCOUNTS * EACH;
 
-export interface WorkloadHost {
+export interface WorkloadDeps {
   readonly world: VirtualWorld;
   readonly checker: Checker;
   members(): readonly Member[];
   act(input: Input): void;
-  told(text: string): void;
+  report(text: string): void;
 }
 
 export class Workload {
@@ -31,7 +31,7 @@ export class Workload {
   chaos = false;
   /** The last total read, or null before the first read. */
   #sum: number | null = null;
-  readonly #deps: WorkloadHost;
+  readonly #deps: WorkloadDeps;
   readonly #random: Random;
   #generation = 0;
   #chaosGeneration = 0;
@@ -39,7 +39,7 @@ export class Workload {
   /** Whether chaos has blocked links that are not yet healed. */
   #cut = false;
 
-  constructor(deps: WorkloadHost) {
+  constructor(deps: WorkloadDeps) {
     this.#deps = deps;
     this.#random = deps.world.random.split('clients');
   }
@@ -95,7 +95,7 @@ export class Workload {
 
   #bank(generation: number): void {
     // Start with a visible fault.
-    this.#deps.act({ type: 'kill', node: WHO_LEADS });
+    this.#deps.act({ type: 'kill', node: CURRENT_LEADER });
     this.#transfers(generation);
     this.#sums(generation);
     this.#injectFaults(generation);
@@ -140,7 +140,7 @@ export class Workload {
           if (error) return;
           this.#deps.checker.read(result!.index, floor, member.id);
           this.#sum = Number(result!.rows[0]![0]);
-          if (this.#sum !== TOTAL) this.#deps.told(`the bank total is ${this.#sum}, not ${TOTAL}`);
+          if (this.#sum !== TOTAL) this.#deps.report(`the bank total is ${this.#sum}, not ${TOTAL}`);
         },
       );
     });

@@ -4,18 +4,18 @@ import type { ClusterStatus } from '../../../src/node/contract.ts';
 import { connect } from '../../../src/runtime/browser/connect.ts';
 import { asQuorliteError } from '../../../src/wire/error.ts';
 import { nodeUrl, numbersOf } from './protocol.ts';
-import { NOTHING_SEEN, type Seen, type TabRun } from './tab-run.ts';
+import { INITIAL_STATUS, type RunStatus, type TabRun } from './tab-run.ts';
 
 const POLL_MS = 500;
 const TIMEOUT_MS = 3000;
 
-export function runClientHere(size: number): TabRun {
+export function runClient(size: number): TabRun {
   return new ClientRun(size);
 }
 
 class ClientRun implements TabRun {
   readonly client: Client;
-  #status: Seen = { ...NOTHING_SEEN, role: 'client', waiting: 'connecting to the nodes' };
+  #status: RunStatus = { ...INITIAL_STATUS, role: 'client', waiting: 'connecting to the nodes' };
   #stopped = false;
 
   constructor(size: number) {
@@ -23,7 +23,7 @@ class ClientRun implements TabRun {
     void this.#poll();
   }
 
-  look(): Seen {
+  status(): RunStatus {
     return this.#status;
   }
 
@@ -47,7 +47,7 @@ class ClientRun implements TabRun {
 
   #onStatus({ clusterId, leader, term, index, node, members, waiting }: ClusterStatus): void {
     this.#status = {
-      ...NOTHING_SEEN,
+      ...INITIAL_STATUS,
       phase: 'running',
       role: 'client',
       term,

@@ -2,7 +2,7 @@
  * Broadcasts each tab's status so that the tabs can display it and compare database hashes. The
  * cluster itself does not use this channel.
  */
-import type { OtherTab, Said } from './protocol.ts';
+import type { OtherTab, TabStatus } from './protocol.ts';
 
 /** Maximum interval between broadcasts. A status expires after three intervals. */
 const BROADCAST_MS = 1000;
@@ -10,7 +10,7 @@ const EXPIRY_MS = 3 * BROADCAST_MS;
 const MAX_HASHES = 500;
 
 interface Peer {
-  readonly said: Said;
+  readonly said: TabStatus;
   readonly at: number;
   equal: boolean | null;
   comparedAt: number;
@@ -29,14 +29,14 @@ export class Gossip {
   constructor(size: number, self: boolean) {
     this.#self = self;
     this.#channel = new BroadcastChannel(`quorlite-tabs:${size}`);
-    this.#channel.onmessage = ({ data }: MessageEvent<Said | { readonly gone: string }>) => {
+    this.#channel.onmessage = ({ data }: MessageEvent<TabStatus | { readonly gone: string }>) => {
       if ('gone' in data) this.#peers.delete(data.gone);
       else this.#receive(data);
     };
   }
 
   /** Broadcasts the status if it has changed or the interval has passed. */
-  say(said: Said): void {
+  broadcast(said: TabStatus): void {
     const now = performance.now();
     this.#remember(said);
     const text = JSON.stringify(said);
@@ -54,7 +54,7 @@ export class Gossip {
       if (now - at > EXPIRY_MS) this.#peers.delete(agent);
       else found.push({ ...said, equal, comparedAt });
     }
-    const rank = ({ number }: Said): number => number ?? Number.POSITIVE_INFINITY;
+    const rank = ({ number }: TabStatus): number => number ?? Number.POSITIVE_INFINITY;
     return found.sort((a, b) => rank(a) - rank(b) || (a.agent < b.agent ? -1 : 1));
   }
 
@@ -63,7 +63,7 @@ export class Gossip {
     this.#channel.close();
   }
 
-  #receive(said: Said): void {
+  #receive(said: TabStatus): void {
     const before = this.#peers.get(said.agent);
     const peer: Peer = {
       said,
@@ -84,7 +84,7 @@ export class Gossip {
     peer.comparedAt = applied;
   }
 
-  #remember({ applied, hash }: Said): void {
+  #remember({ applied, hash }: TabStatus): void {
     if (hash === '' || applied === 0) return;
     // A different hash replaces the stored one, because a wiped node may start a new history.
     if (this.#hashes.get(applied) === hash) return;

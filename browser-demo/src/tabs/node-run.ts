@@ -5,56 +5,56 @@ import type { ClusterStatus, LogPage, NodeService } from '../../../src/node/cont
 import { resolveBrowserConfig } from '../../../src/runtime/browser/config.ts';
 import { createBrowserPlatform } from '../../../src/runtime/browser/platform.ts';
 import type { BrowserStorage } from '../../../src/runtime/browser/storage/contract.ts';
-import { removeBrowserStorage } from '../../../src/runtime/browser/storage/places.ts';
+import { removeBrowserStorage } from '../../../src/runtime/browser/storage/locations.ts';
 import { type Contender, contendForNode } from '../../../src/runtime/browser/tabs/takeover.ts';
 import type { QuorliteError } from '../../../src/wire/error.ts';
-import type { entryView } from './entry-words.ts';
+import type { entryView } from './describe-entry.ts';
 import { narrator } from './narrate.ts';
 import {
   type EntryView,
   nodeUrl,
   numbersOf,
-  type Place,
+  type TabConfig,
   storageName,
   type TabEvent,
 } from './protocol.ts';
 import { errorText } from './statements.ts';
-import { NOTHING_SEEN, type Seen, type TabRun } from './tab-run.ts';
+import { INITIAL_STATUS, type RunStatus, type TabRun } from './tab-run.ts';
 
 /** The number of recent log entries shown. */
 const ENTRIES = 40;
 
-export function placeOf({
+export function storageOf({
   size,
   number,
   storage,
-}: Place & { readonly number: number }): BrowserStorage {
+}: TabConfig & { readonly number: number }): BrowserStorage {
   return { kind: storage, name: storageName(number, size) };
 }
 
-export function runNodeHere(
-  place: Place & { readonly number: number },
+export function runNode(
+  place: TabConfig & { readonly number: number },
   report: (kind: TabEvent['kind'], text: string) => void,
 ): TabRun & { wipe(): Promise<void> } {
   return new NodeRun(place, report);
 }
 
 class NodeRun implements TabRun {
-  readonly #config: Place & { readonly number: number };
+  readonly #config: TabConfig & { readonly number: number };
   readonly #contender: Contender;
   #client: Client | null = null;
   /** Null until the entry formatter has loaded. */
   #entryView: typeof entryView | null = null;
-  #phase: Seen['phase'] = 'starting';
+  #phase: RunStatus['phase'] = 'starting';
   #failure = '';
   #waits = false;
   /** The last status, shown after the node has stopped. */
-  #last: Seen = NOTHING_SEEN;
+  #last: RunStatus = INITIAL_STATUS;
   #entriesKey = '';
   #entries: readonly EntryView[] = [];
 
   constructor(
-    place: Place & { readonly number: number },
+    place: TabConfig & { readonly number: number },
     report: (kind: TabEvent['kind'], text: string) => void,
   ) {
     this.#config = place;
@@ -62,7 +62,7 @@ class NodeRun implements TabRun {
     const config = resolveBrowserConfig({
       id: number,
       nodes: Object.fromEntries(numbersOf(size).map((id) => [id, nodeUrl(id, size)])),
-      storage: placeOf(place),
+      storage: storageOf(place),
       wasm: './',
       log: narrator(number, report),
     });
@@ -73,7 +73,7 @@ class NodeRun implements TabRun {
       running: () => {
         const { service } = this.#contender.node!;
         this.#client = createEmbeddedClient(service, { platform: createBrowserPlatform() });
-        void import('./entry-words.ts').then((words) => {
+        void import('./describe-entry.ts').then((words) => {
           this.#entryView = words.entryView;
         });
         this.#waits = false;
@@ -98,10 +98,10 @@ class NodeRun implements TabRun {
   /** Stops the node and deletes its storage. */
   async wipe(): Promise<void> {
     await this.stop();
-    await removeBrowserStorage(placeOf(this.#config));
+    await removeBrowserStorage(storageOf(this.#config));
   }
 
-  look(): Seen {
+  status(): RunStatus {
     const service = this.#contender.node?.service;
     if (service === undefined) {
       const waiting = this.#waits

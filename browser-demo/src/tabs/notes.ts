@@ -1,7 +1,7 @@
 /** The `notes` table. It is append-only, so that acknowledged rows can be verified. */
 import type { Client } from '../../../src/client/contract.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
-import type { NoteView, Promised } from './protocol.ts';
+import type { NoteView, AcknowledgedRows } from './protocol.ts';
 
 const TIMEOUT_MS = 10_000;
 const NEWEST = 12;
@@ -69,9 +69,9 @@ export async function readNotes(client: Client): Promise<{ notes: NoteView[]; no
 }
 
 /** Counts the acknowledged rows that are present, reading at `index` or later. */
-export async function countPromised(
+export async function countAcknowledged(
   client: Client,
-  promised: readonly Promised[],
+  promised: readonly AcknowledgedRows[],
   index: number,
 ): Promise<{ readonly kept: number; readonly index: number }> {
   const wanted = promised.flatMap(({ writer, ranges }) =>

@@ -7,20 +7,20 @@ export type ReadLevel = 'linearizable' | 'session' | 'stale';
 export type StorageKind = 'opfs' | 'indexeddb';
 
 /** The tab is node `number` of `size`, or a client if `number` is null. */
-export interface Place {
+export interface TabConfig {
   readonly size: number;
   readonly number: number | null;
   readonly storage: StorageKind;
 }
 
 /** The acknowledged row numbers of one writer, as inclusive ranges. */
-export interface Promised {
+export interface AcknowledgedRows {
   readonly writer: string;
   readonly ranges: readonly (readonly [number, number])[];
 }
 
-export type Ask =
-  | { readonly type: 'start'; readonly place: Place }
+export type WorkerRequest =
+  | { readonly type: 'start'; readonly place: TabConfig }
   | { readonly type: 'stop' }
   /** Stops the node and deletes its storage. Restarts it unless `thenStay` is set. */
   | { readonly type: 'wipe'; readonly thenStay: boolean }
@@ -31,7 +31,7 @@ export type Ask =
       readonly number: number;
       readonly text: string;
     }
-  | { readonly type: 'check'; readonly promised: readonly Promised[]; readonly index: number }
+  | { readonly type: 'check'; readonly promised: readonly AcknowledgedRows[]; readonly index: number }
   | {
       readonly type: 'sql';
       readonly call: number;
@@ -39,7 +39,7 @@ export type Ask =
       readonly level: ReadLevel;
     };
 
-export type News =
+export type WorkerMessage =
   | { readonly type: 'view'; readonly view: View }
   | { readonly type: 'event'; readonly event: TabEvent }
   | {
@@ -55,7 +55,7 @@ export type News =
       readonly index: number;
       readonly problem: string;
     }
-  | { readonly type: 'answer'; readonly answer: Answer }
+  | { readonly type: 'answer'; readonly answer: SqlResult }
   /** The storage was deleted, and the node remains stopped. */
   | { readonly type: 'wiped' };
 
@@ -86,7 +86,7 @@ export interface NoteView {
 }
 
 /** The status that a tab broadcasts to the others. */
-export interface Said {
+export interface TabStatus {
   /** A unique tab id. Clients have no `number`. */
   readonly agent: string;
   readonly number: number | null;
@@ -98,14 +98,14 @@ export interface Said {
   readonly visible: boolean;
 }
 
-export interface OtherTab extends Said {
+export interface OtherTab extends TabStatus {
   /** Whether the hashes matched at the last common index. Null before the first comparison. */
   readonly equal: boolean | null;
   readonly comparedAt: number;
 }
 
 /** The state that the worker sends to its page. */
-export interface View extends Said {
+export interface View extends TabStatus {
   /** The failure message with its hint, or ''. */
   readonly failure: string;
   /** The reason that the node is not serving, or ''. */
@@ -134,7 +134,7 @@ export interface TabEvent {
 }
 
 /** The result of a statement. */
-export interface Answer {
+export interface SqlResult {
   readonly call: number;
   readonly sql: string;
   readonly columns: readonly string[];

@@ -7,12 +7,12 @@ import { mayRead } from '../../../src/wire/may-read.ts';
 import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
-import type { Answer, ReadLevel } from './protocol.ts';
+import type { SqlResult, ReadLevel } from './protocol.ts';
 
 const TIMEOUT_MS = 5000;
 const ROWS = 200;
 
-type Outcome = Partial<Omit<Answer, 'call' | 'sql' | 'tookMs'>>;
+type Outcome = Partial<Omit<SqlResult, 'call' | 'sql' | 'tookMs'>>;
 
 /**
  * Never rejects. `newest` is the index of this tab's last write, which `session` reads must
@@ -22,7 +22,7 @@ export async function runStatement(
   client: Client,
   { call, sql, level }: { readonly call: number; readonly sql: string; readonly level: ReadLevel },
   newest: number,
-): Promise<Answer> {
+): Promise<SqlResult> {
   const begun = performance.now();
   const nothing = { columns: [], rows: [], rowsAffected: null, index: 0, error: '', why: '' };
   const result = await dispatch(client, sql, level, newest).catch(

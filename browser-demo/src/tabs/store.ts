@@ -1,14 +1,14 @@
 /** The state of a tab's page, and its messages to and from the worker. */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { defaultStorage } from '../../../src/runtime/browser/storage/default-storage.ts';
-import { removeBrowserStorage } from '../../../src/runtime/browser/storage/places.ts';
-import { takeNumber, takenNumbers } from './numbers.ts';
-import { forgetPromises, Promises } from './promises.ts';
+import { removeBrowserStorage } from '../../../src/runtime/browser/storage/locations.ts';
+import { takeNumber, takenNumbers } from './node-ids.ts';
+import { clearAcknowledgedWrites, AcknowledgedWrites } from './acknowledged-writes.ts';
 import {
-  type Answer,
-  type Ask,
+  type SqlResult,
+  type WorkerRequest,
   majority,
-  type News,
+  type WorkerMessage,
   numbersOf,
   type ReadLevel,
   type StorageKind,
@@ -51,7 +51,7 @@ export const sqlText: Signal<string> = signal(
   'SELECT tab, count(*) AS notes FROM notes GROUP BY tab',
 );
 export const sqlLevel: Signal<ReadLevel> = signal('linearizable');
-export const answer: Signal<Answer | null> = signal(null);
+export const answer: Signal<SqlResult | null> = signal(null);
 export const asking: Signal<boolean> = signal(false);
 /** A status message from the page itself. */
 export const notice: Signal<string> = signal('');
@@ -73,7 +73,7 @@ export const hasMajority: ReadonlySignal<boolean> = computed(
 );
 
 let worker: Worker | null = null;
-let promises: Promises | null = null;
+let promises: AcknowledgedWrites | null = null;
 let promisesOf = '';
 /** Identifies the rows that this page writes. */
 const writer = Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) =>
@@ -85,7 +85,7 @@ let checking = 0;
 const allTabs: BroadcastChannel | null =
   typeof BroadcastChannel === 'function' ? new BroadcastChannel(`quorlite-tabs:${size}:all`) : null;
 
-function send(message: Ask): void {
+function send(message: WorkerRequest): void {
   worker?.postMessage(message);
 }
 
@@ -101,7 +101,7 @@ export async function begin(): Promise<void> {
   if (unable.value !== '') return;
   number.value = await takeNumber(size);
   worker = new Worker('./tabs-worker.js', { type: 'module', name: 'quorlite' });
-  worker.onmessage = ({ data }: MessageEvent<News>) => onWorkerMessage(data);
+  worker.onmessage = ({ data }: MessageEvent<WorkerMessage>) => onWorkerMessage(data);
   worker.onerror = (event) => {
     unable.value = `The worker of this tab failed: ${event.message || 'its script cannot be loaded'}.`;
   };
@@ -137,7 +137,7 @@ async function pollLocks(): Promise<void> {
   if (found.join() !== taken.value.join()) taken.value = found;
 }
 
-function onWorkerMessage(message: News): void {
+function onWorkerMessage(message: WorkerMessage): void {
   switch (message.type) {
     case 'view':
       view.value = message.view;
@@ -173,11 +173,11 @@ function onWorkerMessage(message: News): void {
 function remember(clusterId: string): void {
   if (clusterId === '' || clusterId === promisesOf) return;
   promisesOf = clusterId;
-  promises = new Promises(size, clusterId, writer);
+  promises = new AcknowledgedWrites(size, clusterId, writer);
   kept.value = null;
 }
 
-function wrote({ number, index, tookMs }: Extract<News, { type: 'written' }>): void {
+function wrote({ number, index, tookMs }: Extract<WorkerMessage, { type: 'written' }>): void {
   // Record the row before showing the acknowledgement.
   promises?.add(number, index);
   batch(() => {
@@ -219,7 +219,7 @@ function check(): void {
   send({ type: 'check', promised: all, index });
 }
 
-function checked({ kept: found, index, problem }: Extract<News, { type: 'checked' }>): void {
+function checked({ kept: found, index, problem }: Extract<WorkerMessage, { type: 'checked' }>): void {
   const of = checking;
   checking = 0;
   checkProblem.value = problem;
@@ -268,7 +268,7 @@ export function startOver(): void {
 }
 
 async function wipeAll(): Promise<void> {
-  forgetPromises(size);
+  clearAcknowledgedWrites(size);
   promises = null;
   if (number.value === null || number.value === undefined) {
     setTimeout(() => location.reload(), 500);

@@ -2,7 +2,7 @@
 import type { Client } from '../../../src/client/contract.ts';
 import type { View } from './protocol.ts';
 
-export type Seen = Omit<
+export type RunStatus = Omit<
   View,
   'agent' | 'number' | 'visible' | 'notes' | 'noteCount' | 'schema' | 'others'
 >;
@@ -10,12 +10,12 @@ export type Seen = Omit<
 export interface TabRun {
   /** Null while the node is not running. */
   readonly client: Client | null;
-  look(): Seen;
+  status(): RunStatus;
   /** Shuts down gracefully. A node transfers leadership and flushes. */
   stop(): Promise<void>;
 }
 
-export const NOTHING_SEEN: Seen = {
+export const INITIAL_STATUS: RunStatus = {
   phase: 'starting',
   failure: '',
   role: 'unknown',

@@ -1,24 +1,24 @@
 /** The tab's web worker. It runs a node or a client, and polls its status for the page. */
 import { asQuorliteError } from '../../../src/wire/error.ts';
 import { Gossip } from './gossip.ts';
-import { runNodeHere } from './node-run.ts';
-import { countPromised, createNotes, readNotes, readSchema, writeNote } from './notes.ts';
-import type { Ask, News, NoteView, Place, Said, TabEvent, View } from './protocol.ts';
+import { runNode } from './node-run.ts';
+import { countAcknowledged, createNotes, readNotes, readSchema, writeNote } from './notes.ts';
+import type { WorkerRequest, WorkerMessage, NoteView, TabConfig, TabStatus, TabEvent, View } from './protocol.ts';
 import { errorText, runStatement } from './statements.ts';
-import { NOTHING_SEEN, type TabRun } from './tab-run.ts';
+import { INITIAL_STATUS, type TabRun } from './tab-run.ts';
 
 const POLL_MS = 100;
 /** A longer gap between polls means that the browser throttled or froze the tab. */
 const GAP_MS = 2500;
 
 const worker = globalThis as unknown as {
-  postMessage(message: News): void;
-  onmessage: ((event: MessageEvent<Ask>) => void) | null;
+  postMessage(message: WorkerMessage): void;
+  onmessage: ((event: MessageEvent<WorkerRequest>) => void) | null;
 };
 
 /** A unique tab id. */
 const agent: string = crypto.randomUUID();
-let place: Place | null = null;
+let place: TabConfig | null = null;
 let run: (TabRun & { wipe?(): Promise<void> }) | null = null;
 let gossip: Gossip | null = null;
 let visible = true;
@@ -42,14 +42,14 @@ function start(): void {
   const { number, size } = place!;
   readAt = -1;
   posted = '';
-  if (number !== null) run = runNodeHere({ ...place!, number }, report);
+  if (number !== null) run = runNode({ ...place!, number }, report);
   else startClient(size).catch((error) => report('fault', `The client could not start: ${error}.`));
 }
 
 /** Loaded lazily, because most tabs are nodes. */
 async function startClient(size: number): Promise<void> {
-  const { runClientHere } = await import('./client-run.ts');
-  run = runClientHere(size);
+  const { runClient } = await import('./client-run.ts');
+  run = runClient(size);
 }
 
 function poll(): void {
@@ -63,10 +63,10 @@ function poll(): void {
     );
   }
   if (place === null || gossip === null) return;
-  const seen = run?.look() ?? NOTHING_SEEN;
+  const seen = run?.status() ?? INITIAL_STATUS;
   const { phase, role, term, applied, hash } = seen;
-  const status: Said = { agent, number: place.number, phase, role, term, applied, hash, visible };
-  gossip.say(status);
+  const status: TabStatus = { agent, number: place.number, phase, role, term, applied, hash, visible };
+  gossip.broadcast(status);
   refresh(applied, seen.waiting === '' && role === 'leader');
   const others = gossip.others();
   const view: View = { ...seen, ...status, notes, noteCount, schema, others };
@@ -107,7 +107,7 @@ function refresh(applied: number, leads: boolean): void {
     .then(done, done);
 }
 
-async function write(message: Extract<Ask, { type: 'write' }>): Promise<void> {
+async function write(message: Extract<WorkerRequest, { type: 'write' }>): Promise<void> {
   const { number, text, writer } = message;
   const begun = performance.now();
   const tab = place?.number ? `tab ${place.number}` : 'a client';
@@ -121,10 +121,10 @@ async function write(message: Extract<Ask, { type: 'write' }>): Promise<void> {
   }
 }
 
-async function check({ promised, index }: Extract<Ask, { type: 'check' }>): Promise<void> {
+async function check({ promised, index }: Extract<WorkerRequest, { type: 'check' }>): Promise<void> {
   try {
     if (!run?.client) throw new Error('the node of this tab is stopped');
-    const counted = await countPromised(run.client, promised, index);
+    const counted = await countAcknowledged(run.client, promised, index);
     worker.postMessage({ type: 'checked', ...counted, problem: '' });
   } catch (error) {
     const problem = asQuorliteError(error).message;
@@ -132,7 +132,7 @@ async function check({ promised, index }: Extract<Ask, { type: 'check' }>): Prom
   }
 }
 
-async function sql({ call, sql, level }: Extract<Ask, { type: 'sql' }>): Promise<void> {
+async function sql({ call, sql, level }: Extract<WorkerRequest, { type: 'sql' }>): Promise<void> {
   const client = run?.client;
   if (!client) {
     const nothing = { columns: [], rows: [], rowsAffected: null, index: 0, tookMs: 0, why: '' };

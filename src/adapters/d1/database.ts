@@ -1,7 +1,7 @@
 /** The D1-compatible database and its sessions. */
 
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
-import { type AnyClient, Connection, checkAdapterOptions, having } from '../connection.ts';
+import { type AnyClient, Connection, checkAdapterOptions, requireMethod } from '../connection.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { d1Error, throwAsD1 } from './errors.ts';
 import { type D1Options, Executor, statementsOf } from './executor.ts';
@@ -73,7 +73,7 @@ export class D1Database extends D1Queries {
   async dump(): Promise<ArrayBuffer> {
     const parts: Uint8Array<ArrayBuffer>[] = [];
     try {
-      for await (const part of having(this.executor.connection.client, 'export').export())
+      for await (const part of requireMethod(this.executor.connection.client, 'export').export())
         parts.push(new Uint8Array(part));
     } catch (error) {
       throwAsD1(error, 'D1_DUMP_ERROR');

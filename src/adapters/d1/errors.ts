@@ -2,7 +2,7 @@
  * Errors in D1's format, which applications and ORMs match on: `D1_ERROR: UNIQUE constraint failed:
  * t.a: SQLITE_CONSTRAINT`.
  */
-import { isClientError, wholeMessage } from '../sqlite-error.ts';
+import { isClientError, messageWithDetails } from '../sqlite-error.ts';
 
 /** The `cause` has the message without the code, and the client's error as its own cause. */
 export function d1Error(code: string, text: string, cause?: Error): Error {
@@ -21,5 +21,5 @@ export function throwAsD1(error: unknown, code: string): never {
   const primary = sqliteCode?.split('_', 2).join('_');
   const name =
     primary === sqliteCode ? (primary ?? error.code) : `${primary} (extended: ${sqliteCode})`;
-  throw d1Error(code, `${where}${isSqlites ? error.message : wholeMessage(error)}: ${name}`, error);
+  throw d1Error(code, `${where}${isSqlites ? error.message : messageWithDetails(error)}: ${name}`, error);
 }

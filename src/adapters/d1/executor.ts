@@ -5,7 +5,7 @@
 import { quotedText } from '../../export/text/literals.ts';
 import { endOfStatement } from '../../wire/sql-statements.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
-import { bindingOf, bindNumbers, hasWholeNumber } from '../cluster-binding.ts';
+import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import {
   type ArrayResult,
   Connection,
@@ -13,7 +13,7 @@ import {
   type StatementDefaults,
 } from '../connection.ts';
 import { withoutLimit } from '../limited-writes.ts';
-import { withPositions } from '../positional.ts';
+import { withPositions } from '../positional-params.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { throwAsD1 } from './errors.ts';
 
@@ -52,7 +52,7 @@ export interface Bound {
   readonly params: readonly unknown[];
 }
 
-export interface Answer extends Pick<ArrayResult, 'columns' | 'rows'> {
+export interface StatementOutput extends Pick<ArrayResult, 'columns' | 'rows'> {
   readonly meta: D1Meta;
 }
 
@@ -75,7 +75,7 @@ export class Executor {
   }
 
   /** Runs the statements atomically, and returns one result for each. */
-  async send(list: readonly Bound[]): Promise<Answer[]> {
+  async send(list: readonly Bound[]): Promise<StatementOutput[]> {
     const start = performance.now();
     const groups = list.map(statementsOf);
     const results = await this.#run(groups.flat()).catch((error) => throwAsD1(error, 'D1_ERROR'));
@@ -120,7 +120,7 @@ export class Executor {
     group: readonly OrmStatement[],
     results: readonly ArrayResult[],
     duration: number,
-  ): Answer {
+  ): StatementOutput {
     const { columns, rows, index } = results.at(-1)!;
     let changes = 0;
     for (const { rowsAffected, lastInsertRowid } of results) {

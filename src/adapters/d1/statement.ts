@@ -5,7 +5,7 @@
 import { lastWins } from '../../client/rows.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { d1Error } from './errors.ts';
-import type { Answer, D1Meta, Executor } from './executor.ts';
+import type { StatementOutput, D1Meta, Executor } from './executor.ts';
 
 /** The result of `run` and `all`, and of each statement of `batch`. */
 export interface D1Result<T = unknown> {
@@ -76,12 +76,12 @@ export class D1PreparedStatement {
     return [...names, ...rows.map(toD1Row)];
   }
 
-  private async answer(): Promise<Answer> {
+  private async answer(): Promise<StatementOutput> {
     return (await this.executor.send([this]))[0]!;
   }
 }
 
-export function toD1Result<T>({ columns, rows, meta }: Answer): D1Result<T> {
+export function toD1Result<T>({ columns, rows, meta }: StatementOutput): D1Result<T> {
   return {
     success: true,
     meta,

@@ -23,7 +23,7 @@ import {
   type ArrayResult,
   type ClientSource,
   Connection,
-  having,
+  requireMethod,
   type OpenTransaction,
   openSource,
   type Runner,
@@ -242,7 +242,7 @@ export class KyselyConnection implements DatabaseConnection {
       timeoutMs: MIGRATION_TIMEOUT_MS,
       ttlMs: MIGRATION_LEASE_MS,
     };
-    this.#migrationLock = await having(this.#connection.client, 'lock').lock(key, options);
+    this.#migrationLock = await requireMethod(this.#connection.client, 'lock').lock(key, options);
     this.#connection = new Connection(this.#defaultConnection.client, MIGRATING);
   }
 

@@ -1,6 +1,6 @@
 /** Maps client errors to Prisma's errors (P2002, P2003, P2034 …). */
 import type { QuorliteError } from '../../wire/error.ts';
-import { isClientError, wholeMessage } from '../sqlite-error.ts';
+import { isClientError, messageWithDetails } from '../sqlite-error.ts';
 
 /**
  * Prisma derives its error code from `kind`, and exposes the object as
@@ -46,7 +46,7 @@ export function throwWithCode(error: unknown): never {
   const failure = failureOf(error);
   const meta = { driverAdapterError: adapterError(failure) };
   throw Object.assign(adapterError(failure), {
-    message: wholeMessage(error),
+    message: messageWithDetails(error),
     code: CODES[failure.kind] ?? 'P2028',
     meta,
   });
@@ -56,7 +56,7 @@ function failureOf(error: QuorliteError): Failure {
   const { sqliteCode, code, message, outcome } = error;
   const original = {
     originalCode: sqliteCode ?? code,
-    originalMessage: sqliteCode ? message : wholeMessage(error),
+    originalMessage: sqliteCode ? message : messageWithDetails(error),
   };
   return {
     ...original,
@@ -104,5 +104,5 @@ function ofSql(error: QuorliteError): Failure {
   if (missing !== undefined) return { kind: 'TableDoesNotExist', table: missing };
   const column = NO_COLUMN.exec(error.message)?.[1];
   if (column !== undefined) return { kind: 'ColumnNotFound', column };
-  return { kind: 'sqlite', extendedCode: error.sqliteErrno ?? 1, message: wholeMessage(error) };
+  return { kind: 'sqlite', extendedCode: error.sqliteErrno ?? 1, message: messageWithDetails(error) };
 }

@@ -38,7 +38,7 @@ export interface Caller {
    */
   needs(right: Right, what?: string): void;
   /** Audits an admin operation that does not go through `service`. */
-  did(what: string): void;
+  audit(what: string): void;
   /**
    * Counts a WebSocket against the token's quota. Returns a release function. Throws
    * `RATE_LIMITED`.
@@ -76,7 +76,7 @@ export interface Gate {
    * Resolves when a `RATE_LIMITED` response may be sent, which is delayed under a flood. Undefined
    * if there is no delay.
    */
-  refusalTurn(): Promise<void> | undefined;
+  refusalDelay(): Promise<void> | undefined;
 }
 
 /** The validity period of a token. */
@@ -87,6 +87,6 @@ export interface Lifetime {
    * Calls back when this node has applied all but the last few seconds of revocations; usually
    * synchronously.
    */
-  whenSure(done: (error: QuorliteError | null) => void): void;
+  whenCurrent(done: (error: QuorliteError | null) => void): void;
   onEnd: Caller['onEnd'];
 }

@@ -1,7 +1,7 @@
 /**
  * CORS headers and preflight responses. The API uses no cookies, so credentials are never allowed.
  */
-import type { ApiRequest } from '../messages.ts';
+import type { ApiRequest } from '../http-types.ts';
 
 const ALLOWED_HEADERS =
   'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Traceparent, Tracestate';

@@ -9,7 +9,7 @@ import type { StoredToken } from '../../modules/tokens/state.ts';
 import { reword } from '../../state-machine/rewording.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { isJwt, tokenId } from '../../wire/token-form.ts';
+import { isJwt, tokenId } from '../../wire/token-format.ts';
 import {
   keysOfRandomToken,
   PROOF_BYTES,
@@ -19,18 +19,18 @@ import {
 } from '../../wire/token-proof.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
-import { Checks } from './credentials/checks.ts';
+import { VerificationQueue } from './credentials/verification-queue.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
-import { isSecret } from './credentials/texts.ts';
+import { equalsSecret } from './credentials/bearer.ts';
 import { TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
-import { guardedCaller } from './guard/caller.ts';
-import { Company } from './guard/company.ts';
+import { guardedCaller } from './guard/guarded-service.ts';
+import { TokenContention } from './guard/token-contention.ts';
 import type { GuardContext } from './guard/guard.ts';
-import { Share } from './guard/share.ts';
-import { Holdback } from './holdback.ts';
-import { Rate } from './rate.ts';
+import { TokenShare } from './guard/token-share.ts';
+import { RefusalThrottle } from './refusal-throttle.ts';
+import { RateLimiter } from './rate-limiter.ts';
 
 /** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;
@@ -74,11 +74,11 @@ export class NodeGate implements Gate {
   readonly #byPlaintext = new Map<string, CachedCaller>();
   readonly #jwts = new Map<string, CachedCaller & { readonly until: number }>();
   readonly #verifying = new Map<string, Promise<Caller>>();
-  readonly #verifications: Checks;
-  readonly #shares = new Map<string, Share>();
-  readonly #contention = new Company();
-  readonly #throttle: Holdback;
-  readonly #failures = new Rate(FAILURES_PER_SECOND, FAILURE_BURST);
+  readonly #verifications: VerificationQueue;
+  readonly #shares = new Map<string, TokenShare>();
+  readonly #contention = new TokenContention();
+  readonly #throttle: RefusalThrottle;
+  readonly #failures = new RateLimiter(FAILURES_PER_SECOND, FAILURE_BURST);
   #tooMany: QuorliteError | undefined;
   #signer: Tickets | undefined;
 
@@ -89,8 +89,8 @@ export class NodeGate implements Gate {
     this.auditsReads = audit?.level === 'all';
     this.#table = service.inside && new TokenTable(service, service.inside, platform);
     this.#lifetimes = new Lifetimes(platform, this.#table);
-    this.#verifications = new Checks(limits.maxConnections);
-    this.#throttle = new Holdback(platform, limits.maxConnections / 2);
+    this.#verifications = new VerificationQueue(limits.maxConnections);
+    this.#throttle = new RefusalThrottle(platform, limits.maxConnections / 2);
     const [kind, name] = this.required
       ? (['secret', 'api'] as const)
       : (['open', 'local'] as const);
@@ -103,7 +103,7 @@ export class NodeGate implements Gate {
           holder,
           service,
           needs() {},
-          did() {},
+          audit() {},
           connect: () => () => {},
           onEnd: FOREVER.onEnd,
         };
@@ -117,7 +117,7 @@ export class NodeGate implements Gate {
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
     const cached = this.#cachedToken(token) ?? this.#cachedJwt(token);
     if (cached !== undefined && !cached.lifetime.hasEnded()) return cached.caller;
-    if (isSecret(token, secret)) return this.owner;
+    if (equalsSecret(token, secret)) return this.owner;
     const id = tokenId(token);
     if (id !== undefined) return this.#admitToken(id, token);
     if (jwt && isJwt(token)) return this.#admitJwt(token, jwt, connection);
@@ -155,8 +155,8 @@ export class NodeGate implements Gate {
     return (await this.#stored(holder, () => true)).caller;
   }
 
-  refusalTurn(): Promise<void> | undefined {
-    return this.#throttle.turn();
+  refusalDelay(): Promise<void> | undefined {
+    return this.#throttle.delay();
   }
 
   get #tickets(): Tickets {
@@ -173,7 +173,7 @@ export class NodeGate implements Gate {
     const plaintext = this.#tokens.get(id)?.token;
     const cached = await this.#stored(id, ({ storedKey }) =>
       plaintext
-        ? isSecret(token, plaintext)
+        ? equalsSecret(token, plaintext)
         : equalBytes(keysOfRandomToken(token).storedKey, storedKey),
     );
     cached.token = token;
@@ -234,7 +234,7 @@ export class NodeGate implements Gate {
   #createCaller(holder: Holder): CachedCaller {
     const share =
       this.#shares.get(holder.id) ??
-      new Share(holder.grant.limits ?? {}, this.#options, this.#contention);
+      new TokenShare(holder.grant.limits ?? {}, this.#options, this.#contention);
     putCached(this.#shares, holder.id, share);
     const lifetime = this.#lifetimes.of(holder);
     return { caller: guardedCaller(this.#options, holder, lifetime, share), lifetime };

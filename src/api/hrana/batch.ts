@@ -170,7 +170,7 @@ export class Batch {
       if (executor.slice.isOver) await executor.slice.next();
     }
     const results = await this.#stream.atomically(executor, bound, executor.changesSchema);
-    return results.map((result, i) => executor.keep(result, stmts[i]!.wantRows));
+    return results.map((result, i) => executor.countResult(result, stmts[i]!.wantRows));
   }
 }
 

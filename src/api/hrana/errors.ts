@@ -1,6 +1,6 @@
 /** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
-import { withHint } from './refusal.ts';
+import { withHint } from './error-response.ts';
 
 const CODES: { readonly [code in ErrorCode]?: string } = {
   CONFLICT: 'SQLITE_BUSY',

@@ -4,14 +4,14 @@
  */
 import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
-import { tableBytes } from '../../state-machine/kept.ts';
-import { refuseLongStatement } from '../../state-machine/long-statement.ts';
+import { tableBytes } from '../../state-machine/result-sizes.ts';
+import { refuseLongStatement } from '../../state-machine/sql-text.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { timeoutOf, untilDone } from '../answer.ts';
+import { timeoutOf, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
 import { readOnce } from '../read.ts';
-import { Slice } from '../turns.ts';
+import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import type { Stmt } from './requests.ts';
 import { type Bound, bind } from './sql/arguments.ts';
@@ -23,7 +23,7 @@ const SHORT_CHARS = 256;
 
 export class Executor {
   readonly call: Call<unknown>;
-  readonly slice: Slice;
+  readonly slice: TimeSlice;
   /** Size of the results that wait to be sent. */
   bytes = 0;
   /** A transaction begun by this request will change the schema, which may be slow. */
@@ -31,7 +31,7 @@ export class Executor {
 
   constructor(call: Call<unknown>) {
     this.call = call;
-    this.slice = new Slice(call.api);
+    this.slice = new TimeSlice(call.api);
   }
 
   /** False for a token with a `timeMs` limit. */
@@ -61,7 +61,7 @@ export class Executor {
   }
 
   /** Counts a result towards the response size, dropping its rows unless `wantRows`. */
-  keep(result: StatementResult, wantRows: boolean): StatementResult {
+  countResult(result: StatementResult, wantRows: boolean): StatementResult {
     if (result.rows === undefined) return result;
     const retained = wantRows ? result : { ...result, rows: undefined };
     this.bytes += tableBytes(retained);
@@ -88,7 +88,7 @@ export class Executor {
         const { columns, rows, index } = await readOnce(this.call, query);
         if (index !== (firstIndex ??= index)) break;
         results.push(
-          this.keep({ rowsAffected: 0, lastInsertRowid: 0, columns, rows }, stmt.wantRows),
+          this.countResult({ rowsAffected: 0, lastInsertRowid: 0, columns, rows }, stmt.wantRows),
         );
         if (this.slice.isOver) await this.slice.next();
       }

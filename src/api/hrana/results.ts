@@ -8,7 +8,7 @@ import { areLong } from '../../wire/long-result.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { isWholeReal } from '../../wire/whole-reals.ts';
-import { inPieces, type JsonText, joined } from '../json/pieces.ts';
+import { inPieces, type JsonText, joined } from '../json/streaming.ts';
 import { errorJson } from './errors.ts';
 
 /** Null if the step was skipped. */

@@ -7,7 +7,7 @@ import type { Method } from '../route-description.ts';
 import { cursor } from './http/cursor.ts';
 import { pipeline } from './http/pipeline.ts';
 import { refuseGrpcSync, refuseSync, syncInfo } from './http/sync.ts';
-import { hranaRefusal } from './refusal.ts';
+import { hranaRefusal } from './error-response.ts';
 
 export { serveVersion1 } from './http/version-1.ts';
 export { accept } from './socket/connection.ts';

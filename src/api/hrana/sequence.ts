@@ -8,7 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { findEndOfStatement } from '../../wire/sql-statements.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
-import { workInTurns } from '../turns.ts';
+import { runInSlices } from '../time-slice.ts';
 import { Batch } from './batch.ts';
 import type { Executor } from './executor.ts';
 import { MAX_STEPS } from './limits.ts';
@@ -20,11 +20,11 @@ const CHARS_PER_YIELD = 64 * 1024;
 
 /** Throws the first error. */
 export async function runSequence(executor: Executor, stream: Stream, sql: string): Promise<void> {
-  const statements = await workInTurns(
+  const statements = await runInSlices(
     statementsOf(sql, stream.isAutocommit, executor),
     executor.slice,
   );
-  const steps = await workInTurns(chained(statements), executor.slice);
+  const steps = await runInSlices(chained(statements), executor.slice);
   const outcomes = await new Batch(executor, stream, steps).finish();
   const error = outcomes.find((outcome) => outcome instanceof QuorliteError);
   if (error !== undefined) throw error;

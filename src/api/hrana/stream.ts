@@ -12,9 +12,9 @@ import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/sql-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
-import { isStepOfRebuild } from '../lone-drop.ts';
+import { isStepOfRebuild } from '../rebuild-detection.ts';
 import { hranaError } from './errors.ts';
 import type { Executor } from './executor.ts';
 import type { Stmt } from './requests.ts';
@@ -74,7 +74,7 @@ export class Stream {
     const running = this.isAutocommit
       ? this.#runAutocommit(executor, kind, bind(stmt))
       : this.#runInTransaction(executor, kind, stmt);
-    return executor.keep(await running, stmt.wantRows);
+    return executor.countResult(await running, stmt.wantRows);
   }
 
   /**
@@ -216,7 +216,7 @@ export class Stream {
       void this.#detachTransaction()?.rollback();
       throw error;
     }
-    if (staysOpen) this.#savepoints = [folded(kind.name)];
+    if (staysOpen) this.#savepoints = [foldCase(kind.name)];
     else await this.#commit(executor);
     return NO_RESULT;
   }
@@ -230,11 +230,11 @@ export class Stream {
       return NO_RESULT;
     }
     const savepoints = this.#savepoints;
-    const at = 'name' in kind ? (savepoints?.lastIndexOf(folded(kind.name)) ?? -1) : -1;
+    const at = 'name' in kind ? (savepoints?.lastIndexOf(foldCase(kind.name)) ?? -1) : -1;
     if (kind.verb === 'commit' || (kind.verb === 'release' && at === 0))
       return this.#commit(executor);
     const result = await this.#run(executor, kind, this.bindWithin(kind, stmt));
-    if (kind.verb === 'savepoint') savepoints?.push(folded(kind.name));
+    if (kind.verb === 'savepoint') savepoints?.push(foldCase(kind.name));
     else if (at >= 0) savepoints!.length = kind.verb === 'release' ? at : at + 1;
     return result;
   }

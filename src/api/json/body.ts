@@ -1,8 +1,8 @@
 /** Reads request bodies, and enforces their media type, encoding and size limits. */
 import type { NodeLimits } from '../../config/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { ApiRequest, RequestHeaders } from '../messages.ts';
-import type { Clock } from '../turns.ts';
+import type { ApiRequest, RequestHeaders } from '../http-types.ts';
+import type { Clock } from '../time-slice.ts';
 import { parseLongJson } from './long-bodies.ts';
 import { jsonText, parseJson } from './parse.ts';
 

@@ -3,7 +3,7 @@
  * at any depth, and `PieceParser` parses the pieces between them.
  */
 
-import { type Clock, Slice, workInTurns } from '../turns.ts';
+import { type Clock, TimeSlice, runInSlices } from '../time-slice.ts';
 import { endOfString, notJson, tooDeep } from './parse.ts';
 import { PieceParser, TEXT_BYTES } from './piece-parser.ts';
 
@@ -22,7 +22,7 @@ export async function parseLongJson(
   clock: Clock,
 ): Promise<unknown> {
   const parser = new PieceParser(bytes);
-  const slice = new Slice(clock);
+  const slice = new TimeSlice(clock);
   /**
    * For each depth, the offsets of the open bracket and of the current element. Depth 0 is the body
    * itself.
@@ -40,8 +40,8 @@ export async function parseLongJson(
         const limit = at + TEXT_BYTES;
         const end = endOfString(bytes, at + 1, Math.min(limit, bytes.length));
         if (end >= limit) {
-          await workInTurns(parser.parseTo(depth, brackets, elements), slice);
-          await workInTurns(parser.text(at), slice);
+          await runInSlices(parser.parseTo(depth, brackets, elements), slice);
+          await runInSlices(parser.text(at), slice);
           at = parser.at - 1;
         } else {
           at = end;
@@ -51,7 +51,7 @@ export async function parseLongJson(
         mark = at;
         elements[depth] = at + 1;
         if (at - parser.at >= PIECE_BYTES) {
-          await workInTurns(parser.parseTo(depth, brackets, elements), slice);
+          await runInSlices(parser.parseTo(depth, brackets, elements), slice);
         }
       } else if ((byte | 32) === 123) {
         if (++depth > maxNesting) throw tooDeep(maxNesting);
@@ -59,7 +59,7 @@ export async function parseLongJson(
         brackets[depth] = at;
         elements[depth] = at + 1;
       } else if ((byte | 32) === 125) {
-        if (depth === parser.depth) await workInTurns(parser.close(at), slice);
+        if (depth === parser.depth) await runInSlices(parser.close(at), slice);
         mark = at;
         depth--;
       }
@@ -67,5 +67,5 @@ export async function parseLongJson(
     if (at - mark > TOKEN_BYTES) throw notJson(`the token after byte ${mark} is too long`);
     if (slice.isOver) await slice.next();
   }
-  return workInTurns(parser.end(), slice);
+  return runInSlices(parser.end(), slice);
 }

@@ -1,10 +1,10 @@
 /** Encodes rows as JSON, in pieces if they are long. */
-import { rowBytes, valueBytes } from '../../state-machine/kept.ts';
+import { rowBytes, valueBytes } from '../../state-machine/result-sizes.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { type Column, repeatedColumn } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { JsonText } from './pieces.ts';
+import type { JsonText } from './streaming.ts';
 import { isPlain, jsonOf } from './values.ts';
 
 export type RowFormat = 'arrays' | 'objects';

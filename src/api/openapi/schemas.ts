@@ -1,7 +1,7 @@
 /** OpenAPI schemas of errors and of the responses of the SQL routes. */
 
 import { CONSTRAINT_KINDS } from '../../wire/constraint.ts';
-import { POSITION_SCHEMA } from '../answer.ts';
+import { POSITION_SCHEMA } from '../responses.ts';
 import { valueShape } from '../json/values.ts';
 import { described, type JsonSchema, type Shape } from '../shape.ts';
 

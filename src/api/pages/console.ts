@@ -7,7 +7,7 @@ import type { ConsoleFiles } from '../../config/console-files.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { escapeHtml, pageResponse } from './page.ts';
+import { escapeHtml, pageResponse } from './fallback-page.ts';
 
 const POLICY = [
   "default-src 'none'",

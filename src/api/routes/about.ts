@@ -3,7 +3,7 @@
  * upgrade.
  */
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { jsonResponse } from '../answer.ts';
+import { jsonResponse } from '../responses.ts';
 import type { ApiContext, Call } from '../context.ts';
 import { openApi } from '../openapi/openapi.ts';
 import { problemResponse } from '../problem.ts';

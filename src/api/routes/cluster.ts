@@ -11,7 +11,7 @@ import {
   timeoutQuery,
   timeoutShape,
   untilDone,
-} from '../answer.ts';
+} from '../responses.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, refuse, type Shape, text } from '../shape.ts';

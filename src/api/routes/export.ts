@@ -1,12 +1,12 @@
 /** `GET /v1/export`: downloads the database or selected tables. */
 import { type Export, openExport, readForm } from '../../export/export.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { ExportForm, ExportFormat } from '../../wire/export-form.ts';
-import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../answer.ts';
+import type { ExportForm, ExportFormat } from '../../wire/export-format.ts';
+import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { FRESHNESS_QUERY, freshnessQuery } from '../freshness.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { nextTurn } from '../turns.ts';
+import { yieldToEventLoop } from '../time-slice.ts';
 
 const MEDIA_TYPES: { readonly [F in ExportFormat]: string } = {
   sqlite: 'application/vnd.sqlite3',
@@ -60,7 +60,7 @@ function exportOf(call: Call, source: Export, form: ExportForm): Response {
           let chunk: Uint8Array | null;
           do {
             // An export of unknown length is generated as it is read, so yield between chunks.
-            if (source.bytes === undefined) await nextTurn();
+            if (source.bytes === undefined) await yieldToEventLoop();
             if (!open) return;
             chunk = source.read(api.limits.snapshotChunkBytes);
           } while (chunk?.length === 0);

@@ -1,6 +1,6 @@
 /** `GET /livez` and `/readyz`. Probes need no token. */
 import type { Health } from '../../node/contract.ts';
-import { jsonResponse, summaryOf } from '../answer.ts';
+import { jsonResponse, summaryOf } from '../responses.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';

@@ -1,11 +1,11 @@
 /** `POST` and `DELETE /v1/import`. A node runs one import at a time. */
 import type { Client } from '../../client/contract.ts';
 import type { ImportOptions, ImportProgress, ImportResult } from '../../import/contract.ts';
-import { optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
+import { parseOptions, OPTION_SPECS } from '../../import/option-specs.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
-import { sayWhoServed } from '../answer.ts';
+import { setNodeHeaders } from '../responses.ts';
 import type { ApiContext, Call } from '../context.ts';
-import { onHangUp } from '../messages.ts';
+import { onHangUp } from '../http-types.ts';
 import { toProblem } from '../problem.ts';
 import { type AnyRoute, route } from '../route.ts';
 
@@ -32,7 +32,7 @@ export async function importFrom(
   if (importing.has(api))
     throw new QuorliteError('CONFLICT', 'this node is busy with another import');
   const options = {
-    ...optionsOfTexts((name) => query?.get(name)),
+    ...parseOptions((name) => query?.get(name)),
     name: query?.get('name') ?? undefined,
   };
   importing.add(api);
@@ -93,7 +93,7 @@ function respond({ api }: Call, type: string, body: string | ReadableStream<Uint
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
   });
-  sayWhoServed(api, headers);
+  setNodeHeaders(api, headers);
   return new Response(body, { headers });
 }
 
@@ -106,7 +106,7 @@ export const importRoutes: readonly AnyRoute[] = [
     takes: ['application/octet-stream'],
     query: {
       name: 'File name',
-      ...Object.fromEntries(Object.entries(TEXT_OPTIONS).map(([name, { help }]) => [name, help])),
+      ...Object.fromEntries(Object.entries(OPTION_SPECS).map(([name, { help }]) => [name, help])),
     },
     response: JSON_TYPE,
     handle: importBody,

@@ -2,27 +2,27 @@
  * `GET` and `POST /v1/live`: a live query as the Server-Sent Events `snapshot`, `update` and
  * `failure`.
  */
-import { type Difference, Differences } from '../../client/live/differences.ts';
-import { following, WAIT_MS } from '../../client/live/pace.ts';
+import { type Difference, Differences } from '../../client/live/row-diff.ts';
+import { pollingConsistency, WAIT_MS } from '../../client/live/polling.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, badRequest } from '../../wire/error.ts';
 import { LIVE, type Rows, runsOf } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
-import { timeoutOf, timeoutQuery, timeoutShape } from '../answer.ts';
+import { timeoutOf, timeoutQuery, timeoutShape } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../freshness.ts';
+import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
 import { parseJson } from '../json/parse.ts';
-import { inPieces, type JsonText } from '../json/pieces.ts';
+import { inPieces, type JsonText } from '../json/streaming.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
 import { paramsShape, sqlShape } from '../json/values.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../server-events.ts';
+import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../server-sent-events.ts';
 import { integer, list, object, oneOf, refuse, type Shape, text } from '../shape.ts';
-import { Slice, workInTurns } from '../turns.ts';
+import { TimeSlice, runInSlices } from '../time-slice.ts';
 
 const SUMMARY = 'Subscribe to a live query as Server-Sent Events: the initial result, then updates';
 const FORMAT = 'Row format: arrays (default) or objects';
@@ -69,15 +69,15 @@ function serve(call: Call<unknown>, body: LiveBody): Promise<Response> {
       sql: LIVE,
       call: true,
       params: [sql, encoded.view(), differences.version, waitMs],
-      consistency: isFirst ? consistency : following(consistency),
+      consistency: isFirst ? consistency : pollingConsistency(consistency),
       minIndex,
       timeoutMs: timeoutMs + waitMs,
     });
     // An observer may have fetched the first result from the cluster.
     minIndex = result.index;
-    const slice = new Slice(call.api);
-    const difference = await workInTurns(differences.take(result), slice);
-    return difference ? [await workInTurns(eventOf(difference, result.index, format), slice)] : [];
+    const slice = new TimeSlice(call.api);
+    const difference = await runInSlices(differences.take(result), slice);
+    return difference ? [await runInSlices(eventOf(difference, result.index, format), slice)] : [];
   }
 
   let hasFailed = false;

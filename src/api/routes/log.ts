@@ -1,10 +1,10 @@
 /** `GET /v1/log`: lists entries of this node's log. */
 import { QuorliteError } from '../../wire/error.ts';
-import { answerAt, digits, POSITION_SCHEMA } from '../answer.ts';
+import { indexedResponse, digits, POSITION_SCHEMA } from '../responses.ts';
 import type { Call } from '../context.ts';
 import { inputShape } from '../json/values.ts';
 import { entriesJson } from '../log-json.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, oneOf } from '../shape.ts';
 
@@ -107,7 +107,7 @@ const logSchema = described('LogAnswer', {
   },
 });
 
-function readLog(call: Call): Answer {
+function readLog(call: Call): ApiResponse {
   const { service } = call.api;
   if (service.log === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', 'this node does not support log inspection');
@@ -122,7 +122,7 @@ function readLog(call: Call): Answer {
   const { entries, first, last, commit, applied } = page;
   const shown = entriesJson(entries, from === undefined, values);
   const position = `"first":${first},"last":${last},"commit":${commit},"applied":${applied}`;
-  return answerAt(call, `"entries":${shown},${position}`, applied);
+  return indexedResponse(call, `"entries":${shown},${position}`, applied);
 }
 
 function named(call: Call, name: string): string | undefined {

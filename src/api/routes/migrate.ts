@@ -1,9 +1,9 @@
 /** `POST /v1/migrate`. */
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import type { Migration } from '../../wire/operation.ts';
-import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutShape, untilDone } from '../answer.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutShape, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, list, object, type Shape, text } from '../shape.ts';
 import { write } from '../write.ts';
@@ -55,7 +55,7 @@ const migrateSchema = described('MigrateAnswer', {
 /** Timeout multiplier, because migrations may rebuild tables. */
 const TIMEOUT_FACTOR = 6;
 
-async function migrate(call: Call<MigrateBody>): Promise<Answer> {
+async function migrate(call: Call<MigrateBody>): Promise<ApiResponse> {
   const { migrations } = call.body;
   const timeoutMs = timeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { service } = call.api;
@@ -70,7 +70,7 @@ async function migrate(call: Call<MigrateBody>): Promise<Answer> {
   });
   const { index, result } = await write(call, { op: 'migrate', migrations }, timeoutMs, 'migrated');
   const { applied, current } = result;
-  return answerAt(call, `"applied":${JSON.stringify(applied)},"current":${current}`, index);
+  return indexedResponse(call, `"applied":${JSON.stringify(applied)},"current":${current}`, index);
 }
 
 export const migrateRoutes: readonly AnyRoute[] = [

@@ -3,7 +3,7 @@
  * them.
  */
 import { QuorliteError } from '../../wire/error.ts';
-import { jsonResponse } from '../answer.ts';
+import { jsonResponse } from '../responses.ts';
 import type { Call, Operations } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';
@@ -32,7 +32,7 @@ async function respond(
       'NOT_SUPPORTED',
       'this operation is available only on Node.js, Deno and Bun',
     );
-  if (request.method === 'POST') caller.did('reload');
+  if (request.method === 'POST') caller.audit('reload');
   return jsonResponse(api, JSON.stringify(await run(api.operations)));
 }
 

@@ -1,8 +1,8 @@
 /** `GET` and `PATCH /v1/settings`: the replicated cluster settings. */
 import { SETTINGS, type SettingName } from '../../state-machine/settings.ts';
-import { answerAt, POSITION_SCHEMA, timeoutOf } from '../answer.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../responses.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
 import { write } from '../write.ts';
@@ -36,16 +36,16 @@ const settingsSchema = described('SettingsAnswer', {
   properties: { settings: { type: 'object', properties }, ...POSITION_SCHEMA },
 });
 
-async function patchSettings(call: Call<Patch>): Promise<Answer> {
+async function patchSettings(call: Call<Patch>): Promise<ApiResponse> {
   const operation = { op: 'settings', patch: call.body as { [name: string]: number } } as const;
   const { index, result } = await write(call, operation, timeoutOf(call, undefined), 'settings');
-  return answerAt(call, `"settings":${JSON.stringify(result.settings)}`, index);
+  return indexedResponse(call, `"settings":${JSON.stringify(result.settings)}`, index);
 }
 
-function getSettings(call: Call): Answer {
+function getSettings(call: Call): ApiResponse {
   const { service } = call.api;
   const settings = JSON.stringify(service.settings());
-  return answerAt(call, `"settings":${settings}`, service.status().index);
+  return indexedResponse(call, `"settings":${settings}`, service.status().index);
 }
 
 export const settingsRoutes: readonly AnyRoute[] = [

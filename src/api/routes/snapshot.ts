@@ -1,8 +1,8 @@
 /** `POST /v1/snapshot`: writes a checkpoint on demand. */
 
-import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery, untilDone } from '../answer.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object, type Shape } from '../shape.ts';
 import { exportRoute } from './export.ts';
@@ -22,7 +22,7 @@ const snapshotSchema = described('SnapshotAnswer', {
 /** Timeout multiplier, because a checkpoint of a large database is slow. */
 const TIMEOUT_FACTOR = 6;
 
-async function snapshot(call: Call<Nothing>): Promise<Answer> {
+async function snapshot(call: Call<Nothing>): Promise<ApiResponse> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call), TIMEOUT_FACTOR);
   const { index, bytes } = await untilDone<{ index: number; bytes: number }>(
     call,
@@ -34,7 +34,7 @@ async function snapshot(call: Call<Nothing>): Promise<Answer> {
       return () => {};
     },
   );
-  return answerAt(call, `"bytes":${bytes}`, index);
+  return indexedResponse(call, `"bytes":${bytes}`, index);
 }
 
 export const snapshotRoutes: readonly AnyRoute[] = [

@@ -1,19 +1,19 @@
 /** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
-import { callOfPart } from '../../modules/parts.ts';
+import { callOfPart } from '../../modules/transaction-parts.ts';
 import { MODULE_CONDITIONS, MODULE_PARTS } from '../../modules/routes.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { refuseLongStatement } from '../../state-machine/long-statement.ts';
+import { refuseLongStatement } from '../../state-machine/sql-text.ts';
 import type { Expectation } from '../../wire/expectation.ts';
 import type { CallStatement, Guard, Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params, Ref, SqlInput } from '../../wire/value.ts';
-import { answerAt, timeoutOf, timeoutShape } from '../answer.ts';
+import { indexedResponse, timeoutOf, timeoutShape } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { consistencyShape } from '../freshness.ts';
-import { inPieces, type JsonText, joined } from '../json/pieces.ts';
+import { consistencyShape } from '../read-consistency.ts';
+import { inPieces, type JsonText, joined } from '../json/streaming.ts';
 import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
 import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
@@ -59,7 +59,7 @@ function refuseLong({ api }: Call<unknown>, sql: string, statement?: number): vo
   refuseLongStatement(sql, 0, api.service.settings()['sqlBytes']!, statement);
 }
 
-async function execute(call: Call<ExecuteBody>): Promise<Answer> {
+async function execute(call: Call<ExecuteBody>): Promise<ApiResponse> {
   const { sql, params, slow, format } = call.body;
   refuseLong(call, sql);
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
@@ -68,7 +68,7 @@ async function execute(call: Call<ExecuteBody>): Promise<Answer> {
   const { index, result } = await write(call, operation, timeoutMs, 'statement');
   const { columns = [], rows = [] } = result.result;
   const shown = rowsText(columns, rows, format, 'applied');
-  return answerAt(call, statementFields(result.result, shown), index);
+  return indexedResponse(call, statementFields(result.result, shown), index);
 }
 
 /** The JSON fields of a statement's result. `rows` is already encoded. */
@@ -104,7 +104,7 @@ const queryBody: Shape<QueryBody> = object<QueryBody>(
   ['sql'],
 );
 
-async function query(call: Call<QueryBody>): Promise<Answer> {
+async function query(call: Call<QueryBody>): Promise<ApiResponse> {
   const { sql, params, minIndex, history, format, consistency = 'linearizable' } = call.body;
   refuseLong(call, sql);
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
@@ -112,7 +112,7 @@ async function query(call: Call<QueryBody>): Promise<Answer> {
   const { columns, rows, index, lagMs } = await readOnce(call, request);
   const shown = rowsText(columns, rows, format, 'not-applied');
   const head = `"columns":${JSON.stringify(columns)},"rows":`;
-  return answerAt(call, joined(head, shown, `,"lagMs":${lagMs}`), index);
+  return indexedResponse(call, joined(head, shown, `,"lagMs":${lagMs}`), index);
 }
 
 interface TxnBody {
@@ -188,7 +188,7 @@ const txnBody: Shape<TxnBody> = object<TxnBody>(
   ['statements'],
 );
 
-async function txn(call: Call<TxnBody>): Promise<Answer> {
+async function txn(call: Call<TxnBody>): Promise<ApiResponse> {
   const { statements, guard, slow, format } = call.body;
   const conditions = Object.keys(MODULE_CONDITIONS).flatMap(
     (field) => (call.body as unknown as Conditions)[field] ?? [],
@@ -205,7 +205,7 @@ async function txn(call: Call<TxnBody>): Promise<Answer> {
   const operation = { op: 'txn', statements: parts, guard, slow, distinct } as const;
   const { index, result } = await write(call, operation, timeoutMs, 'statements');
   const results = result.results.slice(0, statements.length);
-  return answerAt(call, resultsText(results, format), index);
+  return indexedResponse(call, resultsText(results, format), index);
 }
 
 interface BatchBody {
@@ -229,13 +229,13 @@ const batchBody: Shape<BatchBody> = object<BatchBody>(
   ['sql'],
 );
 
-async function batch(call: Call<BatchBody>): Promise<Answer> {
+async function batch(call: Call<BatchBody>): Promise<ApiResponse> {
   const { sql, atomic = true, slow, format } = call.body;
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
   const operation = { op: 'batch', sql, atomic, slow, distinct } as const;
   const { index, result } = await write(call, operation, timeoutMs, 'statements');
-  return answerAt(call, resultsText(result.results, format), index);
+  return indexedResponse(call, resultsText(result.results, format), index);
 }
 
 /** The JSON field `results`. */

@@ -12,23 +12,23 @@ import {
   encodeStatement,
   MODES,
   type Step,
-  stepAnswer,
+  stepResponseOf,
   type TransactionMode,
   writeStep,
 } from '../../wire/transaction-steps.ts';
 import type { Params } from '../../wire/value.ts';
 import {
-  answerAt,
+  indexedResponse,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
   untilDone,
-} from '../answer.ts';
+} from '../responses.ts';
 import type { Call } from '../context.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
 import { paramsShape, sqlShape } from '../json/values.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, text } from '../shape.ts';
@@ -55,31 +55,31 @@ interface StatementBody extends ScriptBody {
   readonly params?: Params;
 }
 
-async function begin(call: Call<BeginBody>): Promise<Answer> {
+async function begin(call: Call<BeginBody>): Promise<ApiResponse> {
   const { mode = 'deferred', slow } = call.body;
   const id = randomHex(12);
   const step = { action: mode, id, ticket: 0, number: 0, flags: slow ? FLAG_SLOW : 0 };
   const { ticket } = await sendStep(call, step, call.body.timeoutMs, false);
-  return answerAt(call, `"id":"${id}-${ticket}"`, 0);
+  return indexedResponse(call, `"id":"${id}-${ticket}"`, 0);
 }
 
-async function execute(call: Call<StatementBody>): Promise<Answer> {
+async function execute(call: Call<StatementBody>): Promise<ApiResponse> {
   const result = (await run(call, 'statement'))[0]!;
   const rows = rowsText(result.columns ?? [], result.rows ?? [], call.body.format, 'not-applied');
-  return answerAt(call, statementFields(result, rows), 0);
+  return indexedResponse(call, statementFields(result, rows), 0);
 }
 
-async function batch(call: Call<ScriptBody>): Promise<Answer> {
-  return answerAt(call, resultsText(await run(call, 'script'), call.body.format), 0);
+async function batch(call: Call<ScriptBody>): Promise<ApiResponse> {
+  return indexedResponse(call, resultsText(await run(call, 'script'), call.body.format), 0);
 }
 
-async function commit(call: Call<unknown>): Promise<Answer> {
+async function commit(call: Call<unknown>): Promise<ApiResponse> {
   const operation = encoded(COMMIT_CODE, stepOf(call, 'commit'));
   const key = await keyOf(call, operation);
   const timeoutMs = timeoutOf(call, (call.body as BeginBody).timeoutMs);
   call.outcome = 'unknown';
   const outcome = await send(call, { operation, key, timeoutMs });
-  if (outcome.ok) return answerAt(call, `"id":"${call.path['id']}"`, outcome.index);
+  if (outcome.ok) return indexedResponse(call, `"id":"${call.path['id']}"`, outcome.index);
   // The leader did not know the transaction, so an earlier request may have committed it.
   if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
     const hint =
@@ -89,9 +89,9 @@ async function commit(call: Call<unknown>): Promise<Answer> {
   throw outcome.error;
 }
 
-async function rollback(call: Call<undefined>): Promise<Answer> {
+async function rollback(call: Call<undefined>): Promise<ApiResponse> {
   await sendStep(call, stepOf(call, 'rollback'), timeoutQuery(call), true);
-  return answerAt(call, `"id":"${call.path['id']}"`, 0);
+  return indexedResponse(call, `"id":"${call.path['id']}"`, 0);
 }
 
 async function run(
@@ -128,7 +128,7 @@ async function sendStep(
     throw isRepeatable ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' });
   }
   const parts = outcome.result.type === 'statements' ? outcome.result.results : [];
-  const { ticket, results } = stepAnswer(parts);
+  const { ticket, results } = stepResponseOf(parts);
   if ('code' in results) throw results;
   return { ticket, results };
 }

@@ -4,12 +4,12 @@
  */
 import { badRequest } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { importFrom } from '../routes/import.ts';
-import { redirection, rqliteResponse } from './answer.ts';
+import { redirection, rqliteResponse } from './responses.ts';
 import { textOf } from './body.ts';
 import type { Options } from './options.ts';
-import { askOwnRoute } from './own-routes.ts';
+import { callNativeRoute } from './native-routes.ts';
 import { execute } from './sql.ts';
 
 const MAX_SCRIPT_BYTES = 1024 * 1024;
@@ -18,7 +18,7 @@ const SCRIPT = /^\s*(?:CREATE|INSERT|REPLACE|UPDATE|DELETE|ALTER|DROP|WITH)\b/i;
 const HEAD_BYTES = 64;
 
 /** `GET /db/backup`. */
-export async function backup(call: Call, options: Options): Promise<Answer> {
+export async function backup(call: Call, options: Options): Promise<ApiResponse> {
   const { given } = options;
   const format = given.get('fmt') || 'binary';
   if (!/^(binary|delete|sql)$/.test(format)) throw badRequest('fmt must be binary, delete or sql');
@@ -30,7 +30,7 @@ export async function backup(call: Call, options: Options): Promise<Answer> {
   });
   for (const table of given.get('tables')?.split(',').filter(Boolean) ?? [])
     query.append('table', table.trim());
-  const response = await askOwnRoute(call, 'GET', '/v1/export', { query });
+  const response = await callNativeRoute(call, 'GET', '/v1/export', { query });
   const { headers } = response;
   const isPlainSql = format === 'sql' && !given.has('compress');
   headers.set('content-type', isPlainSql ? 'application/sql' : 'application/octet-stream');
@@ -44,7 +44,7 @@ export async function backup(call: Call, options: Options): Promise<Answer> {
  * `POST /db/load` and `/boot`. rqlite disables foreign keys by default, so dangling references are
  * allowed.
  */
-export async function load(call: Call, options: Options): Promise<Answer> {
+export async function load(call: Call, options: Options): Promise<ApiResponse> {
   let { request } = call;
   if (Number(request.headers.get('content-length') ?? Infinity) <= MAX_SCRIPT_BYTES) {
     const bytes = await call.api.bodies.bytes(request, MAX_SCRIPT_BYTES);

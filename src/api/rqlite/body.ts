@@ -10,7 +10,7 @@ import { parseLongJson } from '../json/long-bodies.ts';
 import { notUtf8, parseJson } from '../json/parse.ts';
 import { MAX_PARAMS } from '../json/values.ts';
 import { isObject } from '../shape.ts';
-import { Slice } from '../turns.ts';
+import { TimeSlice } from '../time-slice.ts';
 
 /** One element of a request, which gets one result. Its SQL may contain several statements. */
 export interface Item {
@@ -67,7 +67,7 @@ export async function readJson({ api, request }: Call): Promise<unknown> {
 /** Throws `BAD_REQUEST` for invalid UTF-8. */
 export async function textOf({ api }: Call, bytes: Uint8Array): Promise<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
-  const slice = new Slice(api);
+  const slice = new TimeSlice(api);
   let text = '';
   try {
     for (let at = 0; at < bytes.length; at += STEP) {

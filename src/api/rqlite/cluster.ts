@@ -2,17 +2,17 @@
 import type { ClusterStatus, MemberStatus } from '../../node/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { isObject } from '../shape.ts';
-import { noLeader, proxyOf, RQLITE_VERSION, redirection, rqliteResponse } from './answer.ts';
+import { noLeader, proxyOf, RQLITE_VERSION, redirection, rqliteResponse } from './responses.ts';
 import { readJson } from './body.ts';
 import type { Options } from './options.ts';
-import { askOwnRoute } from './own-routes.ts';
+import { callNativeRoute } from './native-routes.ts';
 
 const STATES: { readonly [role: string]: string } = { leader: 'Leader', candidate: 'Candidate' };
 
 /** `GET /status`, or the part of it that `key` names. */
-export function status(call: Call, options: Options): Answer {
+export function status(call: Call, options: Options): ApiResponse {
   const { service, about, gate } = call.api;
   let shown: unknown = {
     build: { quorlite: about.version, version: RQLITE_VERSION },
@@ -57,7 +57,7 @@ function storeOf({ api: { service } }: Call): object {
 }
 
 /** `GET /nodes`: an object keyed by id, or a list with `ver=2`. */
-export function nodes(call: Call, options: Options): Answer {
+export function nodes(call: Call, options: Options): ApiResponse {
   const { given } = options;
   if (!/^[12]?$/.test(given.get('ver') ?? '')) throw badRequest('ver must be 1 or 2');
   const cluster = call.api.service.status();
@@ -72,7 +72,7 @@ export function nodes(call: Call, options: Options): Answer {
 }
 
 /** `GET /leader`. */
-export function leader(call: Call, options: Options): Answer {
+export function leader(call: Call, options: Options): ApiResponse {
   const cluster = call.api.service.status();
   const member = cluster.members.find(({ id }) => id === cluster.leader);
   if (member === undefined) throw noLeader();
@@ -101,26 +101,26 @@ function hostOf(url: string): string {
 }
 
 /** `POST /leader`. It always waits for the transfer. */
-export async function stepDown(call: Call): Promise<Answer> {
+export async function stepDown(call: Call): Promise<ApiResponse> {
   const body = await readJson(call);
   const isAnyTarget = body === undefined || (isObject(body) && !body['id']);
   const to = isAnyTarget ? undefined : memberIn(call, body);
-  await askOwnRoute(call, 'POST', '/v1/cluster/transfer', { body: { to } });
+  await callNativeRoute(call, 'POST', '/v1/cluster/transfer', { body: { to } });
   return new Response(null);
 }
 
 /** `DELETE /remove`. */
-export async function remove(call: Call, options: Options): Promise<Answer> {
+export async function remove(call: Call, options: Options): Promise<ApiResponse> {
   const id = String(memberIn(call, await readJson(call)));
   const redirect = redirection(call, options);
   if (redirect !== null) return redirect;
-  await askOwnRoute(call, 'DELETE', '/v1/cluster/members/:id', { path: { id } });
+  await callNativeRoute(call, 'DELETE', '/v1/cluster/members/:id', { path: { id } });
   return new Response(null);
 }
 
 /** `POST /snapshot`. */
-export async function snapshot(call: Call): Promise<Answer> {
-  await askOwnRoute(call, 'POST', '/v1/snapshot');
+export async function snapshot(call: Call): Promise<ApiResponse> {
+  await callNativeRoute(call, 'POST', '/v1/snapshot');
   return new Response(null);
 }
 

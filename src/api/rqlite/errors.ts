@@ -23,7 +23,7 @@ const STATEMENT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 /** Whether the statement itself caused the error, and nothing was applied. */
-export function isOfStatement({ code, outcome }: QuorliteError): boolean {
+export function isStatementError({ code, outcome }: QuorliteError): boolean {
   return outcome === 'not-applied' && STATEMENT_CODES.has(code);
 }
 

@@ -1,14 +1,14 @@
 /** Runs rqlite queries: maps consistency levels, and limits the combined result size. */
 import { handleOver } from '../../client/interactive/handle.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { tableBytes } from '../../state-machine/kept.ts';
-import { refuseLongStatement } from '../../state-machine/long-statement.ts';
+import { tableBytes } from '../../state-machine/result-sizes.ts';
+import { refuseLongStatement } from '../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import { readOnce } from '../read.ts';
-import { Slice } from '../turns.ts';
+import { TimeSlice } from '../time-slice.ts';
 import { requoteRefused } from './double-quotes.ts';
-import { failedResult, isOfStatement } from './errors.ts';
+import { failedResult, isStatementError } from './errors.ts';
 import { type Options, waitOf } from './options.ts';
 import type { Report, Result } from './results.ts';
 import type { Part } from './statements.ts';
@@ -45,7 +45,7 @@ export function runReads(call: Call, options: Options, parts: readonly Part[]): 
   return readOnce(call, { sql: first.sql, params: first.params, consistency, timeoutMs }).then(
     (result) => ({ results: [result] }),
     (error: QuorliteError) => {
-      if (!isOfStatement(error)) return staleRead(error, consistency);
+      if (!isStatementError(error)) return staleRead(error, consistency);
       return requoteRefused(first.sql, error) ? all() : { results: [failedResult(error, 'query')] };
     },
   );
@@ -96,7 +96,7 @@ async function readInTransaction(
 async function readEach(call: Call, parts: readonly Part[], read: Read): Promise<Report> {
   const { maxReadBytes } = call.api.limits;
   const results: Result[] = [];
-  const slice = parts.length > 1 ? new Slice(call.api) : null;
+  const slice = parts.length > 1 ? new TimeSlice(call.api) : null;
   let bytes = 0;
   for (const part of parts) {
     if (slice?.isOver) {
@@ -105,13 +105,13 @@ async function readEach(call: Call, parts: readonly Part[], read: Read): Promise
         throw new QuorliteError('ABORTED', 'the client closed the connection');
     }
     if (results[part.item]?.error !== undefined) continue;
-    if (bytes > maxReadBytes) throw tooMuch(maxReadBytes);
+    if (bytes > maxReadBytes) throw resultsTooLarge(maxReadBytes);
     try {
       const result = await readRequoting(call, part, read);
       if (slice) bytes += tableBytes(result);
       results[part.item] = result;
     } catch (error) {
-      if (!(error instanceof QuorliteError && isOfStatement(error))) throw error;
+      if (!(error instanceof QuorliteError && isStatementError(error))) throw error;
       results[part.item] = failedResult(error, 'query');
     }
   }
@@ -120,7 +120,7 @@ async function readEach(call: Call, parts: readonly Part[], read: Read): Promise
 
 async function readRequoting(call: Call, part: Part, read: Read): Promise<Result> {
   refuseLongStatement(part.sql, 0, call.api.service.settings()['sqlBytes']!);
-  let slice: Slice | undefined;
+  let slice: TimeSlice | undefined;
   for (let requotes = 0; ; requotes++) {
     try {
       return await read(part);
@@ -129,7 +129,7 @@ async function readRequoting(call: Call, part: Part, read: Read): Promise<Result
       if (requoted === null || requotes === MAX_REQUOTES) throw error;
       part.sql = requoted;
     }
-    slice ??= new Slice(call.api);
+    slice ??= new TimeSlice(call.api);
     if (slice.isOver) await slice.next();
   }
 }
@@ -153,7 +153,7 @@ export async function requoteByCompiling(call: Call, part: Part): Promise<void> 
   part.sql = explained.sql.slice(prefix.length);
 }
 
-export function tooMuch(bytes: number): QuorliteError {
+export function resultsTooLarge(bytes: number): QuorliteError {
   return new QuorliteError('RESULT_TOO_LARGE', `these statements return more than ${bytes} bytes`, {
     hint: 'send several requests, or raise limits.maxReadBytes on the node',
   });

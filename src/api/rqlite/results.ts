@@ -21,7 +21,7 @@ export interface Report {
   readonly sequence?: bigint | undefined;
 }
 
-export interface Manner {
+export interface ReportFormat {
   readonly given: Options['given'];
   readonly isQuery: boolean;
   /** Duration of the request, if it has `timings`. */
@@ -34,7 +34,7 @@ type Row = readonly SqlValue[];
 const PIECE = 16 * 1024;
 
 /** Yields the pieces of a long response, and returns the last or only one. */
-export function* reportJson(report: Report, format: Manner): Generator<string, string> {
+export function* reportJson(report: Report, format: ReportFormat): Generator<string, string> {
   const { results, error, index, sequence } = report;
   const { given, seconds } = format;
   // Statements are not timed individually.
@@ -63,7 +63,7 @@ export function* reportJson(report: Report, format: Manner): Generator<string, s
 }
 
 /** `errors=v1` selects only the message, and `v2` only the object with SQLite's codes. */
-function errorJson({ error: message, sqliteErrno }: Result, { given, isQuery }: Manner): string {
+function errorJson({ error: message, sqliteErrno }: Result, { given, isQuery }: ReportFormat): string {
   const sqlite = sqliteErrno && { code: sqliteErrno & 255, extended_code: sqliteErrno };
   return JSON.stringify({
     rows: isQuery && given.has('associative') ? [] : undefined,

@@ -2,9 +2,9 @@
 
 import { badRequest } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
-import { bearerToken } from '../access/credentials/texts.ts';
+import { bearerToken } from '../access/credentials/bearer.ts';
 import type { Call } from '../context.ts';
-import type { Answer, ApiRequest } from '../messages.ts';
+import type { ApiResponse, ApiRequest } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
 import { backup, load } from './backup.ts';
@@ -13,7 +13,7 @@ import { refusal } from './errors.ts';
 import { type Options, optionsOf } from './options.ts';
 import { execute, query, request } from './sql.ts';
 
-type Handler = (call: Call, options: Options) => Answer | Promise<Answer>;
+type Handler = (call: Call, options: Options) => ApiResponse | Promise<ApiResponse>;
 
 const TABLE: readonly (readonly [Method, path: string, Role, Handler])[] = [
   ['POST', '/db/execute', 'write', execute],

@@ -3,9 +3,9 @@ import { badRequest } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
-import type { Answer } from '../messages.ts';
-import { type Clock, Slice, workInTurns } from '../turns.ts';
-import { redirection, rqliteResponse } from './answer.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { type Clock, TimeSlice, runInSlices } from '../time-slice.ts';
+import { redirection, rqliteResponse } from './responses.ts';
 import { listNow, readList } from './body.ts';
 import { NOT_A_QUERY } from './errors.ts';
 import { type Group, groupsOf } from './groups.ts';
@@ -22,7 +22,7 @@ let sequence = 0n;
  * `POST /db/execute`, or the same for `script`. A queued write responds after its commit, like any
  * other.
  */
-export async function execute(call: Call, options: Options, script?: string): Promise<Answer> {
+export async function execute(call: Call, options: Options, script?: string): Promise<ApiResponse> {
   const started = startOf(call, options);
   const list = script === undefined ? (listNow(call) ?? (await readList(call))) : [script];
   const isQueued = options.given.has('queue');
@@ -37,7 +37,7 @@ export async function execute(call: Call, options: Options, script?: string): Pr
 }
 
 /** `GET` and `POST /db/query`. */
-export async function query(call: Call, options: Options): Promise<Answer> {
+export async function query(call: Call, options: Options): Promise<ApiResponse> {
   const started = startOf(call, options);
   const list =
     call.request.method === 'POST'
@@ -51,7 +51,7 @@ export async function query(call: Call, options: Options): Promise<Answer> {
 }
 
 /** `POST /db/request`. If any statement writes, all go through the log. */
-export async function request(call: Call, options: Options): Promise<Answer> {
+export async function request(call: Call, options: Options): Promise<ApiResponse> {
   const started = startOf(call, options);
   const list = listNow(call) ?? (await readList(call));
   const parts = plainParts(list) ?? (await partsOf(call, list));
@@ -109,7 +109,7 @@ function respond(
   report: Report,
   startedMs: number | undefined,
   isQuery: boolean = false,
-): Answer {
+): ApiResponse {
   const seconds = startedMs === undefined ? undefined : (call.api.monotonicMs() - startedMs) / 1000;
   return rqliteResponse(
     call,
@@ -127,5 +127,5 @@ function finish<T>(work: Steps<T>, clock: Clock): T | Promise<T> {
     const { done, value } = work.next();
     if (done) return value;
   }
-  return workInTurns(work, new Slice(clock));
+  return runInSlices(work, new TimeSlice(clock));
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { atOnce } from '../../state-machine/pace.ts';
+import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import { groupsOf } from './groups.ts';
 import { plainParts, readParts } from './statements.ts';
 
@@ -23,11 +23,11 @@ test('any list is parsed or refused, and every element has a result', () => {
   fc.assert(
     fc.property(fc.array(element, { maxLength: 4 }), (list) => {
       try {
-        const parts = atOnce(readParts(list, 1000));
+        const parts = runToCompletion(readParts(list, 1000));
         expect(plainParts(list) ?? parts).toEqual(parts);
         const items = [...new Set(parts.map(({ item }) => item))];
         expect(items).toEqual([...items.keys()]);
-        expect(atOnce(groupsOf(parts, false)).at(-1)?.lastItem).toBe(items.at(-1));
+        expect(runToCompletion(groupsOf(parts, false)).at(-1)?.lastItem).toBe(items.at(-1));
       } catch (error) {
         expect(error).toMatchObject({ code: 'BAD_REQUEST' });
       }
@@ -44,7 +44,7 @@ test('requoting preserves string literals and identifiers', () => {
       );
       const insert = (first: unknown, parameter: string): string =>
         `INSERT INTO t(${double}) VALUES (${first}, ${single}, ${parameter}, (SELECT 1, ${double})) ON CONFLICT (${double}) DO NOTHING;`;
-      expect(atOnce(readParts([[insert(double, ':a'), { a: 1 }]], 1000))).toEqual([
+      expect(runToCompletion(readParts([[insert(double, ':a'), { a: 1 }]], 1000))).toEqual([
         { sql: insert(single, '?'), params: [1], item: 0 },
       ]);
     }),

@@ -4,7 +4,7 @@
  */
 import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { JsonText } from '../json/pieces.ts';
+import type { JsonText } from '../json/streaming.ts';
 import { textPieces } from '../json/rows.ts';
 
 /** Longer values are encoded in pieces. A multiple of three, for Base64. */

@@ -4,19 +4,19 @@
  */
 import { ConnectionState } from '../../client/connection-state.ts';
 import { effectOf } from '../../state-machine/database/effect.ts';
-import { tableBytes } from '../../state-machine/kept.ts';
-import { refuseLongStatement } from '../../state-machine/long-statement.ts';
+import { tableBytes } from '../../state-machine/result-sizes.ts';
+import { refuseLongStatement } from '../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { mayRead } from '../../wire/may-read.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
-import { Slice } from '../turns.ts';
+import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import { requoteRefused } from './double-quotes.ts';
-import { failedResult, failureText, isOfStatement } from './errors.ts';
+import { failedResult, failureText, isStatementError } from './errors.ts';
 import type { Group } from './groups.ts';
 import { type Options, waitOf } from './options.ts';
-import { requoteByCompiling, tooMuch } from './reads.ts';
+import { requoteByCompiling, resultsTooLarge } from './reads.ts';
 import type { Report, Result } from './results.ts';
 import type { Part } from './statements.ts';
 
@@ -51,17 +51,17 @@ export class Writes {
   /** Throws only if nothing was applied, because clients retry a request after an error status. */
   async run(): Promise<Report> {
     const { maxReadBytes } = this.#call.api.limits;
-    let slice: Slice | undefined;
+    let slice: TimeSlice | undefined;
     while (this.#at < this.#groups.length) {
       const groups = this.#groups.slice(this.#at, this.#at + this.#size);
       const parts = groups.length === 1 ? groups[0]!.parts : groups.flatMap((one) => one.parts);
-      if (this.#resultBytes > maxReadBytes) return this.#interrupted(groups, tooMuch(maxReadBytes));
+      if (this.#resultBytes > maxReadBytes) return this.#interrupted(groups, resultsTooLarge(maxReadBytes));
       try {
         this.#succeeded(groups, parts, await this.#send(parts));
       } catch (error) {
         if (!(error instanceof QuorliteError)) throw error;
-        if (!isOfStatement(error)) return this.#interrupted(groups, error);
-        slice ??= new Slice(this.#call.api);
+        if (!isStatementError(error)) return this.#interrupted(groups, error);
+        slice ??= new TimeSlice(this.#call.api);
         await this.#refused(groups, parts, error, slice);
         if (slice.isOver) await slice.next();
       }
@@ -113,7 +113,7 @@ export class Writes {
     groups: readonly Group[],
     parts: readonly Part[],
     error: QuorliteError,
-    slice: Slice,
+    slice: TimeSlice,
   ): Promise<void> {
     const failed = parts.length === 1 ? parts[0] : parts[error.statement ?? -1];
     const before = failed ? groups.findIndex(({ lastItem }) => lastItem >= failed.item) : 0;
@@ -134,7 +134,7 @@ export class Writes {
    * Saves a log entry for each further literal. Stops at a schema change, after which the columns
    * cannot be known in advance.
    */
-  async #requoteOthers(parts: readonly Part[], slice: Slice): Promise<void> {
+  async #requoteOthers(parts: readonly Part[], slice: TimeSlice): Promise<void> {
     for (const part of parts) {
       if (part.sql.includes('"')) await requoteByCompiling(this.#call, part);
       if (effectOf(part.sql) === 'none' && !mayRead(part.sql)) return;

@@ -9,7 +9,7 @@ import type { AdminRequest } from '../../node/contract.ts';
 import { settingsAtLevel } from '../../state-machine/settings.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { DecodedCall } from '../../wire/stream-service.ts';
+import type { DecodedCall } from '../../wire/stream-requests-server.ts';
 import { whoAmI } from '../access/who-am-i.ts';
 import type { OpenRequests } from './contract.ts';
 

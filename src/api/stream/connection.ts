@@ -17,7 +17,7 @@ import {
   readFrames,
 } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { writeWelcome } from '../../wire/stream-greeting.ts';
+import { writeWelcome } from '../../wire/stream-handshake-server.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
 import type { Caller } from '../access/contract.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';
@@ -121,7 +121,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   messageOnce(bytes: Uint8Array): void {
     this.message(bytes);
     this.#once = true;
-    this.leaveWhenIdle();
+    this.closeWhenIdle();
   }
 
   /** Converts bytes read from an HTTP response into credit for streams. */
@@ -177,15 +177,15 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#state = 'open';
     this.#proved = true;
     if (caller === undefined) return;
-    const service = this.context.door?.enter(caller.service, null) ?? caller.service;
+    const service = this.context.endpoint?.enter(caller.service, null) ?? caller.service;
     this.context = { ...this.context, service, caller };
     this.#stopListening = caller.onEnd((error) => this.refuse(error));
   }
 
   #grants(): Omit<StreamWelcome, 'signature'> {
-    const { service, limits, door } = this.context;
+    const { service, limits, endpoint } = this.context;
     return {
-      traces: door?.traces,
+      traces: endpoint?.traces,
       history: service.status().clusterId,
       maxRequests: limits.requests,
       maxMessageBytes: limits.messageBytes,
@@ -279,8 +279,8 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Sends the error, then closes. */
   refuse(error: QuorliteError): void {
     if (this.#state === 'closed') return;
-    const { logger, proofs, platform, door } = this.context;
-    door?.meter.refused(error);
+    const { logger, proofs, platform, endpoint } = this.context;
+    endpoint?.meter.refused(error);
     const isFlood = proofs?.refusals.take(platform.clock.monotonicMs()) === false;
     logger[isFlood ? 'debug' : 'warn']('client refused', {
       remote: this.#remote,
@@ -303,11 +303,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
       this.#draining = true;
       this.#sendEmpty(StreamFrame.goodbye);
       this.#requests.endFeeds();
-      this.leaveWhenIdle();
+      this.closeWhenIdle();
     }
   }
 
-  leaveWhenIdle(): void {
+  closeWhenIdle(): void {
     if (!(this.#draining || this.#once) || this.#requests.size > 0) return;
     this.context.platform.timers.soon(() => {
       this.#flush();

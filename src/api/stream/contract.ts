@@ -6,7 +6,7 @@ import type { NodeService, ReadClient } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Door } from '../../telemetry/monitor.ts';
+import type { MeteredEndpoint } from '../../telemetry/monitor.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { FrameWriter } from '../../wire/stream.ts';
 import type { Caller, Gate } from '../access/contract.ts';
@@ -50,7 +50,7 @@ export interface RequestContext {
   /** Observer feeds, across all connections. */
   readonly feeds: Set<RunningRequest>;
   /** Absent disables metrics and tracing. */
-  readonly door?: Door | undefined;
+  readonly endpoint?: MeteredEndpoint | undefined;
 }
 
 /** A connection, as seen by its requests. */
@@ -68,7 +68,7 @@ export interface ConnectedClient extends ReadClient {
    */
   flushSoon(): void;
   /** While draining, closes the connection once no request is in flight. */
-  leaveWhenIdle(): void;
+  closeWhenIdle(): void;
 }
 
 /** The requests of one connection, as seen by their handlers. */

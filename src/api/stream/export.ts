@@ -1,12 +1,12 @@
 /** Streams an export to a client, under its flow control. */
 import { type Export, openExport } from '../../export/export.ts';
-import { readForm } from '../../export/form.ts';
+import { readForm } from '../../export/options.ts';
 import type { ExportRequest } from '../../node/reads/fresh-export.ts';
 import { asQuorliteError } from '../../wire/error.ts';
-import type { ExportForm } from '../../wire/export-form.ts';
+import type { ExportForm } from '../../wire/export-format.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { DecodedCall } from '../../wire/stream-service.ts';
-import { freshnessShape } from '../freshness.ts';
+import type { DecodedCall } from '../../wire/stream-requests-server.ts';
+import { freshnessShape } from '../read-consistency.ts';
 import { parseArgument } from './calls.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 

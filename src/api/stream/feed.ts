@@ -8,7 +8,7 @@ import type { TimerHandle } from '../../platform/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import { readObserve, writePosition } from '../../wire/feeding.ts';
+import { readObserve, writePosition } from '../../wire/observe-server.ts';
 import { FeedPart, type ObserveRequest } from '../../wire/observe.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
@@ -193,7 +193,7 @@ class FeedStream implements StartedRequest {
   #pumpEntries(): void {
     if (!this.#logMatches && !this.#checkLogMatch()) return;
     const { frames, context } = this.#requests;
-    const entries = this.#source.entriesBehind(this.#sent, context.limits.feedFrameBytes);
+    const entries = this.#source.entriesAfter(this.#sent, context.limits.feedFrameBytes);
     if (entries === null) {
       this.#sendBehind();
       return;

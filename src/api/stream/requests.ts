@@ -1,8 +1,8 @@
 /** Admits, runs and responds to the requests of one client connection. */
 import type { QueryRequest } from '../../node/contract.ts';
-import { inTurns } from '../../node/in-turns.ts';
+import { runSliced } from '../../node/run-sliced.ts';
 import { type ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
-import { writeConstraintNotes } from '../../wire/constraint-notes.ts';
+import { writeConstraintTrailer } from '../../wire/constraint-trailer.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import {
   areLong,
@@ -22,7 +22,7 @@ import {
   readTrace,
   writeResult,
   writeResultHead,
-} from '../../wire/stream-service.ts';
+} from '../../wire/stream-requests-server.ts';
 import { startCall } from './calls.ts';
 import type {
   ConnectedClient,
@@ -78,7 +78,7 @@ export class Requests implements OpenRequests {
       if (failure.code === 'CORRUPT') {
         this.context.logger.error('client request failed', { reason: failure.message });
       }
-      this.context.door?.meter.refused(failure);
+      this.context.endpoint?.meter.refused(failure);
       this.fail(request, failure);
     }
   }
@@ -126,13 +126,13 @@ export class Requests implements OpenRequests {
     if (isLongOutcome(outcome)) {
       this.#sendLong(request, StreamFrame.outcome, function* (out) {
         yield* writeLongOutcome(out, outcome);
-        writeConstraintNotes(out, outcome);
+        writeConstraintTrailer(out, outcome);
       });
       return;
     }
     this.frames.begin(StreamFrame.outcome, request);
     writeOutcome(this.frames.out, outcome);
-    writeConstraintNotes(this.frames.out, outcome);
+    writeConstraintTrailer(this.frames.out, outcome);
     this.frames.end();
     this.finish(request);
   }
@@ -140,7 +140,7 @@ export class Requests implements OpenRequests {
   /** Encodes a long response in time slices. */
   #sendLong(request: number, type: FrameType, write: (out: ByteWriter) => Steps<void>): void {
     const body = new ByteWriter(LONG_BODY_BYTES);
-    inTurns(this.context.platform, write(body), (error) => {
+    runSliced(this.context.platform, write(body), (error) => {
       if (!this.#running.has(request)) return;
       if (error !== null) {
         this.fail(request, asQuorliteError(error));
@@ -264,7 +264,7 @@ export class Requests implements OpenRequests {
   finish(request: number): void {
     this.#forget(request);
     this.#connection.flushSoon();
-    this.#connection.leaveWhenIdle();
+    this.#connection.closeWhenIdle();
   }
 
   fail(request: number, error: QuorliteError): void {
@@ -292,7 +292,7 @@ export class Requests implements OpenRequests {
 
   cancel(request: number): void {
     this.#forget(request)?.cancel();
-    this.#connection.leaveWhenIdle();
+    this.#connection.closeWhenIdle();
   }
 
   /** Terminates open-ended requests at shutdown. */

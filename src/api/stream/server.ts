@@ -6,11 +6,11 @@
 import type { NodeService } from '../../node/contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Door } from '../../telemetry/monitor.ts';
+import type { MeteredEndpoint } from '../../telemetry/monitor.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { writeLeader } from '../../wire/stream-greeting.ts';
+import { writeLeader } from '../../wire/stream-handshake-server.ts';
 import type { Gate } from '../access/contract.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RunningRequest, StreamServer } from './contract.ts';
@@ -28,7 +28,7 @@ export interface StreamServerOptions {
   /** If absent, the API secret is the only token. */
   readonly gate?: Gate | undefined;
   /** Absent disables metrics and tracing. */
-  readonly door?: Door | undefined;
+  readonly endpoint?: MeteredEndpoint | undefined;
 }
 
 /** Creates the server side of `GET /v1/stream`. */
@@ -51,7 +51,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     logger,
     proofs: options.proofs,
     gate: options.gate,
-    door: options.door,
+    endpoint: options.endpoint,
     feeds,
     leaderBody: () => encodeLeader(service),
     authenticated() {

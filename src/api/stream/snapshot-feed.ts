@@ -7,7 +7,7 @@ import type { Platform } from '../../platform/contract.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { writeFeedPage, writeFeedSnapshot } from '../../wire/feeding.ts';
+import { writeFeedPage, writeFeedSnapshot } from '../../wire/observe-server.ts';
 import { FeedPart } from '../../wire/observe.ts';
 import type { StreamLimits } from './limits.ts';
 

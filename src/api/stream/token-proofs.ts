@@ -13,7 +13,7 @@ import {
   UNSTRETCHED,
 } from '../../wire/token-proof.ts';
 import type { Caller, Gate } from '../access/contract.ts';
-import { Rate } from '../access/rate.ts';
+import { RateLimiter } from '../access/rate-limiter.ts';
 
 /** The result of a valid proof. Empty if no proof is required. */
 export interface Proved {
@@ -27,7 +27,7 @@ export interface Proved {
 export class TokenProofs {
   readonly transcript: typeof proofTranscript = proofTranscript;
   /** Limits the warnings logged for refused clients. */
-  readonly refusals: Rate = new Rate(5, 50);
+  readonly refusals: RateLimiter = new RateLimiter(5, 50);
   readonly #ofSecret: () => TokenVerifier;
 
   constructor(ofSecret: () => TokenVerifier) {

@@ -7,9 +7,9 @@ import type { SnapshotReader } from '../../storage/contract.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
-import { readAhead } from '../waiting.ts';
+import { readAhead } from '../async-helpers.ts';
 import type { Codec } from './codec.ts';
-import { baseKey, partKey } from './names.ts';
+import { baseKey, partKey } from './object-keys.ts';
 import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
 
 const PART_BYTES = 8 * 1024 * 1024;

@@ -6,10 +6,10 @@
 import type { BackupEntry, BackupMoment } from '../../node/backup-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { collect, readAhead } from '../waiting.ts';
+import { collect, readAhead } from '../async-helpers.ts';
 import type { Base } from './base.ts';
 import { listedPieces } from './log.ts';
-import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './names.ts';
+import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './object-keys.ts';
 import {
   type BaseHeader,
   damaged,

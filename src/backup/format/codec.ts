@@ -5,9 +5,9 @@
 import { QuorliteError } from '../../wire/error.ts';
 import { drain, join } from '../bytes.ts';
 import type { Bytes } from '../stores/contract.ts';
-import { pause } from '../waiting.ts';
+import { pause } from '../async-helpers.ts';
 import type { Decrypter, Encrypter } from './age.ts';
-import { fingerprintOf, loadAge, recipientOf } from './keys.ts';
+import { fingerprintOf, loadAge, recipientOf } from './encryption-keys.ts';
 import { damaged } from './object.ts';
 
 /** Bytes per step, equal to age's chunk size. */

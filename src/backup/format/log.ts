@@ -7,10 +7,10 @@
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type Entry, type LogIndex, readEntry } from '../../wire/entry.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
-import { readAhead } from '../waiting.ts';
+import { readAhead } from '../async-helpers.ts';
 import type { Base } from './base.ts';
 import type { Codec } from './codec.ts';
-import { headKey, pieceKey } from './names.ts';
+import { headKey, pieceKey } from './object-keys.ts';
 import {
   damaged,
   encodeObject,

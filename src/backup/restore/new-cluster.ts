@@ -5,23 +5,23 @@ import { tokens } from '../../modules/tokens/state.ts';
 import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import { epochs, NO_EPOCH } from '../../modules/volatile/state.ts';
 import { webhooks } from '../../modules/webhooks/state.ts';
-import { beginLog, settled, successorIdentity } from '../../node/recovery/successor.ts';
-import { idText } from '../../node/reports/id-text.ts';
+import { beginLog, settled, successorIdentity } from '../../node/recovery/successor-cluster.ts';
+import { formatId } from '../../node/reports/format-id.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import type { ActingModule } from '../../state-machine/module.ts';
+import type { RecordModule } from '../../state-machine/module-contract.ts';
 import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { soleVoter } from '../../wire/membership.ts';
-import { bringToPresent, indexFloor, recordsIn, versionFloor } from './present.ts';
-import { orphanLocks, renewVersions } from './records.ts';
+import { fastForward, indexFloor, recordsIn, versionFloor } from './fast-forward.ts';
+import { orphanLocks, renewVersions } from './module-records.ts';
 import type { Replayed } from './replay.ts';
 
 /** Version reservations of volatile caches that may have been made after the backup's end. */
 const LOST_RESERVATIONS = 16;
 
 /** The first node of the new cluster. It uses the replay's checkpoint store. */
-export interface Founder {
+export interface BootstrapOptions {
   readonly node: number;
   readonly url: string;
   readonly platform: Platform;
@@ -34,10 +34,10 @@ export interface Founder {
 }
 
 /** Resolves to the id of the new cluster. */
-export async function foundCluster(replayed: Replayed, options: Founder): Promise<string> {
+export async function bootstrapFromReplay(replayed: Replayed, options: BootstrapOptions): Promise<string> {
   const { machine, snapshots, report } = replayed;
   const { node, url, platform, log } = options;
-  await bringToPresent(machine, platform.clock.wallMs());
+  await fastForward(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
   if (machine.level > 1) renewModules(machine, first.index);
   if (options.withoutWebhooks) dropAll(machine, webhooks);
@@ -49,10 +49,10 @@ export async function foundCluster(replayed: Replayed, options: Founder): Promis
   await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done, 0));
   await beginLog(log, first);
   options.identity.save(identity);
-  return idText(identity.cluster);
+  return formatId(identity.cluster);
 }
 
-function dropAll<V>(machine: StateMachine, module: ActingModule<V>): void {
+function dropAll<V>(machine: StateMachine, module: RecordModule<V>): void {
   const records = machine.acting?.recordsIfAny(module);
   for (const [name] of [...(records?.all() ?? [])]) records?.put(name, null);
 }

@@ -5,7 +5,7 @@
 import { anotherRestore } from '../../modules/restore/state.ts';
 import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { NodeParts } from '../../node/parts.ts';
-import { idText } from '../../node/reports/id-text.ts';
+import { formatId } from '../../node/reports/format-id.ts';
 import type {
   RestoreRequest,
   RestoreResult,
@@ -18,14 +18,14 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { storedBase } from '../format/base.ts';
 import { readChain } from '../format/catalog.ts';
-import { parseIdentities } from '../format/keys.ts';
+import { parseIdentities } from '../format/encryption-keys.ts';
 import { storedPieces } from '../format/log.ts';
 import { damaged, unlessDamaged } from '../format/object.ts';
-import { readProof } from '../format/proof.ts';
+import { readVerificationRecord } from '../format/verification-record.ts';
 import type { BackupSetup } from '../setup.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { boundOf, notHeld } from './choose.ts';
-import { clearReplay, type ReplayPlace } from './replay.ts';
+import { boundOf, notCovered } from './restore-point.ts';
+import { clearReplay, type ReplayOptions } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -44,7 +44,7 @@ interface Flushed {
 
 type Work = (typeof WORK)[number];
 
-export interface RestoreTools {
+export interface NodeRestoresDeps {
   readonly node: NodeParts;
   readonly setup: BackupSetup;
   /** Aborted when the node stops. */
@@ -52,20 +52,20 @@ export interface RestoreTools {
   /** Sends a backup request to the leader. */
   ask(request: { readonly op: 'flush' | 'create' }, timeoutMs: number): Promise<unknown>;
   /** Fetches the leader's current backup status; null if no leader responds. */
-  writing(): Promise<BackupStatus | null>;
+  leaderStatus(): Promise<BackupStatus | null>;
 }
 
 export class NodeRestores {
   /** Error of the last scheduled verification; '' if it succeeded. */
   problem = '';
-  readonly #deps: RestoreTools;
+  readonly #deps: NodeRestoresDeps;
   readonly #running = new Map<Work, AbortController>();
   /** Wall-clock time; 0 for never. */
   #verifiedAt = 0;
   #triedAt = 0;
   #pollAt = 0;
 
-  constructor(deps: RestoreTools) {
+  constructor(deps: NodeRestoresDeps) {
     this.#deps = deps;
     // Remove the files that a killed process left.
     for (const prefix of WORK)
@@ -80,7 +80,7 @@ export class NodeRestores {
   }
 
   /** -1 if no verification is known. */
-  get provenAgeMs(): number {
+  get verifiedAgeMs(): number {
     return this.#verifiedAt === 0 ? -1 : Math.max(0, Math.floor(this.#wallMs - this.#verifiedAt));
   }
 
@@ -89,7 +89,7 @@ export class NodeRestores {
   }
 
   get #cluster(): string {
-    return idText(this.#deps.node.identity.cluster);
+    return formatId(this.#deps.node.identity.cluster);
   }
 
   async restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
@@ -113,7 +113,7 @@ export class NodeRestores {
         await ask({ op: 'create' }, leftMs());
         await checkUndoPoint(options.store, await flush());
       }
-      const status = await this.#deps.writing();
+      const status = await this.#deps.leaderStatus();
       if (
         status?.continuous === false &&
         request.at !== undefined &&
@@ -138,7 +138,7 @@ export class NodeRestores {
     }
     const report = await this.#work('verifying', request, timeoutMs, async (options) =>
       verifyBackup(
-        { ...options, current: (await this.#deps.writing())?.name },
+        { ...options, current: (await this.#deps.leaderStatus())?.name },
         request,
         this.#cluster,
       ),
@@ -152,7 +152,7 @@ export class NodeRestores {
     prefix: Work,
     { key }: VerifyRequest,
     timeoutMs: number | undefined,
-    run: (options: ReplayPlace) => Promise<T>,
+    run: (options: ReplayOptions) => Promise<T>,
   ): Promise<T> {
     const { node, setup } = this.#deps;
     this.#deps.signal.throwIfAborted();
@@ -220,7 +220,7 @@ export class NodeRestores {
   /** If the store is unreachable, the last known verification stays in effect and ages. */
   async #refreshVerifiedAt(): Promise<void> {
     const { setup, signal } = this.#deps;
-    const record = await readProof(setup.openStore({ signal, patienceMs: 0 }), this.#cluster).catch(
+    const record = await readVerificationRecord(setup.openStore({ signal, patienceMs: 0 }), this.#cluster).catch(
       () => null,
     );
     this.#verifiedAt = record?.provenAt ?? this.#verifiedAt;
@@ -235,7 +235,7 @@ function requireFullBackupCovers(
   applied: LogIndex,
 ): void {
   if (copiedAt !== null && wall > Date.parse(copiedAt) && index < applied)
-    throw notHeld(`the newest full backup is at index ${index} (${copiedAt})`);
+    throw notCovered(`the newest full backup is at index ${index} (${copiedAt})`);
 }
 
 /**

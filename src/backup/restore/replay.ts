@@ -5,8 +5,8 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { formatBytes } from '../../config/units.ts';
 import { engineOf } from '../../node/members/engine-name.ts';
-import { settled } from '../../node/recovery/successor.ts';
-import { type MachinePlace, openMachine } from '../../node/replica/open-machine.ts';
+import { settled } from '../../node/recovery/successor-cluster.ts';
+import { type OpenMachineOptions, openMachine } from '../../node/replica/open-machine.ts';
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -20,11 +20,11 @@ import { type Base, openBase } from '../format/base.ts';
 import { type Chain, listChains } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { readLog } from '../format/log.ts';
-import { baseKey, parseChainName } from '../format/names.ts';
+import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { damaged } from '../format/object.ts';
 import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } from './choose.ts';
+import { type Bound, boundOf, chooseChain, isWithin, notCovered, formatPosition } from './restore-point.ts';
 
 /** Page cache limit of a replay. Other pages stay on disk. */
 const CACHE_BYTES = 64 * 1024 * 1024;
@@ -35,7 +35,7 @@ const FREE_BYTES = 8 * 1024 * 1024;
 /** Time slice after which a replay yields to the event loop. */
 const SLICE_MS = 5;
 
-export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
+export interface ReplayOptions extends Omit<OpenMachineOptions, 'storage' | 'modules'> {
   readonly store: BackupStore;
   readonly codec: Codec;
   /** The chain that the requesting cluster is writing. */
@@ -60,7 +60,7 @@ export interface Replayed {
 
 /** Replays up to `point`. For `own`, see `chooseChain`. Removes its files on failure. */
 export async function replay(
-  options: ReplayPlace,
+  options: ReplayOptions,
   point: RestorePoint,
   own?: string,
 ): Promise<Replayed> {
@@ -77,7 +77,7 @@ export async function replay(
 }
 
 /** Removes the files of a replay. */
-export function clearReplay({ folder, prefix }: Pick<ReplayPlace, 'folder' | 'prefix'>): void {
+export function clearReplay({ folder, prefix }: Pick<ReplayOptions, 'folder' | 'prefix'>): void {
   for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
 }
 
@@ -87,7 +87,7 @@ export async function discardReplay({
   prefix,
   platform,
   signal,
-}: ReplayPlace): Promise<void> {
+}: ReplayOptions): Promise<void> {
   const pace = pacer({ platform });
   for (const name of folder.list().filter((one) => one.startsWith(prefix))) {
     if (signal?.aborted) break;
@@ -108,7 +108,7 @@ export async function discardReplay({
 export function pacer({
   platform,
   signal,
-}: Pick<ReplayPlace, 'platform' | 'signal'>): () => Promise<void> {
+}: Pick<ReplayOptions, 'platform' | 'signal'>): () => Promise<void> {
   const { clock, timers } = platform;
   let until = clock.monotonicMs() + SLICE_MS;
   return async () => {
@@ -121,7 +121,7 @@ export function pacer({
 }
 
 class Replay {
-  readonly #options: ReplayPlace;
+  readonly #options: ReplayOptions;
   readonly #chain: Chain;
   readonly #bound: Bound;
   readonly #warnings: string[];
@@ -131,7 +131,7 @@ class Replay {
   #machine: StateMachine | undefined;
   #verifiedIndex: LogIndex = 0;
 
-  constructor(options: ReplayPlace, chain: Chain, bound: Bound, warnings: string[]) {
+  constructor(options: ReplayOptions, chain: Chain, bound: Bound, warnings: string[]) {
     this.#options = options;
     this.#chain = chain;
     this.#bound = bound;
@@ -147,7 +147,7 @@ class Replay {
       await this.#applyLog(machine, base);
       const report = this.#report(machine, base);
       if (report.index < this.#bound.index && this.#bound.index !== Infinity) {
-        throw notHeld(`the nearest is ${positionText({ ...report, wall: machine.wall })}`);
+        throw notCovered(`the nearest is ${formatPosition({ ...report, wall: machine.wall })}`);
       }
       return { machine, snapshots: must(this.#snapshots), base, report };
     } catch (error) {
@@ -184,7 +184,7 @@ class Replay {
     this.#snapshots = snapshots;
     const hash = await this.#download(base, snapshots);
     const pageCacheBytes = Math.min(this.#options.limits.pageCacheBytes || Infinity, CACHE_BYTES);
-    const options: MachinePlace = {
+    const options: OpenMachineOptions = {
       ...this.#options,
       limits: { ...this.#options.limits, pageCacheBytes },
       storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
@@ -264,7 +264,7 @@ class Replay {
         throw damaged(`${base.chain}/log`, `ends before index ${end.index}`);
     } catch (error) {
       if (!isDamage(error)) throw error;
-      const hint = `everything up to ${positionText(good)} can be restored: --index ${good.index}`;
+      const hint = `everything up to ${formatPosition(good)} can be restored: --index ${good.index}`;
       throw amendError(error, { hint });
     }
   }

@@ -6,7 +6,7 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../modules/restore/operations.ts';
 import { PAUSE_MS } from '../../modules/restore/state.ts';
 import type { NodeParts } from '../../node/parts.ts';
-import { settled } from '../../node/recovery/successor.ts';
+import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
@@ -18,9 +18,9 @@ import { amendError, asQuorliteError, QuorliteError } from '../../wire/error.ts'
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { bringToPresent, versionFloor } from './present.ts';
-import { stagedModules } from './records.ts';
-import { discardReplay, pacer, type Replayed, type ReplayPlace, replay } from './replay.ts';
+import { fastForward, versionFloor } from './fast-forward.ts';
+import { stagedModules } from './module-records.ts';
+import { discardReplay, pacer, type Replayed, type ReplayOptions, replay } from './replay.ts';
 import { differingPages, stagedPages } from './staged-bytes.ts';
 
 /** Maximum bytes staged per log entry. */
@@ -28,7 +28,7 @@ const STAGE_BYTES = 1024 * 1024;
 /** The switch copies all staged data, so it has a longer timeout than the other steps. */
 const SWITCH_MS = 600_000;
 
-type Options = Pick<ReplayPlace, 'platform' | 'limits' | 'logger' | 'signal'>;
+type Options = Pick<ReplayOptions, 'platform' | 'limits' | 'logger' | 'signal'>;
 type State = Pick<Replayed, 'machine' | 'report'>;
 
 export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
@@ -38,7 +38,7 @@ export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
 }
 
 export async function restoreRunning(
-  options: ReplayPlace,
+  options: ReplayOptions,
   node: RestoringNode,
   request: RestoreRequest,
 ): Promise<RestoreResult> {
@@ -59,7 +59,7 @@ export async function replaceWith(
   node: RestoringNode,
   replayed: State,
 ): Promise<RestoreResult> {
-  await bringToPresent(replayed.machine, options.platform.clock.wallMs());
+  await fastForward(replayed.machine, options.platform.clock.wallMs());
   return new Replacement(options, node, replayed).run();
 }
 

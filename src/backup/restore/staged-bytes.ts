@@ -4,7 +4,7 @@
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
-import type { ActingModule } from '../../state-machine/module.ts';
+import type { RecordModule } from '../../state-machine/module-contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 
 /** Limits of a frame, which is applied without yielding. Its last record may exceed them. */
@@ -47,7 +47,7 @@ export function* stagedPages(
 
 /** Like `stagedPages`, for a module's records. */
 export function* stagedRecords<V>(
-  module: Pick<ActingModule<V>, 'section' | 'write'>,
+  module: Pick<RecordModule<V>, 'section' | 'write'>,
   records: Iterable<readonly [string, V]>,
 ): Generator<Uint8Array> {
   let frame: ByteWriter | null = null;

@@ -3,16 +3,16 @@
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Base } from '../format/base.ts';
-import { baseKey } from '../format/names.ts';
-import { writeProof } from '../format/proof.ts';
-import { discardReplay, type ReplayPlace, replay } from './replay.ts';
+import { baseKey } from '../format/object-keys.ts';
+import { writeVerificationRecord } from '../format/verification-record.ts';
+import { discardReplay, type ReplayOptions, replay } from './replay.ts';
 
 /**
  * Replays a backup and discards the result. Verifying the latest point is recorded in the store,
  * which feeds the cluster's metric.
  */
 export async function verifyBackup(
-  options: ReplayPlace,
+  options: ReplayOptions,
   point: RestorePoint,
   own?: string,
 ): Promise<Verification> {
@@ -29,7 +29,7 @@ export async function verifyBackup(
   if (point.at !== undefined || point.index !== undefined) return report;
   try {
     const index = report.verifiedIndex;
-    await writeProof(options.store, report.cluster, { chain: base.chain, index, wall, provenAt });
+    await writeVerificationRecord(options.store, report.cluster, { chain: base.chain, index, wall, provenAt });
     return report;
   } catch (error) {
     // With read-only access to the store, the verification still succeeds.

@@ -8,7 +8,7 @@ import type { Base } from '../format/base.ts';
 import type { Chain } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { writePiece } from '../format/log.ts';
-import { baseKey, headKey, NEWEST, pieceKey } from '../format/names.ts';
+import { baseKey, headKey, NEWEST, pieceKey } from '../format/object-keys.ts';
 import {
   getHeader,
   type HeadHeader,
@@ -23,7 +23,7 @@ import type { Spool } from './spool.ts';
 const PIECES_PER_HEAD = 60;
 const MAX_STARTS = 1024;
 
-export interface ChainTools {
+export interface ChainWriterDeps {
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly spool: Spool;
@@ -42,7 +42,7 @@ export class ChainWriter {
   logBytes = 0;
   /** Why the chain cannot be continued; '' while it can. */
   broken = '';
-  readonly #deps: ChainTools;
+  readonly #deps: ChainWriterDeps;
   #tail: PieceHeader | null;
   /**
    * This writer's first piece. Without conditional writes, a delayed upload from the previous
@@ -53,7 +53,7 @@ export class ChainWriter {
   /** First indexes of the newest pieces and the next one, plus the oldest as a fallback. */
   #starts: LogIndex[];
 
-  constructor(deps: ChainTools, chain: Pick<Chain, 'name' | 'end' | 'bases' | 'tail'>) {
+  constructor(deps: ChainWriterDeps, chain: Pick<Chain, 'name' | 'end' | 'bases' | 'tail'>) {
     this.#deps = deps;
     this.name = chain.name;
     this.end = chain.end;
@@ -66,7 +66,7 @@ export class ChainWriter {
   async shipTo(index: LogIndex): Promise<void> {
     const { store, codec, spool } = this.#deps;
     while (this.end.index < index && this.broken === '') {
-      const piece = spool.pieceBehind(this.end);
+      const piece = spool.pieceAfter(this.end);
       if (piece === null) this.broken = 'the log waiting for upload exceeded backup.spoolBytes';
       else if (await writePiece(store, codec, this.name, piece)) {
         this.#contested ??= piece.header;
@@ -92,14 +92,14 @@ export class ChainWriter {
     this.end = piece;
     this.#tail = piece;
     if (this.#starts.push(piece.index + 1) > MAX_STARTS) this.#starts.splice(1, 1);
-    this.#deps.spool.forgetBefore(piece.index);
+    this.#deps.spool.discardBefore(piece.index);
     if (++this.#pieces % PIECES_PER_HEAD !== 0) return;
     await this.check();
     await this.#writeHead(this.base);
   }
 
   /** Returns the first index of the piece where the log after a base at `index` starts. */
-  pieceBehind(index: LogIndex): LogIndex {
+  pieceAfter(index: LogIndex): LogIndex {
     this.#starts = this.#starts.slice(this.#starts.findLastIndex((first) => first <= index + 1));
     return this.#starts[0]!;
   }

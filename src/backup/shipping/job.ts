@@ -30,7 +30,7 @@ export class Job {
   }
 
   /** Starts a run, unless one is in progress or the backoff has not elapsed. */
-  nudge(): void {
+  startIfIdle(): void {
     if (this.running === null && this.#clock.monotonicMs() >= this.#notBefore) void this.#begin();
   }
 

@@ -6,9 +6,9 @@
  */
 import { type Base, storedBase } from '../format/base.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
-import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/names.ts';
+import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { readAhead } from '../waiting.ts';
+import { readAhead } from '../async-helpers.ts';
 
 /** Concurrent deletes. */
 const CONCURRENCY = 4;

@@ -1,6 +1,6 @@
 /** The `backup.cron` schedule, in UTC so that all nodes agree. Missed runs are made up once. */
 import { Cron } from 'croner';
-import { configError } from '../../config/problem.ts';
+import { configError } from '../../config/config-error.ts';
 
 /** Returns the first scheduled time after `wallMs`; Infinity if there is none. */
 export type Schedule = (wallMs: number) => number;

@@ -4,15 +4,15 @@
  * the schedule or by the size of the log.
  */
 import type { ResolvedBackup } from '../../config/backup-config.ts';
-import { areRelated } from '../../node/recovery/successor.ts';
-import { idText } from '../../node/reports/id-text.ts';
+import { areRelated } from '../../node/recovery/successor-cluster.ts';
+import { formatId } from '../../node/reports/format-id.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
-import { newChainName, parseChainName } from '../format/names.ts';
-import { semaphore } from '../waiting.ts';
-import { type ChainTools, ChainWriter } from './chain-writer.ts';
-import { type CopyTools, type Cut, cutCheckpoint, writeCopy } from './copy.ts';
+import { newChainName, parseChainName } from '../format/object-keys.ts';
+import { semaphore } from '../async-helpers.ts';
+import { type ChainWriterDeps, ChainWriter } from './chain-writer.ts';
+import { type FullBackupDeps, type Cut, cutCheckpoint, writeFullBackup } from './full-backup.ts';
 import { Job } from './job.ts';
 import { prune } from './retention.ts';
 import type { Schedule } from './schedule.ts';
@@ -30,7 +30,7 @@ const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
 
 /** Aborting the signal stops the shipper. */
-export interface ShipperTools extends ChainTools, CopyTools {
+export interface ShipperDeps extends ChainWriterDeps, FullBackupDeps {
   readonly config: ResolvedBackup;
   readonly schedule: Schedule;
   failed(job: string, error: QuorliteError, isFirst: boolean): void;
@@ -41,7 +41,7 @@ export class Shipper {
   readonly log: Job;
   readonly copy: Job;
   readonly #pruning: Job;
-  readonly #deps: ShipperTools;
+  readonly #deps: ShipperDeps;
   readonly #exclusively = semaphore(1);
   #hasTakenOver = false;
   /** The chain being written, and the previous one, which is used until the new one has a base. */
@@ -53,7 +53,7 @@ export class Shipper {
   /** Wall-clock time of the next scheduled full backup. */
   copyAt: number = Number.POSITIVE_INFINITY;
 
-  constructor(deps: ShipperTools) {
+  constructor(deps: ShipperDeps) {
     this.#deps = deps;
     const { clock } = deps.node.options.platform;
     const job = (name: string, pauseMs: number, work: () => Promise<void>): Job =>
@@ -66,11 +66,11 @@ export class Shipper {
 
   /** The newest chain that can be restored. */
   get newest(): ChainWriter | null {
-    return this.isFound ? this.#chain : this.#previous;
+    return this.hasBase ? this.#chain : this.#previous;
   }
 
   /** Whether the current chain has a base, so that the next leader can find and continue it. */
-  get isFound(): boolean {
+  get hasBase(): boolean {
     return this.#chain?.base != null;
   }
 
@@ -83,11 +83,11 @@ export class Shipper {
     const { node, config, spool } = this.#deps;
     const now = node.now();
     const isFilling = spool.bytes >= Math.min(PIECE_BYTES, config.spoolBytes / 4);
-    if (now >= this.#shipAt || isFilling) this.log.nudge();
-    if (this.#hasTakenOver && this.#isCopyDue()) this.copy.nudge();
+    if (now >= this.#shipAt || isFilling) this.log.startIfIdle();
+    if (this.#hasTakenOver && this.#isCopyDue()) this.copy.startIfIdle();
     // Retry only storage failures: corruption is permanent, and detecting it costs a download.
     if (now >= this.#pruneAt || this.#pruning.failure?.code === 'STORAGE_FAILED')
-      this.#pruning.nudge();
+      this.#pruning.startIfIdle();
   }
 
   /** Resolves when all applied entries can be restored. Ships only the log if possible. */
@@ -129,7 +129,7 @@ export class Shipper {
     if (this.#hasTakenOver) return;
     const { node, store, schedule, catchUp } = this.#deps;
     const names = await chainNames(store);
-    const cluster = idText(node.identity.cluster);
+    const cluster = formatId(node.identity.cluster);
     const own = names.filter((name) => name.startsWith(cluster));
     const foreign = names.filter((name) => !areRelated(parseChainName(name)!.cluster, cluster));
     const chains = await readChains(store, own.slice(-CANDIDATES));
@@ -171,7 +171,7 @@ export class Shipper {
       const crc = this.#deps.spool.crcAt(cut.snapshot.meta.index) ?? 0;
       const { chain, piece } = await this.#exclusively(() => this.#chainFor(cut, crc));
       const stalled = (error: QuorliteError | null): void => this.copy.report(error);
-      const base = await writeCopy(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
+      const base = await writeFullBackup(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
       await this.#exclusively(() => chain.addBase(base));
       this.copyAt = schedule(base.takenAt);
       this.#pruneAt = 0;
@@ -193,12 +193,12 @@ export class Shipper {
     const chain = this.#chain;
     if (chain !== null && config.continuous) {
       await chain.shipTo(index);
-      if (chain.broken === '') return { chain, piece: chain.pieceBehind(index) };
+      if (chain.broken === '') return { chain, piece: chain.pieceAfter(index) };
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
       node.options.logger.warn('cannot continue the backup, starting a new one', fields);
     }
     const name = newChainName(
-      idText(node.identity.cluster),
+      formatId(node.identity.cluster),
       takenAt,
       node.options.platform.entropy,
     );

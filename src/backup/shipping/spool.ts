@@ -62,12 +62,12 @@ export class Spool {
 
   /** Empties the spool and continues from `index`. */
   skipTo(index: LogIndex): void {
-    this.forgetBefore(Number.POSITIVE_INFINITY);
+    this.discardBefore(Number.POSITIVE_INFINITY);
     this.last = index;
   }
 
   /** Drops shipped entries. `index` stays, to match a chain's end against this history. */
-  forgetBefore(index: LogIndex): void {
+  discardBefore(index: LogIndex): void {
     while (this.#chunks.length > 0 && this.#chunks[0]!.end.index < index) this.#dropOldest();
   }
 
@@ -86,7 +86,7 @@ export class Spool {
   }
 
   /** `end` must precede `last`. Returns null if the next entry is gone. */
-  pieceBehind(end: Position): Piece | null {
+  pieceAfter(end: Position): Piece | null {
     const first = end.index + 1;
     if (first < this.#first) return pieceOf(this.#logged(first, this.#first - 1), end.wall);
     const parts: Uint8Array[] = [];

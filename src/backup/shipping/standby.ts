@@ -6,7 +6,7 @@
 import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError } from '../../wire/error.ts';
-import { headKey } from '../format/names.ts';
+import { headKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 
 /** Retry delay for a backup that was not found in the store. */

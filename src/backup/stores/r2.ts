@@ -1,6 +1,6 @@
 /** Backup store on an R2 bucket that is bound to a Worker. */
 import { QuorliteError } from '../../wire/error.ts';
-import { collect } from '../waiting.ts';
+import { collect } from '../async-helpers.ts';
 import type { BackupStore, Bytes } from './contract.ts';
 
 /** One result page of `R2Bucket.list()`. */

@@ -5,7 +5,7 @@
 import { AwsV4Signer } from 'aws4fetch';
 import { QuorliteError } from '../../wire/error.ts';
 import { drain, join, sha256 } from '../bytes.ts';
-import { pause, whenAborted } from '../waiting.ts';
+import { pause, whenAborted } from '../async-helpers.ts';
 import type { Bytes } from './contract.ts';
 import type { S3Address } from './s3-address.ts';
 
@@ -49,7 +49,7 @@ export interface S3Request {
   readonly expects?: readonly number[];
 }
 
-export interface S3Answer {
+export interface S3Response {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Bytes;
@@ -73,7 +73,7 @@ export class S3Requests {
   }
 
   /** Throws `STORAGE_FAILED`, or the signal's reason. */
-  async send(request: S3Request): Promise<S3Answer> {
+  async send(request: S3Request): Promise<S3Response> {
     const { signal, patienceMs = RETRY_MS } = this.#options;
     const hash = await sha256(request.body ?? new Uint8Array(0));
     const download: Download = { chunks: [], etag: null };
@@ -96,7 +96,7 @@ export class S3Requests {
     }
   }
 
-  async #attempt(request: S3Request, hash: string, download: Download): Promise<S3Answer> {
+  async #attempt(request: S3Request, hash: string, download: Download): Promise<S3Response> {
     const { method, body = null } = request;
     const { url, headers } = await this.#sign(request, hash);
     const have = download.chunks.reduce((sum, { length }) => sum + length, 0);
@@ -164,7 +164,7 @@ export class S3Requests {
     return { url, headers };
   }
 
-  #errorFor(request: S3Request, response: S3Answer, signedSkewMs: number): QuorliteError {
+  #errorFor(request: S3Request, response: S3Response, signedSkewMs: number): QuorliteError {
     const { status, headers } = response;
     const code = wordIn(response, 'Code');
     const skewMs = Date.parse(headers.get('date') ?? '') - Date.now();
@@ -201,12 +201,12 @@ function chunksBefore(response: Response, download: Download, resumes: boolean):
   throw new Error('the object changed while it was read');
 }
 
-function isExpected({ expects = [] }: S3Request, response: S3Answer): boolean {
+function isExpected({ expects = [] }: S3Request, response: S3Response): boolean {
   if (response.status >= 200 && response.status < 300) return true;
   return expects.includes(response.status) && wordIn(response, 'Code') !== 'NoSuchBucket';
 }
 
-function adviceFor(response: S3Answer, signed: string): string {
+function adviceFor(response: S3Response, signed: string): string {
   const code = wordIn(response, 'Code');
   const region = response.headers.get('x-amz-bucket-region') ?? wordIn(response, 'Region');
   if (/^[\w-]+$/.test(region) && region !== signed) return `add region=${region} to the backup URL`;
@@ -219,7 +219,7 @@ function adviceFor(response: S3Answer, signed: string): string {
 }
 
 /** Takes only one word from an error response: the rest may echo the signed request. */
-function wordIn({ body }: S3Answer, element: string): string {
+function wordIn({ body }: S3Response, element: string): string {
   const text = new TextDecoder().decode(body.subarray(0, 4096));
   return new RegExp(`<${element}>([\\w.-]{1,64})</`).exec(text)?.[1] ?? '';
 }

@@ -4,7 +4,7 @@
  * reads a key before creating it.
  */
 import { QuorliteError } from '../../wire/error.ts';
-import { collect, semaphore } from '../waiting.ts';
+import { collect, semaphore } from '../async-helpers.ts';
 import type { BackupStore, Bytes } from './contract.ts';
 import type { Variables } from './s3-address.ts';
 import { type S3Credentials, type S3Options, type S3Request, S3Requests } from './s3-requests.ts';

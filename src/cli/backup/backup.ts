@@ -2,7 +2,7 @@
 
 import { open, rm, writeFile } from 'node:fs/promises';
 import { describeChain, listChains } from '../../backup/format/catalog.ts';
-import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/keys.ts';
+import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/encryption-keys.ts';
 import { formatBytes } from '../../config/units.ts';
 import type { BackupEntry } from '../../node/backup-contract.ts';
 import { openServerStore } from '../../runtime/servers/backup-store.ts';

@@ -1,12 +1,12 @@
 /** `quorlite bench`: runs workloads against a cluster and prints a table of results. */
 import type { Client } from '../../client/contract.ts';
-import { KEY_TEXTS } from '../../config/key-texts.ts';
+import { KEY_SYNTAX } from '../../config/key-syntax.ts';
 import { KEY_CHECKS } from '../../config/keys.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { didYouMean } from '../../wire/nearest.ts';
+import { didYouMean } from '../../wire/did-you-mean.ts';
 import { type Command, ExitCode, type Flags, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
-import { printError } from '../failure.ts';
+import { printError } from '../errors.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
@@ -55,7 +55,7 @@ export const benchCommand: Command = {
     },
     sync: {
       type: 'text',
-      shape: KEY_TEXTS.sync.shape,
+      shape: KEY_SYNTAX.sync.shape,
       help: 'Sync mode of the --embedded cluster',
       fallback: 'durable',
     },

@@ -1,13 +1,13 @@
 /** `quorlite dev`: runs a local cluster with one process per node. */
 import { join } from 'node:path';
-import { environmentName, flagName } from '../../config/key-texts.ts';
+import { environmentName, flagName } from '../../config/key-syntax.ts';
 import type { ConfigKey } from '../../config/keys.ts';
 import { flagLayer } from '../../config/layers.ts';
-import { integerWithin } from '../../config/values.ts';
+import { integerWithin } from '../../config/validators.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
 import { type Command, ExitCode, type FlagSpecs, type Flags, type Invocation } from '../command.ts';
 import { fetchOf } from '../connection.ts';
-import { fetchWithin } from '../fetch-within.ts';
+import { fetchWithTimeout } from '../fetch-with-timeout.ts';
 import { AUTO_TLS_FLAG, NODE_FLAGS, wantsAutoTls } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
@@ -240,7 +240,7 @@ function curlLine(url: string): string {
 /** Returns the console's URL, or null if the node does not serve one. */
 async function consoleUrl(url: string, send: typeof fetch): Promise<string | null> {
   try {
-    return await fetchWithin(
+    return await fetchWithTimeout(
       `${url}/`,
       CONSOLE_TIMEOUT_MS,
       async (response) => {

@@ -1,7 +1,7 @@
 /** `quorlite doctor URL` checks for the cluster: leader, voters, releases, size and backups. */
 import { total } from '../survey/scrape.ts';
 import { isView, type Survey, viewsOf } from '../survey/survey.ts';
-import { type Finding, finding } from './check.ts';
+import { type Finding, finding } from './finding.ts';
 import { checkMember } from './member.ts';
 
 /** Share of `maxPageCount` at which the database counts as nearly full. */
@@ -9,7 +9,7 @@ const FULL_SHARE = 0.8;
 
 /** Returns the cluster's findings, followed by those of each member. */
 export function checkCluster(cluster: Survey): Finding[] {
-  const { best, members, strangers } = cluster;
+  const { best, members, foreignNodes: strangers } = cluster;
   if (members.length === 0) {
     const fix = 'start every node listed in nodes, with the same secretRaft: quorlite serve';
     return [

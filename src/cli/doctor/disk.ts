@@ -15,7 +15,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { formatBytes } from '../../config/units.ts';
 import { lockFolder } from '../../runtime/servers/lock.ts';
-import { type Finding, finding, reasonOf } from './check.ts';
+import { type Finding, finding, reasonOf } from './finding.ts';
 
 const SYNC_SAMPLES = 25;
 const SYNC_BYTES = 4096;

@@ -7,13 +7,13 @@ import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf } from '../connection.ts';
 import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import type { Tone } from '../output.ts';
-import { visible } from '../shell/format.ts';
-import { openAsking } from '../survey/ask.ts';
+import { escapeControls } from '../shell/format.ts';
+import { createNodeRequest } from '../survey/node-request.ts';
 import { survey } from '../survey/survey.ts';
 import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
 import { checkBackups } from './backups.ts';
-import { type CheckStatus, type Finding, finding } from './check.ts';
+import { type CheckStatus, type Finding, finding } from './finding.ts';
 import { checkCluster } from './cluster.ts';
 import { checkDisk } from './disk.ts';
 import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
@@ -54,9 +54,9 @@ async function doctor(invocation: Invocation): Promise<number> {
     const width = Math.max(...findings.map(({ name }) => name.length));
     for (const { name, status, detail, fix } of findings) {
       output.line(
-        `${output.paint(TONES[status], pad(status, 4))}  ${pad(name, width)}  ${visible(detail)}`,
+        `${output.paint(TONES[status], pad(status, 4))}  ${pad(name, width)}  ${escapeControls(detail)}`,
       );
-      if (fix !== undefined) output.line(`      ${' '.repeat(width)}  → ${visible(fix)}`);
+      if (fix !== undefined) output.line(`      ${' '.repeat(width)}  → ${escapeControls(fix)}`);
     }
   });
   return worst === 'ok' ? ExitCode.ok : ExitCode.failed;
@@ -73,7 +73,7 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
     );
   const target = targetOf(invocation, words);
   try {
-    return checkCluster(await survey(await openAsking(target), target.urls));
+    return checkCluster(await survey(await createNodeRequest(target), target.urls));
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     return [finding('cluster', 'fail', error.message, connectionFix(error))];

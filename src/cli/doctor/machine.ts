@@ -5,7 +5,7 @@ import { formatBytes } from '../../config/units.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
 import { loadEngine } from '../../runtime/servers/engine.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { type Finding, finding, reasonOf } from './check.ts';
+import { type Finding, finding, reasonOf } from './finding.ts';
 
 /** The oldest Node.js version that still receives upstream support. */
 const NODE_SUPPORTED = 22;

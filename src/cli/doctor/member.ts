@@ -7,8 +7,8 @@ import { formatBytes } from '../../config/units.ts';
 import type { MemberStatus } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { quantileMs, total } from '../survey/scrape.ts';
-import { isView, type NodeView, type Survey, type Surveyed, viewsOf } from '../survey/survey.ts';
-import { type Finding, finding } from './check.ts';
+import { isView, type NodeView, type Survey, type SurveyedMember, viewsOf } from '../survey/survey.ts';
+import { type Finding, finding } from './finding.ts';
 
 const LAG_MS = 10_000;
 const SKEW_MS = 2000;
@@ -38,7 +38,7 @@ const CHECKS: readonly Check[] = [
 ];
 
 /** Returns one finding per problem, or a single `ok`. */
-export function checkMember({ member, view }: Surveyed, cluster: Survey): Finding[] {
+export function checkMember({ member, view }: SurveyedMember, cluster: Survey): Finding[] {
   const name = `node ${member.id}`;
   if (!isView(view)) {
     return [

@@ -3,8 +3,8 @@ import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { isFree } from '../dev/ports.ts';
-import { fetchWithin } from '../fetch-within.ts';
-import { type Finding, finding, reasonOf } from './check.ts';
+import { fetchWithTimeout } from '../fetch-with-timeout.ts';
+import { type Finding, finding, reasonOf } from './finding.ts';
 
 const PEER_TIMEOUT_MS = 2000;
 /** `Date` headers have a resolution of one second, so a smaller skew is not significant. */
@@ -38,7 +38,7 @@ async function checkPort(address: HostPort): Promise<Finding> {
   } catch (error) {
     return finding('port', 'fail', reasonOf(error), 'listen on an address of this machine');
   }
-  const ours = await fetchWithin(`http://${text}/livez`, PEER_TIMEOUT_MS, async (response) =>
+  const ours = await fetchWithTimeout(`http://${text}/livez`, PEER_TIMEOUT_MS, async (response) =>
     response.headers.get('content-type')?.includes('json'),
   ).catch(() => false);
   return ours
@@ -49,7 +49,7 @@ async function checkPort(address: HostPort): Promise<Finding> {
 async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Finding> {
   const name = `node ${peer.id}`;
   try {
-    return await fetchWithin(
+    return await fetchWithTimeout(
       `${peer.url}/livez`,
       PEER_TIMEOUT_MS,
       (response) => checkResponse(peer, response),

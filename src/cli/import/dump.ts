@@ -81,7 +81,7 @@ async function needsImport(file: ImportFile, largeBytes: number): Promise<boolea
   const survey = new Survey(file.name);
   for await (const part of openSql(file).parts()) {
     survey.take(part);
-    if (survey.script !== null || survey.asks) return false;
+    if (survey.script !== null || survey.hasQueries) return false;
   }
   survey.end();
   const tables = [...survey.tallies.keys()];

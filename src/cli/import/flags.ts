@@ -1,6 +1,6 @@
 /** Maps import options to command-line flags, including option names in messages. */
 import type { ImportOptions } from '../../import/contract.ts';
-import { type OptionText, optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
+import { type OptionSpec, parseOptions, OPTION_SPECS } from '../../import/option-specs.ts';
 import type { FlagSpec, FlagSpecs, Flags } from '../command.ts';
 import { UsageError } from '../usage.ts';
 
@@ -8,7 +8,7 @@ const SHAPES = { text: 'TEXT', names: 'NAME,…', count: 'N' } as const;
 
 export const IMPORT_FLAGS: FlagSpecs = {
   ...Object.fromEntries(
-    Object.entries(TEXT_OPTIONS).map(([name, option]) => [flagOf(name), specOf(option)]),
+    Object.entries(OPTION_SPECS).map(([name, option]) => [flagOf(name), specOf(option)]),
   ),
   'no-header': { type: 'boolean', help: 'CSV: treat the first row as data' },
   'no-quotes': { type: 'boolean', help: 'CSV: treat quotes as ordinary characters' },
@@ -16,9 +16,9 @@ export const IMPORT_FLAGS: FlagSpecs = {
 };
 
 export function optionsOfFlags(flags: Flags): ImportOptions {
-  return optionsOfTexts((name) => {
+  return parseOptions((name) => {
     const flag = flagOf(name);
-    if (TEXT_OPTIONS[name]!.kind !== 'switch') return flags.text(flag);
+    if (OPTION_SPECS[name]!.kind !== 'switch') return flags.text(flag);
     const isOff = `no-${flag}` in IMPORT_FLAGS && flags.on(`no-${flag}`);
     if (isOff && flags.on(flag))
       throw new UsageError(`--${flag} and --no-${flag} cannot be combined`);
@@ -29,7 +29,7 @@ export function optionsOfFlags(flags: Flags): ImportOptions {
 /** Replaces option names in a message with their flags. */
 export function withFlags(message: string): string {
   return message.replace(/`(\w+)(?:: '?([\w.,]+)'?)?`/g, (whole, name: string, value = 'true') => {
-    if (!Object.hasOwn(TEXT_OPTIONS, name)) return whole;
+    if (!Object.hasOwn(OPTION_SPECS, name)) return whole;
     if (value === 'false') return `--no-${flagOf(name)}`;
     return value === 'true' ? `--${flagOf(name)}` : `--${flagOf(name)} ${value}`;
   });
@@ -39,7 +39,7 @@ function flagOf(option: string): string {
   return option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-function specOf({ kind, help }: OptionText): FlagSpec {
+function specOf({ kind, help }: OptionSpec): FlagSpec {
   if (kind === 'switch') return { type: 'boolean', help };
   return typeof kind === 'string'
     ? { type: 'text', shape: SHAPES[kind], help }

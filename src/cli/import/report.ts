@@ -7,10 +7,10 @@ import type {
   ImportProgress,
   ImportResult,
 } from '../../import/contract.ts';
-import { FORMAT_NAMES } from '../../import/option-texts.ts';
-import { doesNotFit } from '../../import/plan/fit.ts';
+import { FORMAT_NAMES } from '../../import/option-specs.ts';
+import { doesNotFit } from '../../import/plan/required-settings.ts';
 import type { Output } from '../output.ts';
-import { visible } from '../shell/format.ts';
+import { escapeControls } from '../shell/format.ts';
 import { renderTable, type TableColumn } from '../table.ts';
 import { withFlags } from './flags.ts';
 
@@ -26,7 +26,7 @@ const COLUMNS: readonly TableColumn[] = [
 
 /** Prepares an import message, which may quote the input, for display. */
 export function forTerminal(message: string): string {
-  return visible(withFlags(message));
+  return escapeControls(withFlags(message));
 }
 
 export class Report {
@@ -86,7 +86,7 @@ export class Report {
     output.result(result, () => {
       const columns = COLUMNS.slice(0, index === null ? 3 : 4);
       const cells = tables.map(({ name, action, rows, loaded = 0 }) =>
-        [visible(name), action, grouped(rows), grouped(loaded)].slice(0, columns.length),
+        [escapeControls(name), action, grouped(rows), grouped(loaded)].slice(0, columns.length),
       );
       for (const line of tables.length > 0 ? renderTable(columns, cells) : []) output.line(line);
       output.line(index === null ? 'dry run: nothing was changed' : this.#summary(result));
@@ -107,14 +107,14 @@ export class Report {
   }
 
   #note(line: string): void {
-    if (!this.#output.json) this.#output.note(visible(line));
+    if (!this.#output.json) this.#output.note(escapeControls(line));
   }
 }
 
 function previewLines({ columns, rows }: ImportPreview): string[] {
   return renderTable(
-    columns.map(({ name, type }) => ({ title: visible(`${name} ${type}`.trim()) })),
-    rows.map((row) => row.map((value) => visible(value ?? 'NULL'))),
+    columns.map(({ name, type }) => ({ title: escapeControls(`${name} ${type}`.trim()) })),
+    rows.map((row) => row.map((value) => escapeControls(value ?? 'NULL'))),
   );
 }
 

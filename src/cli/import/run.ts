@@ -11,7 +11,7 @@ import { type OpenFile, openFile, spool } from '../../runtime/servers/import-fil
 import { speedUpBytes } from '../../runtime/servers/storage.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
-import { SCHEMA_FILE } from '../../wire/export-form.ts';
+import { SCHEMA_FILE } from '../../wire/export-format.ts';
 import type { Output } from '../output.ts';
 import { quoted, UsageError } from '../usage.ts';
 import { forTerminal, Report } from './report.ts';
@@ -19,14 +19,14 @@ import { forTerminal, Report } from './report.ts';
 /** First byte of a hot rollback journal. */
 const HOT_JOURNAL = 0xd9;
 
-export interface Importing {
+export interface ImportContext {
   readonly client: Client;
   readonly output: Output;
 }
 
 /** `-` is standard input. Prints plan, progress and result. */
 export async function importPath(
-  context: Importing,
+  context: ImportContext,
   path: string,
   options: ImportOptions,
 ): Promise<void> {
@@ -48,7 +48,7 @@ export async function importPath(
 
 /** Like `importPath`, for an open file. */
 export async function importFile(
-  { client, output }: Importing,
+  { client, output }: ImportContext,
   file: ImportFile,
   options: ImportOptions,
 ): Promise<void> {
@@ -74,7 +74,7 @@ export async function importFile(
 
 /** Imports a directory written by `quorlite export DIR/`. */
 async function importFolder(
-  context: Importing,
+  context: ImportContext,
   path: string,
   options: ImportOptions,
 ): Promise<void> {

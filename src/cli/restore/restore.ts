@@ -8,7 +8,7 @@ import {
   whyNotRestore,
 } from '../../runtime/servers/restore-folder.ts';
 import { openStorage } from '../../runtime/servers/storage.ts';
-import { createWebDialer } from '../../runtime/servers/web-links.ts';
+import { createWebDialer } from '../../runtime/servers/web-dialer.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
@@ -16,7 +16,7 @@ import { createLinkTransport } from '../../transport/link-transport.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
 import { UsageError } from '../usage.ts';
-import { askCluster, inScratch, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
+import { askCluster, inTemporaryFolder, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
 import { printVerification } from './verify.ts';
 
 const UNCHANGED = 'dry run   nothing was changed';
@@ -97,7 +97,7 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
 async function dryRunLocally(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const point = pointOf(flags);
-  await inScratch(await openSource(invocation), async (options) => {
+  await inTemporaryFolder(await openSource(invocation), async (options) => {
     const { machine, report } = await replay(options, point);
     machine.close();
     output.result({ restored: false, ...report }, () => {

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseIdentities } from '../../backup/format/keys.ts';
-import { boundOf } from '../../backup/restore/choose.ts';
-import type { ReplayPlace } from '../../backup/restore/replay.ts';
+import { parseIdentities } from '../../backup/format/encryption-keys.ts';
+import { boundOf } from '../../backup/restore/restore-point.ts';
+import type { ReplayOptions } from '../../backup/restore/replay.ts';
 import type { Backups, CallOptions } from '../../client/contract.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { RestorePoint, VerifyRequest } from '../../node/restore-contract.ts';
@@ -61,7 +61,7 @@ export const SOURCE_FLAGS: FlagSpecs = {
 };
 
 /** A backup store that this process reads directly, and the node configuration from the flags. */
-export interface Source extends Omit<ReplayPlace, 'folder' | 'prefix'> {
+export interface Source extends Omit<ReplayOptions, 'folder' | 'prefix'> {
   readonly resolved: ResolvedConfig;
 }
 
@@ -126,9 +126,9 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
 }
 
 /** The directory holds decrypted data, so it is also removed on a signal. */
-export async function inScratch<T>(
+export async function inTemporaryFolder<T>(
   source: Source,
-  work: (options: ReplayPlace) => Promise<T>,
+  work: (options: ReplayOptions) => Promise<T>,
 ): Promise<T> {
   const path = mkdtempSync(join(tmpdir(), 'quorlite-verify-'));
   const remove = (): void => rmSync(path, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { formatBytes } from '../../config/units.ts';
 import type { Verification } from '../../node/restore-contract.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
-import { askCluster, inScratch, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
+import { askCluster, inTemporaryFolder, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
 
 export const verifyCommand: Command = {
   name: 'verify',
@@ -25,7 +25,7 @@ async function verify(invocation: Invocation): Promise<undefined> {
   const isLocal =
     words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
   const report = isLocal
-    ? await inScratch(await openSource(invocation), (options) => verifyBackup(options, point))
+    ? await inTemporaryFolder(await openSource(invocation), (options) => verifyBackup(options, point))
     : await askCluster(invocation, (backups, request) => backups.verify(request));
   output.result(report, () => printVerification(report, output));
 }

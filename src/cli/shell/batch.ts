@@ -11,7 +11,7 @@ import { endOfStatement } from '../../wire/sql-statements.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { UsageError } from '../usage.ts';
-import { refuseTooLarge } from './entry-size.ts';
+import { checkEntrySize } from './entry-size.ts';
 import { printWrite, runStatement, type Shell, type ShellSettings } from './runner.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { Tally } from './tally.ts';
@@ -45,7 +45,7 @@ async function runBatch(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const { client, output, settings } = shell;
-  await refuseTooLarge(shell, text, signal);
+  await checkEntrySize(shell, text, signal);
   const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / CHARS_PER_TIMEOUT));
   const options = { signal, timeoutMs, slow: settings.slow, format: 'arrays' } as const;
   let index = 0;

@@ -1,7 +1,7 @@
 /** The SQL shell's dot commands, such as `.tables`, `.schema`, `.mode` and `.read`. */
 
 import { MODULE_COMMANDS } from '../../modules/commands.ts';
-import { didYouMean } from '../../wire/nearest.ts';
+import { didYouMean } from '../../wire/did-you-mean.ts';
 import { UsageError } from '../usage.ts';
 import { CONSISTENCY_SHAPE, formatConsistency, parseConsistency } from './consistency.ts';
 import type { AfterDot, DotCommand } from './dot-command.ts';

@@ -10,7 +10,7 @@ const FRAME_BYTES = 2048;
  * Throws `ENTRY_TOO_LARGE` for a batch that the cluster would reject. A large batch may be resent
  * after a lost connection, and a rejection would then leave the first attempt's outcome unknown.
  */
-export async function refuseTooLarge(
+export async function checkEntrySize(
   { client, timeoutMs }: Shell,
   sql: string,
   signal: AbortSignal | undefined,

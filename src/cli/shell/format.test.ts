@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { SqlValue } from '../../wire/value.ts';
 import { displayWidth } from '../table.ts';
 import { displayValue, formatRows, type RowFormat } from './format.ts';
-import { pointAt } from './report.ts';
+import { pointAt } from './error-report.ts';
 
 const columns = ['id', 'name', 'data'].map((name) => ({ name, decltype: null }));
 const rows: SqlValue[][] = [

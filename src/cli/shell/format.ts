@@ -55,11 +55,11 @@ export function displayValue(value: SqlValue): string {
     const more = value.length > TABLE_BLOB_BYTES ? `… (${value.length} bytes)` : '';
     return `x'${hex}'${more}`;
   }
-  return visible(String(value));
+  return escapeControls(String(value));
 }
 
 /** Escapes control characters, which could move the cursor or change colours. */
-export function visible(text: string): string {
+export function escapeControls(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not get through
   return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (char) => {
     if (char === '\n') return '↵';

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { HISTORY_LINES, historyFile, isWorthKeeping, loadHistory, saveHistory } from './history.ts';
+import { HISTORY_LINES, historyFile, belongsInHistory, loadHistory, saveHistory } from './history.ts';
 
 let folder = '';
 beforeEach(() => {
@@ -44,7 +44,7 @@ test.each([
 
 test.each(['PRAGMA foreign_key_list(t);', 'SELECT key FROM t;', '.tables', "SELECT 'token';"])(
   '%j is saved in the history',
-  (line) => expect(isWorthKeeping(line)).toBe(true),
+  (line) => expect(belongsInHistory(line)).toBe(true),
 );
 
 test('QUORLITE_HISTORY moves or disables the history, and file errors are ignored', () => {

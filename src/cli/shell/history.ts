@@ -12,7 +12,7 @@ const SECRETS =
   /^\s*\.(auth|login|token)\b|\bpragma\s+(\w+\.)?(hex|text)?(re)?key\b|password|passwd|passphrase|secret|\bidentified\s+by\b|\bbearer\s/i;
 
 /** Excludes lines that are too long, start with a space, or appear to contain a secret. */
-export function isWorthKeeping(line: string): boolean {
+export function belongsInHistory(line: string): boolean {
   return line.length <= HISTORY_LINE_UNITS && /^\S/.test(line) && !SECRETS.test(line);
 }
 
@@ -28,7 +28,7 @@ export function loadHistory(file: string | null): string[] {
   if (file === null) return [];
   try {
     const lines = readFileSync(file, 'utf8').split('\n');
-    return lines.filter(isWorthKeeping).slice(-HISTORY_LINES).reverse();
+    return lines.filter(belongsInHistory).slice(-HISTORY_LINES).reverse();
   } catch {
     // The file is missing or unreadable. The shell works without it.
     return [];
@@ -38,7 +38,7 @@ export function loadHistory(file: string | null): string[] {
 /** Writes the history, readable only by its owner. Ignores errors. */
 export function saveHistory(file: string | null, newestFirst: readonly string[]): void {
   if (file === null) return;
-  const lines = newestFirst.filter(isWorthKeeping).slice(0, HISTORY_LINES).reverse();
+  const lines = newestFirst.filter(belongsInHistory).slice(0, HISTORY_LINES).reverse();
   try {
     writeFileSync(file, lines.map((line) => `${line}\n`).join(''), { mode: 0o600 });
     // `mode` applies only to a new file.

@@ -1,6 +1,6 @@
 /** The interactive SQL shell: prompts, multi-line statements, and Ctrl-C and Ctrl-D handling. */
 import { createInterface, type Interface } from 'node:readline';
-import { isStepOfRebuild } from '../../api/lone-drop.ts';
+import { isStepOfRebuild } from '../../api/rebuild-detection.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
 import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { Fifo } from '../../wire/fifo.ts';
@@ -8,12 +8,12 @@ import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import { Completer } from './complete.ts';
 import { runDotCommand } from './dot-commands.ts';
-import { HISTORY_LINES, historyFile, isWorthKeeping, loadHistory, saveHistory } from './history.ts';
-import { JoiningSplitter } from './joining-splitter.ts';
-import { reportStatementError } from './report.ts';
+import { HISTORY_LINES, historyFile, belongsInHistory, loadHistory, saveHistory } from './history.ts';
+import { BatchingSplitter } from './batching-splitter.ts';
+import { reportStatementError } from './error-report.ts';
 import { type Shell, schemaReader } from './runner.ts';
 import type { ScriptPart } from './script-splitter.ts';
-import { TypedTransaction } from './typed-transaction.ts';
+import { TerminalTransaction } from './terminal-transaction.ts';
 
 const PROMPT = 'quorlite> ';
 const IN_TRANSACTION = 'quorlite*> ';
@@ -42,7 +42,7 @@ export function runInteractive(
   readline.on('history', (lines: string[]) => {
     saveHistory(file, lines);
     // Also remove omitted lines from the session's arrow-key history.
-    if (lines[0] !== undefined && !isWorthKeeping(lines[0])) lines.shift();
+    if (lines[0] !== undefined && !belongsInHistory(lines[0])) lines.shift();
   });
   void completer.refresh();
   const repl = new Repl(shell, readline, completer);
@@ -55,7 +55,7 @@ class Repl {
   readonly #completer: Completer;
   /** Buffers the lines of an incomplete statement. */
   #splitter = this.#newSplitter();
-  readonly #transaction: TypedTransaction;
+  readonly #transaction: TerminalTransaction;
   /** Lines entered while a statement is running. */
   readonly #queue = new Fifo<string>();
   #running: AbortController | null = null;
@@ -64,12 +64,12 @@ class Repl {
     this.#shell = shell;
     this.#readline = readline;
     this.#completer = completer;
-    this.#transaction = new TypedTransaction(shell);
+    this.#transaction = new TerminalTransaction(shell);
   }
 
-  #newSplitter(): JoiningSplitter {
-    const splitter = new JoiningSplitter();
-    splitter.passes = (sql) => this.#transaction.isEntered || controlOf(sql)?.verb === 'begin';
+  #newSplitter(): BatchingSplitter {
+    const splitter = new BatchingSplitter();
+    splitter.passThrough = (sql) => this.#transaction.isEntered || controlOf(sql)?.verb === 'begin';
     return splitter;
   }
 
@@ -143,7 +143,7 @@ class Repl {
     const control = part.kind === 'batch' ? null : controlOf(part.text);
     if (control?.verb !== 'begin')
       return runSql(this.#shell, await this.#protectRebuild(part, signal), signal);
-    if (!(await transaction.begin(control.mode, signal))) this.#splitter.gatherFrom(part);
+    if (!(await transaction.begin(control.mode, signal))) this.#splitter.bufferFrom(part);
     else
       this.#note(
         'once this transaction holds the write lock, all other writes wait for its COMMIT or ROLLBACK',

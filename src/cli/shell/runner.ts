@@ -1,6 +1,6 @@
 /** Runs one statement in the shell, as a read or a write, and prints its result. */
 import { jsonOf } from '../../api/json/values.ts';
-import type { Read } from '../../api/lone-drop.ts';
+import type { Read } from '../../api/rebuild-detection.ts';
 import type { ConnectionState } from '../../client/connection-state.ts';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import type { Consistency } from '../../node/contract.ts';

@@ -1,14 +1,14 @@
 /** Runs a script from a file, a pipe or `-c`, and stops at the first error. */
 import { resolve } from 'node:path';
-import { childrenOf } from '../../api/lone-drop.ts';
+import { childrenOf } from '../../api/rebuild-detection.ts';
 import { ExitCode } from '../command.ts';
-import { exitCodeOf } from '../failure.ts';
+import { exitCodeOf } from '../errors.ts';
 import { UsageError } from '../usage.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import type { AfterDot } from './dot-command.ts';
-import { HeldRebuild } from './held-rebuild.ts';
-import { JoiningSplitter } from './joining-splitter.ts';
-import { errorInScript, reportStatementError, ScriptError } from './report.ts';
+import { RebuildBuffer } from './rebuild-buffer.ts';
+import { BatchingSplitter } from './batching-splitter.ts';
+import { errorInScript, reportStatementError, ScriptError } from './error-report.ts';
 import { type Shell, schemaReader } from './runner.ts';
 import { openScript, type Script, scriptOfText } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
@@ -88,7 +88,7 @@ async function runScript(
   runDot: RunDotCommand,
   signal?: AbortSignal | undefined,
 ): Promise<AfterDot> {
-  const splitter = new JoiningSplitter();
+  const splitter = new BatchingSplitter();
   for await (const part of partsOf(shell, script, splitter, signal)) {
     try {
       if (part.kind !== 'dot') await runSql(shell, part, signal);
@@ -109,11 +109,11 @@ async function runScript(
 async function* partsOf(
   shell: Shell,
   script: Script,
-  splitter: JoiningSplitter,
+  splitter: BatchingSplitter,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ScriptPart> {
   const read = schemaReader(shell, signal);
-  const rebuild = new HeldRebuild(async (table) => (await childrenOf(table, read))?.length !== 0);
+  const rebuild = new RebuildBuffer(async (table) => (await childrenOf(table, read))?.length !== 0);
   async function* complete(last: boolean): AsyncGenerator<ScriptPart> {
     for (let part = splitter.next(last); part !== null; part = splitter.next(last)) {
       if (part.kind === 'dot' && splitter.inTransaction)

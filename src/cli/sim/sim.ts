@@ -1,10 +1,10 @@
 /** `quorlite sim`: runs one simulator seed, or a campaign of many. */
 import { loadAnySqliteEngine } from '../../../wasm/load/node.ts';
 import { type CampaignResult, runCampaign } from '../../simulator/campaign.ts';
-import { FAULTS } from '../../simulator/faults/list.ts';
+import { FAULTS } from '../../simulator/faults/registry.ts';
 import type { Counts, RunKind, RunResult } from '../../simulator/result.ts';
 import { type SimulateOptions, simulate } from '../../simulator/simulate.ts';
-import { WORKLOADS } from '../../simulator/workloads/list.ts';
+import { WORKLOADS } from '../../simulator/workloads/registry.ts';
 import { type Command, ExitCode, type Flags, type Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
@@ -110,7 +110,7 @@ async function campaign(
   const result = await runCampaign(
     {
       from: flags.integer('from') ?? 1,
-      goesOn: ({ seeds, failures }) =>
+      shouldContinue: ({ seeds, failures }) =>
         seeds < maxSeeds && failures < MAX_FAILURES && performance.now() < end,
       ran(run) {
         if (run.failure && !output.json) printFailure(run, reproCommand(run.seed, flags), output);

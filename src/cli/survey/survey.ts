@@ -2,7 +2,7 @@
 import type { ClusterStatus, Health, MemberStatus } from '../../node/contract.ts';
 import type { SlowQuery } from '../../node/reports/slow-queries.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { Ask } from './ask.ts';
+import type { NodeRequest } from './node-request.ts';
 import { parseScrape, type Sample, total } from './scrape.ts';
 
 /** A node's own status and metrics. */
@@ -21,7 +21,7 @@ export interface NodeView {
 }
 
 /** A member as listed in the best view, with its own view or the error from requesting it. */
-export interface Surveyed {
+export interface SurveyedMember {
   readonly member: MemberStatus;
   readonly view: NodeView | QuorliteError;
 }
@@ -29,15 +29,15 @@ export interface Surveyed {
 export interface Survey {
   /** The view of the leader, or else of the most up-to-date node. */
   readonly best: NodeView;
-  readonly members: readonly Surveyed[];
+  readonly members: readonly SurveyedMember[];
   /** Nodes at the given URLs that belong to another cluster. */
-  readonly strangers: readonly NodeView[];
+  readonly foreignNodes: readonly NodeView[];
 }
 
 /** Rejects if none of `urls` responds. */
-export async function survey(request: Ask, urls: readonly string[]): Promise<Survey> {
-  const pending = new Map<string, Promise<Surveyed['view']>>();
-  function fetchView(url: string): Promise<Surveyed['view']> {
+export async function survey(request: NodeRequest, urls: readonly string[]): Promise<Survey> {
+  const pending = new Map<string, Promise<SurveyedMember['view']>>();
+  function fetchView(url: string): Promise<SurveyedMember['view']> {
     if (!pending.has(url)) pending.set(url, viewOf(request, url).catch(asQuorliteError));
     return pending.get(url)!;
   }
@@ -48,7 +48,7 @@ export async function survey(request: Ask, urls: readonly string[]): Promise<Sur
     throw (responses as QuorliteError[]).find(({ code }) => code !== 'NO_QUORUM') ?? responses[0];
   const belongs = ({ status }: NodeView): boolean => status.clusterId === first.status.clusterId;
 
-  async function visit(member: MemberStatus): Promise<Surveyed> {
+  async function visit(member: MemberStatus): Promise<SurveyedMember> {
     const view = await fetchView(reachedAt(member, first!.url));
     // A given URL may be a tunnel to a node whose advertised URL is unreachable from here.
     const tunnel = named.find((one) => belongs(one) && one.status.node === member.id);
@@ -59,7 +59,7 @@ export async function survey(request: Ask, urls: readonly string[]): Promise<Sur
   return {
     best,
     members: await Promise.all(best.status.members.map(visit)),
-    strangers: named.filter((view) => !belongs(view) && view.status.clusterId !== ''),
+    foreignNodes: named.filter((view) => !belongs(view) && view.status.clusterId !== ''),
   };
 }
 
@@ -76,16 +76,16 @@ function byRecency({ status: a }: NodeView, { status: b }: NodeView): number {
   );
 }
 
-export function isView(view: Surveyed['view']): view is NodeView {
+export function isView(view: SurveyedMember['view']): view is NodeView {
   return !(view instanceof QuorliteError);
 }
 
 /** Returns the views of the members that responded. */
-export function viewsOf(members: readonly Surveyed[]): NodeView[] {
+export function viewsOf(members: readonly SurveyedMember[]): NodeView[] {
   return members.map(({ view }) => view).filter(isView);
 }
 
-async function viewOf(request: Ask, url: string): Promise<NodeView> {
+async function viewOf(request: NodeRequest, url: string): Promise<NodeView> {
   const json = async <T>(path: string): Promise<T> => JSON.parse(await request(url, path));
   const status = await json<ClusterStatus>('/v1/cluster');
   const [health, { version }, { queries: slow }] = await Promise.all([

@@ -2,9 +2,9 @@
 
 import { formatBytes } from '../../config/units.ts';
 import type { Output } from '../output.ts';
-import { visible } from '../shell/format.ts';
+import { escapeControls } from '../shell/format.ts';
 import { renderTable, type TableColumn } from '../table.ts';
-import type { Figures, Load, NodeFigures } from './figures.ts';
+import type { ClusterStats, Load, NodeStats } from './stats.ts';
 
 const SHOWN_OPERATIONS = 8;
 const SHOWN_QUERIES = 5;
@@ -21,11 +21,11 @@ const OPERATIONS = [{ title: 'protocol' }, { title: 'operation' }, ...LOAD, { ti
 const QUERIES = [...numeric('node', 'runs', 'mean', 'max'), { title: 'slow query, plan' }];
 
 export function screenOf(
-  { cluster, leader, term, index, nodes, operations, slow }: Figures,
+  { cluster, leader, term, index, nodes, operations, slow }: ClusterStats,
   output: Output,
 ): string[] {
   function table(columns: readonly TableColumn[], rows: readonly string[][]): string[] {
-    const cells = rows.map((row) => row.map(visible));
+    const cells = rows.map((row) => row.map(escapeControls));
     return rows.length === 0
       ? []
       : ['', ...renderTable(columns, cells, (text) => output.paint('strong', text))];
@@ -36,7 +36,7 @@ export function screenOf(
     ...table(NODES, nodes.map(nodeRow)),
     ...nodes
       .filter(({ problem }) => problem)
-      .map(({ id, problem }) => output.paint('warn', `node ${id}: ${visible(problem)}`)),
+      .map(({ id, problem }) => output.paint('warn', `node ${id}: ${escapeControls(problem)}`)),
     ...table(
       OPERATIONS,
       operations
@@ -51,7 +51,7 @@ function numeric(...titles: string[]): TableColumn[] {
   return titles.map((title) => ({ title, align: 'right' }));
 }
 
-function nodeRow(node: NodeFigures): string[] {
+function nodeRow(node: NodeStats): string[] {
   const sizes = [node.memoryBytes, node.diskFreeBytes].map((bytes) =>
     bytes === null ? '-' : formatBytes(bytes),
   );
@@ -78,7 +78,7 @@ function queryRows({
   maxMs,
   shape,
   plan,
-}: Figures['slow'][number]): string[][] {
+}: ClusterStats['slow'][number]): string[][] {
   const steps = plan.split('\n', SHOWN_PLAN_LINES).filter(Boolean);
   return [
     [String(node), String(count), short(totalMs / count), short(maxMs), shape],

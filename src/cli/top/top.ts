@@ -2,13 +2,13 @@
 import { setTimeout } from 'node:timers/promises';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
-import { reasonOf } from '../doctor/check.ts';
+import { reasonOf } from '../doctor/finding.ts';
 import type { Output } from '../output.ts';
-import { visible } from '../shell/format.ts';
-import { openAsking } from '../survey/ask.ts';
+import { escapeControls } from '../shell/format.ts';
+import { createNodeRequest } from '../survey/node-request.ts';
 import { survey, viewsOf } from '../survey/survey.ts';
 import { UsageError } from '../usage.ts';
-import { figuresOf } from './figures.ts';
+import { computeStats } from './stats.ts';
 import { screenOf } from './screen.ts';
 
 const INTERVAL_MS = 1000;
@@ -57,7 +57,7 @@ async function top(invocation: Invocation): Promise<number> {
     ...targetOf(invocation, words),
     timeoutMs: flags.integer('timeout') ?? TIMEOUT_MS,
   };
-  const request = await openAsking(target);
+  const request = await createNodeRequest(target);
   let before = await survey(request, target.urls);
   const show =
     count === Infinity ? takeTerminal(output) : (lines: string[]) => output.line(lines.join('\n'));
@@ -70,13 +70,13 @@ async function top(invocation: Invocation): Promise<number> {
         ...target.urls,
         ...viewsOf(before.members).map(({ url }) => url),
       ]);
-      const stats = figuresOf(before, now);
+      const stats = computeStats(before, now);
       show(output.json ? [JSON.stringify(stats)] : [...screenOf(stats, output), '']);
       before = now;
       code = ExitCode.ok;
     } catch (error) {
       const problem = `no node responds: ${reasonOf(error)}`;
-      show([output.json ? JSON.stringify({ problem }) : output.paint('bad', visible(problem))]);
+      show([output.json ? JSON.stringify({ problem }) : output.paint('bad', escapeControls(problem))]);
       code = ExitCode.noQuorum;
     }
   }

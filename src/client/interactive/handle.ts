@@ -11,14 +11,14 @@ import {
   encodeStatement,
   State,
   type Step,
-  stepAnswer,
+  stepResponseOf,
   type TransactionMode,
   transactionEnded,
   writeStep,
 } from '../../wire/transaction-steps.ts';
 import type { Params } from '../../wire/value.ts';
 import type { CallLimits, Driver } from '../driver.ts';
-import { told } from '../module-calls.ts';
+import { explainOldNode } from '../module-calls.ts';
 import { statementsOf } from '../results.ts';
 
 /** A short timeout is enough, because the leader rolls back an abandoned transaction by itself. */
@@ -128,11 +128,11 @@ export class TransactionHandle {
     const outcome = await this.#send(STEP_CODE, action, limits, flags, statement);
     if (!outcome.ok) {
       // It is unknown whether the statement ran, so the transaction must not commit.
-      const error = amendError(told(outcome.error, 'begin'), { outcome: 'not-applied' });
+      const error = amendError(explainOldNode(outcome.error, 'begin'), { outcome: 'not-applied' });
       void this.abort(() => endedBy(error));
       throw error;
     }
-    const { state, ticket, results } = stepAnswer(statementsOf(outcome.result));
+    const { state, ticket, results } = stepResponseOf(statementsOf(outcome.result));
     this.#state = state;
     this.ticket = ticket;
     if (!('code' in results)) return results;

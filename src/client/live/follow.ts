@@ -8,11 +8,11 @@ import { LIVE } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { DecodeOptions, IntegerMode } from '../contract.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult, Freshness } from '../driver.ts';
-import { told } from '../module-calls.ts';
+import { explainOldNode } from '../module-calls.ts';
 import { copyRow, toArrays, toObjects } from '../rows.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
-import { type Difference, Differences } from './differences.ts';
-import { following, LAG_MS, WAIT_MS } from './pace.ts';
+import { type Difference, Differences } from './row-diff.ts';
+import { pollingConsistency, LAG_MS, WAIT_MS } from './polling.ts';
 
 /** Minimum and maximum backoff after a failure. */
 const MIN_BACKOFF_MS = 250;
@@ -24,7 +24,7 @@ const MAX_LIVE_QUERIES = 500;
 /** A high lag must last this long, which hides elections and reconnects. It is also the polling interval meanwhile. */
 const CONFIRM_MS = 1000;
 
-export interface Followed extends FollowOptions, DecodeOptions {
+export interface LiveRequest extends FollowOptions, DecodeOptions {
   readonly query: DriverQuery;
   /** The encoded parameters. */
   readonly encoded: Uint8Array;
@@ -37,7 +37,7 @@ export interface Followed extends FollowOptions, DecodeOptions {
 
 export async function* follow<T>(
   driver: Driver,
-  followed: Followed,
+  followed: LiveRequest,
 ): AsyncGenerator<LiveRows<T>, undefined> {
   const {
     stop,
@@ -62,7 +62,7 @@ export async function* follow<T>(
   try {
     const differences = new Differences([key].flat(), badRequest);
     let previous: readonly T[] = [];
-    const isSession = following(followed.query.consistency) === 'session';
+    const isSession = pollingConsistency(followed.query.consistency) === 'session';
     const staleness = new Staleness(driver, followed.onStale, isSession);
     let result = await poll(driver, followed, '', followed.query);
     for (
@@ -91,13 +91,13 @@ export async function* follow<T>(
 /** Waits for the next result from any node. It is never older than `minIndex`. */
 async function nextResult(
   driver: Driver,
-  followed: Followed,
+  followed: LiveRequest,
   staleness: Staleness,
   version: string,
   minIndex: number,
 ): Promise<DriverResult> {
   const { query, stop } = followed;
-  const consistency = following(query.consistency);
+  const consistency = pollingConsistency(query.consistency);
   const isSession = consistency === 'session';
   let freshness: Freshness = { consistency, minIndex: isSession ? undefined : minIndex };
   for (let failures = 0; ; failures++) {
@@ -123,7 +123,7 @@ async function nextResult(
 
 function poll(
   driver: Driver,
-  { query, encoded, limits, stop: { signal } }: Followed,
+  { query, encoded, limits, stop: { signal } }: LiveRequest,
   version: string,
   { consistency, minIndex }: Freshness,
   waitMs: number = 0,
@@ -133,7 +133,7 @@ function poll(
   return new Promise((resolve, reject) => {
     const read = { sql: LIVE, call: true, params, consistency, minIndex, tables: false };
     driver.query({ ...read, listens: true }, { signal, timeoutMs }, (error, result) =>
-      result ? resolve(result) : reject(told(error!, LIVE)),
+      result ? resolve(result) : reject(explainOldNode(error!, LIVE)),
     );
   });
 }
@@ -151,7 +151,7 @@ async function inSlices<T>(driver: Driver, steps: Steps<T>, signal: AbortSignal)
 }
 
 function toLiveRows<T>(
-  { format, integers, decode }: Followed,
+  { format, integers, decode }: LiveRequest,
   { columns, rows, from, added, changed, removed }: Difference,
   before: readonly T[],
   index: number,

@@ -5,10 +5,10 @@
 import { ByteWriter } from '../../wire/bytes.ts';
 import { badRequest, type QuorliteError } from '../../wire/error.ts';
 import { CACHED, memoryOf, splitHead, type Table } from '../../wire/live.ts';
-import { valuesText } from '../../wire/same-rows.ts';
+import { valuesText } from '../../wire/row-diff.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
-import { told } from '../module-calls.ts';
+import { explainOldNode } from '../module-calls.ts';
 import { copyRow } from '../rows.ts';
 import type { QueryCacheOptions, QueryCacheStats } from './contract.ts';
 
@@ -93,7 +93,7 @@ export class CachedReads {
       const params = [query.sql, encoded, cached?.version ?? ''];
       driver.query({ ...query, sql: CACHED, call: true, params }, limits, (error, result) => {
         if (result) done(null, this.#onResponse(key, cached, result, now));
-        else if (told(error!, CACHED).code !== 'NOT_SUPPORTED') done(error, null);
+        else if (explainOldNode(error!, CACHED).code !== 'NOT_SUPPORTED') done(error, null);
         else {
           this.#plainUntil = now + TOO_OLD_MS;
           this.#queryUncached(query, limits, done);

@@ -4,7 +4,7 @@
  */
 
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { mapErrors, readConstraintNotes } from '../../wire/constraint-notes.ts';
+import { mapErrors, readConstraintTrailer } from '../../wire/constraint-trailer.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { isStep } from '../../wire/operation.ts';
@@ -21,7 +21,7 @@ import {
 } from '../../wire/stream-requests.ts';
 import type { DriverResult } from '../driver.ts';
 import type { ClientConnection } from './connection.ts';
-import { type RetryState, withSqliteDetails } from './failed-attempt.ts';
+import { type RetryState, withSqliteDetails } from './retry-policy.ts';
 import type { WriteSession } from './session.ts';
 
 export interface SendContext {
@@ -38,7 +38,7 @@ export interface SendContext {
 export type SawIndex = (index: number) => void;
 
 /** The state of a call after a response frame. */
-export type Answered =
+export type CallProgress =
   | { readonly type: 'done' }
   /** More frames follow. */
   | { readonly type: 'more' }
@@ -48,7 +48,7 @@ export type Answered =
    */
   | { readonly type: 'failed'; readonly error: QuorliteError; readonly decided: boolean };
 
-const DONE: Answered = { type: 'done' };
+const DONE: CallProgress = { type: 'done' };
 
 /** One call, across all of its attempts. The dispatcher owns the public fields. */
 export abstract class Call implements RetryState {
@@ -82,7 +82,7 @@ export abstract class Call implements RetryState {
    * Handles a response frame other than an error, and passes its log index to `saw`. Throws for a
    * frame that does not fit the request.
    */
-  abstract answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered;
+  abstract answer(type: number, input: ByteReader, end: number, saw: SawIndex): CallProgress;
   abstract fail(error: QuorliteError): void;
 
   /**
@@ -151,9 +151,9 @@ export class WriteCall extends Call {
     out.raw(this.#operation);
   }
 
-  answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
+  answer(type: number, input: ByteReader, end: number, saw: SawIndex): CallProgress {
     if (type !== StreamFrame.outcome) throw malformed(`unexpected frame type ${type} for a write`);
-    const outcome = readConstraintNotes(input, end, readOutcome(input));
+    const outcome = readConstraintTrailer(input, end, readOutcome(input));
     saw(outcome.index);
     if (!outcome.ok) {
       return { type: 'failed', error: outcome.error, decided: outcome.index > 0 };
@@ -224,7 +224,7 @@ export class ReadCall extends Call {
     sendRead(frames, this.#body, context);
   }
 
-  answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
+  answer(type: number, input: ByteReader, end: number, saw: SawIndex): CallProgress {
     if (type !== StreamFrame.result) throw malformed(`unexpected frame type ${type} for a read`);
     const result = readResult(input, end);
     saw(result.index);
@@ -271,7 +271,7 @@ export class JsonCall extends Call {
     writeCall(frames.out, this.#method, timeoutMs, 0, this.#argument);
   }
 
-  answer(type: number, input: ByteReader): Answered {
+  answer(type: number, input: ByteReader): CallProgress {
     if (type !== StreamFrame.reply) throw malformed(`unexpected frame type ${type} for a call`);
     this.#done(null, readJsonText(input));
     return DONE;

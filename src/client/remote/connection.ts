@@ -20,11 +20,11 @@ import {
   readLeader,
   type StreamWelcome,
 } from '../../wire/stream-handshake.ts';
-import { isJwt, mayCarry } from '../../wire/token-form.ts';
+import { isJwt, maySendToken } from '../../wire/token-format.ts';
 import type { Credentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import type { RemoteLimits } from './limits.ts';
-import { afterPatience } from './patience.ts';
+import { setLenientTimeout } from './lenient-timeout.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 
 /** The properties of a call that affect liveness checks of its connection. */
@@ -133,7 +133,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   #startHandshakeTimer(): void {
     const { runtime, limits } = this.#options;
     this.#unwatch();
-    this.#unwatch = afterPatience(runtime.timers, limits.connectMs, () => {
+    this.#unwatch = setLenientTimeout(runtime.timers, limits.connectMs, () => {
       this.#fail(unreachable(this.url, `no response within ${limits.connectMs} ms`));
     });
   }
@@ -143,7 +143,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   }
 
   /** Whether another call may be sent now. */
-  hasRoom(isStep?: boolean): boolean {
+  hasCapacity(isStep?: boolean): boolean {
     const most = this.maxRequests * (isStep ? 2 : 1);
     if (this.#state !== 'open' || this.draining || this.calls.size >= most) return false;
     return this.calls.size === 0 || this.#buffered <= this.#options.limits.bufferedBytes;
@@ -157,7 +157,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     if (this.#state !== 'connecting') return;
     const token = this.#options.credentials?.token ?? '';
     this.#withholdsToken =
-      isJwt(token) && !this.#link.carriesToken && !mayCarry(token, streamUrl(this.url));
+      isJwt(token) && !this.#link.carriesToken && !maySendToken(token, streamUrl(this.url));
     const nonce = new Uint8Array(NONCE_BYTES);
     this.#options.runtime.entropy.fill(nonce);
     this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholdsToken);

@@ -1,8 +1,8 @@
 /** The client side of SCRAM authentication. See `wire/token-proof.ts`. */
-import { isJwt, tokenId } from '../../wire/token-form.ts';
+import { isJwt, tokenId } from '../../wire/token-format.ts';
 import type { Hashing } from './hashing.ts';
 
-export interface TokenAnswer {
+export interface TokenProof {
   readonly proof: Uint8Array;
   /** The signature to expect from a node that knows the token's verifier. */
   readonly signature: Uint8Array;
@@ -36,7 +36,7 @@ export class Credentials {
     { salt, iterations }: { readonly salt: Uint8Array; readonly iterations: number },
     hello: Uint8Array,
     challenge: Uint8Array,
-  ): Promise<TokenAnswer> {
+  ): Promise<TokenProof> {
     const hashing = await this.#findHashing();
     const { clientKey, storedKey, serverKey } = await this.#derive(hashing, salt, iterations);
     const transcript = await hashing.sha256(signed(hello, challenge));

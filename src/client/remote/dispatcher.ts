@@ -11,7 +11,7 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
-import { type Answered, type Call, WriteCall } from './calls.ts';
+import { type CallProgress, type Call, WriteCall } from './calls.ts';
 import type { ClientConnection } from './connection.ts';
 import { Deadlines } from './deadlines.ts';
 import {
@@ -24,11 +24,11 @@ import {
   timedOut,
   withOutcome,
   withSqliteDetails,
-} from './failed-attempt.ts';
+} from './retry-policy.ts';
 import { backoff, type RemoteLimits } from './limits.ts';
 import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
-import { SessionKeeper } from './session-keeper.ts';
+import { SessionManager } from './session-manager.ts';
 
 export type DispatcherOptions = Omit<RouterOptions, 'events'>;
 
@@ -46,7 +46,7 @@ export class Dispatcher implements Dispatching {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly #router: Router;
-  readonly #sessions: SessionKeeper;
+  readonly #sessions: SessionManager;
   readonly #deadlines: Deadlines;
   readonly #recordIndex = (index: number): void => {
     if (index > this.#index) this.#index = index;
@@ -71,7 +71,7 @@ export class Dispatcher implements Dispatching {
     this.limits = options.limits;
     this.#router = new Router({ ...options, events: this });
     this.#deadlines = new Deadlines(this.runtime, this.#calls, (call) => this.#expired(call));
-    this.#sessions = new SessionKeeper({
+    this.#sessions = new SessionManager({
       runtime: this.runtime,
       limits: this.limits,
       // Bypasses the limit on pending calls, because those calls may be waiting for this one.
@@ -108,7 +108,7 @@ export class Dispatcher implements Dispatching {
     this.#deadlines.watch(call.deadline);
     this.#router.expect(call.listens);
     const connection = this.isWanted() ? null : this.#router.active;
-    if (connection?.hasRoom() && (!isKeyed(call) || this.#sessions.prepare(call))) {
+    if (connection?.hasCapacity() && (!isKeyed(call) || this.#sessions.prepare(call))) {
       this.#send(call, connection);
       return;
     }
@@ -155,16 +155,16 @@ export class Dispatcher implements Dispatching {
       return;
     }
     for (const call of this.#waitingWrites) {
-      if (!connection.hasRoom()) break;
+      if (!connection.hasCapacity()) break;
       if (!this.#sessions.prepare(call)) break;
       this.#send(call, connection);
     }
     for (const call of this.#waitingOthers) {
-      if (!connection.hasRoom()) break;
+      if (!connection.hasCapacity()) break;
       this.#send(call, connection);
     }
     for (const call of this.#waitingSteps) {
-      if (!connection.hasRoom(true)) break;
+      if (!connection.hasCapacity(true)) break;
       if (!isKeyed(call) || this.#sessions.prepare(call)) this.#send(call, connection);
     }
   }
@@ -207,7 +207,7 @@ export class Dispatcher implements Dispatching {
   ): void {
     const call = this.#calls.get(request);
     if (call?.connection !== connection) return;
-    const progress: Answered =
+    const progress: CallProgress =
       type === StreamFrame.error
         ? { type: 'failed', error: readError(input), decided: false }
         : call.answer(type, input, end, this.#recordIndex);
@@ -314,7 +314,7 @@ export class Dispatcher implements Dispatching {
     this.#calls.delete(call.id);
     this.#bytes -= call.bytes;
     this.#dequeue(call);
-    if (isKeyed(call)) call.session?.answered(call.sequence);
+    if (isKeyed(call)) call.session?.complete(call.sequence);
     if (this.#calls.size === 0) this.#deadlines.stop();
   }
 
@@ -333,7 +333,7 @@ export class Dispatcher implements Dispatching {
   /** An unclosed session expires eventually. Closing it frees its slot earlier. */
   #closeSession(): Promise<void> {
     const { id } = this.#sessions;
-    if (id === null || !this.#router.active?.hasRoom()) return Promise.resolve();
+    if (id === null || !this.#router.active?.hasCapacity()) return Promise.resolve();
     return new Promise((resolve) => {
       const out = new ByteWriter(16);
       writeOperation(out, { op: 'closeSession', session: id });

@@ -3,7 +3,7 @@
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import type { ExportForm } from '../../wire/export-form.ts';
+import type { ExportForm } from '../../wire/export-format.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { type StreamMethod, writeQueryStatement } from '../../wire/stream-requests.ts';
 import { aborted, onAbort } from '../abort.ts';

@@ -5,7 +5,7 @@ import {
   type ErrorDetails,
   QuorliteError,
 } from '../../wire/error.ts';
-import { ofStatement } from '../../wire/input.ts';
+import { errorAtStatement } from '../../wire/parameter-input.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { Column, StatementFailure, StatementResult } from '../../wire/result.ts';
 import {
@@ -77,7 +77,7 @@ export function jsonStatement(statement: Statement, position: number): object {
     if (many) for (list = 0; list < many.length; list++) lists.push(jsonParams(many[list]) ?? []);
     return { sql, params: jsonParams(params), many: many && lists, expect };
   } catch (error) {
-    throw ofStatement(error, position, list);
+    throw errorAtStatement(error, position, list);
   }
 }
 

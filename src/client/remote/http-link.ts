@@ -14,7 +14,7 @@ import {
   readUint,
 } from './frame-splitter.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
-import { explainAnswer, whoAnswers } from './who-answers.ts';
+import { explainResponse, diagnoseUrl } from './diagnose-url.ts';
 
 export interface HttpLinkOptions {
   readonly fetch: typeof fetch;
@@ -166,7 +166,7 @@ class HttpLink implements ClientLink {
     } catch (error) {
       // Browsers hide the cause, which may be a rejected origin.
       const isPage = 'origin' in globalThis;
-      const problem = signal.aborted || !isPage ? null : await whoAnswers(this.#url, fetch);
+      const problem = signal.aborted || !isPage ? null : await diagnoseUrl(this.#url, fetch);
       if (problem === null) throw error;
       this.#refuse(problem);
       return;
@@ -178,7 +178,7 @@ class HttpLink implements ClientLink {
       response.headers.get('content-type') !== STREAM_MEDIA_TYPE ||
       !response.body
     ) {
-      this.#refuse(await explainAnswer(response, this.#url));
+      this.#refuse(await explainResponse(response, this.#url));
       return;
     }
     const splitter = new FrameSplitter();

@@ -2,12 +2,12 @@
 import { Credentials } from './credentials.ts';
 import { Dispatcher, type DispatcherOptions } from './dispatcher.ts';
 import { findHashing } from './hashing.ts';
-import type { Reached } from './remote-client.ts';
+import type { ConnectTarget } from './remote-client.ts';
 import { webRuntime } from './web-runtime.ts';
 
 /** Does not connect yet. `shared` is state in common with other clients. */
 export function openDispatcher(
-  { urls, limits, options }: Reached,
+  { urls, limits, options }: ConnectTarget,
   shared?: Pick<DispatcherOptions, 'logins' | 'credentials'>,
 ): Dispatcher {
   const { token, runtime, followLeader = true, agent = 'quorlite' } = options;

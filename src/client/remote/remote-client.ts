@@ -1,8 +1,8 @@
 /** The options of `connect`, their validation, and the assembly of a remote client. */
 import type { Tracing } from '../../telemetry/tracing/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { didYouMean } from '../../wire/nearest.ts';
-import { withoutUser } from '../../wire/without-user.ts';
+import { didYouMean } from '../../wire/did-you-mean.ts';
+import { withoutCredentials } from '../../wire/redact-url.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
@@ -90,7 +90,7 @@ const OPTIONS: { readonly [N in Exclude<keyof ConnectOptions, 'tls'>]-?: true } 
 };
 
 /** The validated arguments of `connect`. */
-export interface Reached {
+export interface ConnectTarget {
   readonly urls: readonly string[];
   readonly limits: RemoteLimits;
   readonly options: ConnectOptions;
@@ -100,7 +100,7 @@ export interface Reached {
 export function remoteClient(
   urls: string | readonly string[],
   options: ConnectOptions,
-  open: (target: Reached) => Dispatching,
+  open: (target: ConnectTarget) => Dispatching,
 ): Client {
   const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
@@ -148,7 +148,7 @@ function nodeUrl(text: string): string {
     // Reported below.
   }
   if (!url || !/^(https?|wss?):$/.test(url.protocol)) {
-    throw new QuorliteError('BAD_REQUEST', `'${withoutUser(text)}' is not a valid node URL`, {
+    throw new QuorliteError('BAD_REQUEST', `'${withoutCredentials(text)}' is not a valid node URL`, {
       hint: 'use a URL such as http://127.0.0.1:4001',
     });
   }

@@ -6,7 +6,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
 import { backoff } from './limits.ts';
-import { afterPatience } from './patience.ts';
+import { setLenientTimeout } from './lenient-timeout.ts';
 import { randomFraction } from './runtime.ts';
 
 export interface RouterEvents extends Pick<ConnectionEvents, 'answer'> {
@@ -128,7 +128,7 @@ export class Router implements ConnectionEvents {
   }
 
   #connectAfter(ms: number): void {
-    this.#redial = afterPatience(this.#options.runtime.timers, ms, () => {
+    this.#redial = setLenientTimeout(this.#options.runtime.timers, ms, () => {
       this.#redial = null;
       if (this.#options.events.isWanted()) this.connect();
     });

@@ -22,7 +22,7 @@ export class WriteSession {
   }
 
   /** Whether another write may be sent. */
-  hasRoom(isCommit?: boolean): boolean {
+  hasCapacity(isCommit?: boolean): boolean {
     return this.#next - this.#floor < (isCommit ? this.#completed.length : this.#window);
   }
 
@@ -37,7 +37,7 @@ export class WriteSession {
   }
 
   /** Marks a sequence as completed or abandoned. */
-  answered(sequence: number): void {
+  complete(sequence: number): void {
     const { length } = this.#completed;
     if (sequence < this.#floor || sequence >= this.#next) return;
     this.#completed[sequence % length] = 1;

@@ -8,7 +8,7 @@ import { hexOf } from '../../wire/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params } from '../../wire/value.ts';
-import { withoutUser } from '../../wire/without-user.ts';
+import { withoutCredentials } from '../../wire/redact-url.ts';
 import { createCallLimits, DEFAULT_TIMEOUT_MS, statementText } from '../call-options.ts';
 import type {
   BatchOptions,
@@ -24,7 +24,7 @@ import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
 import { toExecuteResult, wantsArrays } from '../results.ts';
-import { type Answer, HttpExchange } from './http-exchange.ts';
+import { type ResponseBody, HttpExchange } from './sql-client-requests.ts';
 import {
   columnsFromJson,
   jsonParams,
@@ -84,7 +84,7 @@ export function connectSql(
 ): SqlClient {
   const { token, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS, fetch } = options;
   const nodes = (typeof urls === 'string' ? [urls] : urls).map((url) =>
-    withoutUser(url).replace(/\/+$/, ''),
+    withoutCredentials(url).replace(/\/+$/, ''),
   );
   if (nodes.length === 0) throw badRequest('a client needs at least one URL');
   const exchange = new HttpExchange({ urls: nodes, token, fetch });
@@ -138,7 +138,7 @@ export function connectSql(
     texts: readonly string[],
     body: { readonly [name: string]: unknown },
     options: ExecuteOptions | undefined,
-    read: (response: Answer) => T,
+    read: (response: ResponseBody) => T,
   ): Promise<T> {
     const key = hexOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
     const limits = callLimits(options);

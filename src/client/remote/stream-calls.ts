@@ -2,7 +2,7 @@
 
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { ExportForm } from '../../wire/export-form.ts';
+import type { ExportForm } from '../../wire/export-format.ts';
 import { type Column, readColumns, readRows } from '../../wire/result.ts';
 import type { FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -10,7 +10,7 @@ import { writeCall } from '../../wire/stream-requests.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Freshness } from '../driver.ts';
 import {
-  type Answered,
+  type CallProgress,
   Call,
   type ReadBody,
   type SawIndex,
@@ -18,8 +18,8 @@ import {
   sendRead,
 } from './calls.ts';
 
-const MORE: Answered = { type: 'more' };
-const DONE: Answered = { type: 'done' };
+const MORE: CallProgress = { type: 'more' };
+const DONE: CallProgress = { type: 'done' };
 
 /** The initial credit is small, so that leaving a loop early wastes little. */
 const FIRST_CREDIT_BYTES = 64 * 1024;
@@ -153,7 +153,7 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
     sendRead(frames, { statement, query: { ...query, credit: this.credit } }, context);
   }
 
-  answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
+  answer(type: number, input: ByteReader, end: number, saw: SawIndex): CallProgress {
     const bytes = end - input.at;
     if (type === StreamFrame.columns) {
       this.index = input.uint();
@@ -196,7 +196,7 @@ export class ExportCall extends PartsCall<Uint8Array> {
     writeCall(frames.out, 'export', timeoutMs, this.credit, JSON.stringify(request));
   }
 
-  answer(type: number, input: ByteReader, end: number): Answered {
+  answer(type: number, input: ByteReader, end: number): CallProgress {
     if (type !== StreamFrame.chunk) throw malformed(`unexpected frame type ${type} for an export`);
     this.begun();
     const chunk = input.raw(end - input.at).slice();

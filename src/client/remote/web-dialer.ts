@@ -3,12 +3,12 @@
  * ignore the upgrade. A busy node looks the same, and requests would add to its load, so the
  * upgrade stays pending until a request succeeds.
  */
-import { mayCarry } from '../../wire/token-form.ts';
+import { maySendToken } from '../../wire/token-format.ts';
 import { dialHttp, type HttpLinkOptions } from './http-link.ts';
-import { afterPatience } from './patience.ts';
+import { setLenientTimeout } from './lenient-timeout.ts';
 import type { ClientLink, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
-import { whoAnswers } from './who-answers.ts';
+import { diagnoseUrl } from './diagnose-url.ts';
 
 export interface WebDialerOptions extends HttpLinkOptions {
   /** Undefined selects HTTP only. */
@@ -49,7 +49,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
      * The token must not be sent over this connection, but the server can be identified without it.
      */
     async function withoutHttp(reason: string): Promise<void> {
-      const problem = await whoAnswers(url, fetch);
+      const problem = await diagnoseUrl(url, fetch);
       if (isOver || isOpen) return;
       if (problem !== null) refuse(problem);
       else fail(`${reason} (without a WebSocket, a token needs https)`);
@@ -59,7 +59,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       if (isRacing) return;
       isRacing = true;
       stopWaiting();
-      if (!mayCarry(token, url)) {
+      if (!maySendToken(token, url)) {
         withoutHttp(reason).catch((error) => fail(String(error)));
         return;
       }
@@ -79,7 +79,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       });
     }
 
-    const stopWaiting = afterPatience(timers, FALLBACK_DELAY_MS, () =>
+    const stopWaiting = setLenientTimeout(timers, FALLBACK_DELAY_MS, () =>
       overHttp('no response to the WebSocket upgrade'),
     );
     const socket: ClientLink = dialWebSocket(webSocket, url, {

@@ -1,9 +1,9 @@
 /**
  * Maps rqlite's errors to Quorlite's codes and outcomes, by their message or SQLite error number.
  */
-import { type ErrorCode, type Outcome, QuorliteError, withReading } from '../../wire/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError, withParsedDetails } from '../../wire/error.ts';
 import { codeName } from '../../wire/sqlite-codes.ts';
-import { readSqlite } from '../../wire/sqlite-reading.ts';
+import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
 import type { Result } from './json.ts';
 
 const STATEMENT_ERRORS: readonly (readonly [RegExp, ErrorCode])[] = [
@@ -41,7 +41,7 @@ export function statementError(
   const code = sqliteCode?.startsWith('SQLITE_CONSTRAINT')
     ? 'SQL_CONSTRAINT'
     : (STATEMENT_ERRORS.find(([pattern]) => pattern.test(message))?.[1] ?? 'SQL_ERROR');
-  return withReading(new QuorliteError(code, message, { statement, sqliteCode }), readSqlite);
+  return withParsedDetails(new QuorliteError(code, message, { statement, sqliteCode }), parseSqliteError);
 }
 
 /**
@@ -74,7 +74,7 @@ export function unsettled(code: ErrorCode, message: string, outcome: Outcome): Q
 }
 
 /** The error for a response that does not fit its request. */
-export function strangeAnswer(outcome: Outcome): QuorliteError {
+export function unexpectedResponse(outcome: Outcome): QuorliteError {
   return new QuorliteError('CORRUPT', 'the response is not from rqlite: check the host and port', {
     outcome,
   });

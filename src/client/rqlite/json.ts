@@ -26,7 +26,7 @@ export interface Result {
 }
 
 /** rqlite's response body. */
-export interface Answer {
+export interface RqliteResponse {
   readonly results: readonly Result[];
   readonly error?: string;
   readonly raft_index?: number;
@@ -81,7 +81,7 @@ function valueJson(value: BoundValue | Ref): string {
 }
 
 /** Returns null if the body is not an rqlite response. */
-export function parseAnswer(text: string): Answer | null {
+export function parseResponse(text: string): RqliteResponse | null {
   try {
     const response = JSON.parse(/\d{16}/.test(text) ? withDigits(text) : text);
     if (typeof response.error === 'string') return { results: [], error: response.error };

@@ -7,9 +7,9 @@ import { endOfStatement } from '../../wire/sql-statements.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
 import type { Address } from './address.ts';
-import { statementError, strangeAnswer } from './errors.ts';
-import { Exchange } from './exchange.ts';
-import { type Answer, resultOf, type Sent, statementsJson, verbOf } from './json.ts';
+import { statementError, unexpectedResponse } from './errors.ts';
+import { Exchange } from './requests.ts';
+import { type RqliteResponse, resultOf, type Sent, statementsJson, verbOf } from './json.ts';
 import type { RqliteOptions } from './options.ts';
 
 export class Rqlite {
@@ -25,7 +25,7 @@ export class Rqlite {
     const path = `/db/query?blob_array&level=${this.#levelOf(query)}`;
     const body = statementsJson([singleStatement(query as Sent)]);
     const [result] = (await this.#exchange.send({ path, body, writes: false }, limits)).results;
-    if (result === undefined) throw strangeAnswer('not-applied');
+    if (result === undefined) throw unexpectedResponse('not-applied');
     if (result.error !== undefined) throw statementError(result);
     const { columns = [], rows = [] } = resultOf(result, query.sql);
     return { columns, rows, index: 0, lagMs: null };
@@ -111,7 +111,7 @@ export class Rqlite {
    * Never uses `/db/request`, where a transaction continues after a statement that does not
    * compile, and commits.
    */
-  async #send(statements: readonly Sent[], atomic: boolean, limits: CallLimits): Promise<Answer> {
+  async #send(statements: readonly Sent[], atomic: boolean, limits: CallLimits): Promise<RqliteResponse> {
     if (statements.length === 0) return { results: [] };
     for (const { sql } of statements) checkWritable(sql);
     const path = `/db/execute?blob_array&raft_index${atomic ? '&transaction' : ''}`;
@@ -121,7 +121,7 @@ export class Rqlite {
     );
     const missing = statements.length - response.results.length;
     const hasStopped = atomic && response.results.at(-1)?.error !== undefined;
-    if (missing < 0 || (missing > 0 && !hasStopped)) throw strangeAnswer('unknown');
+    if (missing < 0 || (missing > 0 && !hasStopped)) throw unexpectedResponse('unknown');
     return response;
   }
 

@@ -1,6 +1,6 @@
 /** Produces the chunks of a text export: a dump, one table, or a directory of files. */
 import { QuorliteError } from '../../wire/error.ts';
-import { type ExportForm, FILE_MARK, fileNameOf, SCHEMA_FILE } from '../../wire/export-form.ts';
+import { type ExportForm, FILE_MARK, fileNameOf, SCHEMA_FILE } from '../../wire/export-format.ts';
 import { columnsOf, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { dumpLines } from './dump.ts';

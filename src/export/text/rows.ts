@@ -3,7 +3,7 @@
 import type { SqlValue, Statement } from '../../../wasm/engine.ts';
 import { jsonOf } from '../../api/json/values.ts';
 import { quotedField, withoutFormulas } from '../../wire/csv.ts';
-import type { ExportForm } from '../../wire/export-form.ts';
+import type { ExportForm } from '../../wire/export-format.ts';
 import { quotedName } from '../../wire/sql-names.ts';
 import type { SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';

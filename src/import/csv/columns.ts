@@ -1,11 +1,11 @@
 /** Maps CSV fields to the columns of a new or existing table, and warns about suspicious values. */
 
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { CsvOptions } from '../contract.ts';
 import { type Destination, existingColumn, givenTypes, uniqueNames } from '../table.ts';
 import type { Layout } from './layout.ts';
-import { textOf, wrongAt } from './records.ts';
-import { guessType, type Kind, type Seen, type Survey } from './survey.ts';
+import { textOf, errorAt } from './records.ts';
+import { guessType, type Kind, type KindExamples, type Survey } from './type-inference.ts';
 import { affinityOf } from './values.ts';
 
 /** The types that the option `types` accepts, and the kinds of value that each rejects. */
@@ -27,7 +27,7 @@ export interface CsvColumn {
 /** The columns of a new table. Throws `BAD_REQUEST`. */
 export function newColumns(
   layout: Layout,
-  seen: readonly Seen[],
+  seen: readonly KindExamples[],
   options: CsvOptions,
   notes: string[],
 ): CsvColumn[] {
@@ -37,7 +37,7 @@ export function newColumns(
     columns.map(({ name }) => name),
   );
   return columns.map(({ name, field }) => {
-    const type = given.get(folded(name)) ?? guessType(seen[field]!);
+    const type = given.get(foldCase(name)) ?? guessType(seen[field]!);
     const wrong = TYPES.get(type)!
       .map((kind) => seen[field]![kind])
       .find(Boolean);
@@ -45,14 +45,14 @@ export function newColumns(
     const what = `${wrong.shown} in column ${JSON.stringify(name)} is not a valid ${type}`;
     const hint =
       'correct the value, set `null` or `decimal`, or use the type NUMERIC, which also accepts text';
-    throw wrongAt(layout.file.name, wrong.line, what, hint);
+    throw errorAt(layout.file.name, wrong.line, what, hint);
   });
 }
 
 /** Matches an existing table by name, or by position without a header. Throws `BAD_REQUEST`. */
 export function matchedColumns(
   layout: Layout,
-  seen: readonly Seen[],
+  seen: readonly KindExamples[],
   destination: Destination,
   notes: string[],
 ): CsvColumn[] {
@@ -61,7 +61,7 @@ export function matchedColumns(
   if (header === null) {
     if (width === table.length) return table.map((column, field) => ({ ...column, field }));
     const what = `rows have ${width} fields, but the table has ${table.length} columns`;
-    throw wrongAt(file.name, 1, what, 'add a header line with the column names');
+    throw errorAt(file.name, 1, what, 'add a header line with the column names');
   }
   const hint = 'rename or add the column, or set `header: false` if this line is data';
   const place = { file: file.name, line: header.line, hint };
@@ -74,7 +74,7 @@ export function matchedColumns(
 /** Omits columns that have neither a name nor a value, which spreadsheets often save. */
 function namedFields(
   { header, delimiter }: Layout,
-  seen: readonly Seen[],
+  seen: readonly KindExamples[],
   notes: string[],
 ): Omit<CsvColumn, 'type'>[] {
   const columns = seen.flatMap((kinds, field) => {
@@ -93,7 +93,7 @@ function namedFields(
 }
 
 /** Warns of text where numbers may be expected. Throws for ambiguous numbers. */
-export function doubtsOf(
+export function columnWarnings(
   { file, delimiter }: Layout,
   { name, type, field }: CsvColumn,
   { columns }: Survey,
@@ -112,7 +112,7 @@ export function doubtsOf(
   const mayGroup = delimiter === ';' || columns.some((seen) => seen.decimalComma);
   if (grouped && !real && !keepsText && mayGroup && decimal === undefined) {
     const what = `${grouped.shown} in ${column} is ambiguous: the point may be a decimal or a thousands separator`;
-    throw wrongAt(file.name, grouped.line, what, "set `decimal: '.'` or `decimal: ','`");
+    throw errorAt(file.name, grouped.line, what, "set `decimal: '.'` or `decimal: ','`");
   }
   const text = word ?? numeral;
   if (text === undefined) return [];

@@ -1,5 +1,5 @@
 /** Checks that the first row of a CSV file or worksheet holds column names, and not a title, a comment or data. */
-import { type CsvRecord, type Field, isBlank, textOf, wrongAt } from './records.ts';
+import { type CsvRecord, type Field, isBlank, textOf, errorAt } from './records.ts';
 
 /** Rows after the first that may be the real header. */
 const CANDIDATES = 5;
@@ -20,13 +20,13 @@ export function checkHeader(name: string, sample: readonly CsvRecord[], isText: 
         ? "`delimiter: 'tab'` if the file has a single column whose values contain commas"
         : '`header: true` to use this line as the header';
     const hint = `set \`skipLines: ${header.line - 1}\` if line ${header.line} holds the column names, or ${single}`;
-    throw wrongAt(name, line, 'this line looks like a title, not like column names', hint);
+    throw errorAt(name, line, 'this line looks like a title, not like column names', hint);
   }
   const number = fields.find(isNumber);
   if (number !== undefined) {
     const hint =
       'set `header: false` if this line is data, or `header: true` if it holds the column names';
-    throw wrongAt(name, line, `${number} does not look like a column name`, hint);
+    throw errorAt(name, line, `${number} does not look like a column name`, hint);
   }
   if (!secondRowStandsOut(sample)) return [];
   const second = sample[1]!.line;

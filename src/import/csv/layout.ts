@@ -6,9 +6,9 @@ import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
 import { checkHeader } from './header.ts';
-import { type CsvRecord, type Dialect, isBlank, RecordReader, textOf, wrongAt } from './records.ts';
+import { type CsvRecord, type Dialect, isBlank, RecordReader, textOf, errorAt } from './records.ts';
 import { TabDialects } from './tab-dialects.ts';
-import { textPieces } from './text.ts';
+import { textPieces } from './encoding.ts';
 import { hasDecimalComma } from './values.ts';
 
 const DELIMITERS = ['\t', ';', ',', '|'];
@@ -184,7 +184,7 @@ function fitter(
     const hint = losesValue
       ? 'correct or remove the line (a field that contains the delimiter must be quoted), or set `delimiter`'
       : 'set `ragged` to fill missing fields with NULL and ignore empty extra fields, or correct the line';
-    throw wrongAt(name, line, what, hint);
+    throw errorAt(name, line, what, hint);
   };
 }
 

@@ -45,7 +45,7 @@ export function isBlank(field: Field): boolean {
   return typeof field === 'string' && field.trim() === '';
 }
 
-export function wrongAt(file: string, line: number, what: string, hint: string): QuorliteError {
+export function errorAt(file: string, line: number, what: string, hint: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `${file}:${line}: ${what}`, { hint });
 }
 
@@ -125,7 +125,7 @@ export class RecordReader {
   }
 
   #error(line: number, what: string): QuorliteError {
-    return wrongAt(this.#name, line, what, QUOTE_HINT);
+    return errorAt(this.#name, line, what, QUOTE_HINT);
   }
 }
 

@@ -4,10 +4,10 @@ import { badRequest } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
 import type { Source, SourceRows, Target } from '../source.ts';
 import { type Destination, destinationOf, tableSource } from '../table.ts';
-import { type CsvColumn, doubtsOf, matchedColumns, newColumns } from './columns.ts';
+import { type CsvColumn, columnWarnings, matchedColumns, newColumns } from './columns.ts';
 import { type Layout, readLayout } from './layout.ts';
-import { quotesAll, survey } from './survey.ts';
-import { detectEncoding } from './text.ts';
+import { quotesAll, survey } from './type-inference.ts';
+import { detectEncoding } from './encoding.ts';
 import { affinityOf, fieldValue, type Notation } from './values.ts';
 
 /** Reads the whole file, and maps its fields to columns. Throws `BAD_REQUEST`. */
@@ -44,7 +44,7 @@ export async function openLayout(
       : matchedColumns(layout, found.columns, destination, notes);
   if (columns.length === 0)
     throw badRequest(`${layout.file.name} has no column that can be written`);
-  for (const column of columns) notes.push(...doubtsOf(layout, column, found, options));
+  for (const column of columns) notes.push(...columnWarnings(layout, column, found, options));
   const notations = found.columns.map(({ decimalComma }) =>
     decimalComma ? ({ ...notation, decimal: ',' } as const) : notation,
   );

@@ -3,7 +3,7 @@
  * (PostgreSQL, MySQL). This finds the rows that another dialect than the default would read differently.
  */
 import type { CsvOptions } from '../contract.ts';
-import { type CsvRecord, textOf, wrongAt } from './records.ts';
+import { type CsvRecord, textOf, errorAt } from './records.ts';
 
 /** Collects the evidence in the records of one file. Each field below is the first line that has the feature. */
 export class TabDialects {
@@ -43,7 +43,7 @@ export class TabDialects {
       const what = `the file has backslash escapes, and \\N in line ${this.#escapedNull}, as PostgreSQL and MySQL write them`;
       const hint =
         'set `escapes: true` to decode them, or `escapes: false` to keep the backslashes';
-      throw wrongAt(this.#name, this.#escape, what, hint);
+      throw errorAt(this.#name, this.#escape, what, hint);
     }
     if (quotes !== undefined || !isMultiline || this.#width === 1) return;
     const lines = fields
@@ -54,7 +54,7 @@ export class TabDialects {
     const what = `a quote opens here and closes in line ${line + lines.length - 1}, but each of these lines is also a complete row`;
     const hint =
       'set `quotes: false` if quotes are ordinary characters, or `quotes: true` if they enclose one field';
-    throw wrongAt(this.#name, line, what, hint);
+    throw errorAt(this.#name, line, what, hint);
   }
 
   /** Warnings about weaker evidence. */

@@ -4,7 +4,7 @@
  */
 import { countLineEnds } from '../../wire/decode-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { wrongAt } from '../csv/records.ts';
+import { errorAt } from '../csv/records.ts';
 
 /** Limits of one object, which is held in memory. */
 const CHARACTERS_MAX = 64 * 1024 * 1024;
@@ -127,7 +127,7 @@ export class ObjectReader {
   }
 
   #error(what: string, hint: string): QuorliteError {
-    return wrongAt(this.#name, this.#line, what, hint);
+    return errorAt(this.#name, this.#line, what, hint);
   }
 }
 

@@ -2,11 +2,11 @@
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
 import { decodeBase64 } from '../../wire/base64.ts';
 import { badRequest } from '../../wire/error.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
-import { wrongAt } from '../csv/records.ts';
-import { detectEncoding, textPieces } from '../csv/text.ts';
+import { errorAt } from '../csv/records.ts';
+import { detectEncoding, textPieces } from '../csv/encoding.ts';
 import type { Source, SourceRows, Target } from '../source.ts';
 import {
   type Column,
@@ -54,7 +54,7 @@ export async function openJson(
     const hint = 'rename the key, or add the column';
     const column =
       existing === null
-        ? { name, type: given.get(folded(name)) ?? typeOf(kinds) }
+        ? { name, type: given.get(foldCase(name)) ?? typeOf(kinds) }
         : existingColumn(destination, name, { file: file.name, line, hint });
     if (column !== null) columns.set(key, column);
   }
@@ -89,7 +89,7 @@ export function rowsByKeys(
     const written = members.filter(([key]) => columnOf(key) !== undefined);
     const columns = written.map(([key]) => columnOf(key)!);
     if (columns.length === 0)
-      throw wrongAt(file.name, line, 'this object has no value for any column', 'remove it');
+      throw errorAt(file.name, line, 'this object has no value for any column', 'remove it');
     const before = groups.at(-1)?.columns;
     if (before?.length !== columns.length || before.some((name, at) => name !== columns[at]))
       groups.push({ kind: 'rows', table, columns, rows: [], lines: [] });
@@ -121,7 +121,7 @@ async function surveyKeys(
   notes: string[],
 ): Promise<Map<string, Key>> {
   const keys = new Map<string, Key>();
-  const wrong = (line: number, what: string, hint: string) => wrongAt(file.name, line, what, hint);
+  const wrong = (line: number, what: string, hint: string) => errorAt(file.name, line, what, hint);
   let row = 0;
   let wrapper: string | undefined;
   let overflow: string | undefined;

@@ -5,10 +5,10 @@
 
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, STAGED, STAGED_SCHEMA } from '../../wire/import-steps.ts';
-import { folded, quotedName } from '../../wire/sql-names.ts';
+import { foldCase, quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Cluster } from '../cluster.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 import type { Plan } from '../plan/plan.ts';
 import { layoutOf } from './layout.ts';
 
@@ -18,7 +18,7 @@ const WINDOW_ROWS = 20_000;
 type KeyColumn = [id: number, parent: string, from: string, to: string | null];
 
 /** Counts rows by case-folded table name. Throws `CORRUPT` for unexplained missing rows. */
-export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<string, number>> {
+export async function countStaged(cluster: ClusterClient, plan: Plan): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
     if (plan.routeOf(table) !== 'staged') continue;
@@ -38,7 +38,7 @@ export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<str
 }
 
 /** Throws `SQL_CONSTRAINT` for a dangling row in a new table or a replaced parent's child. */
-export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<void> {
+export async function checkForeignKeys(cluster: ClusterClient, plan: Plan): Promise<void> {
   const staged = await cluster.rows<[string, string]>(
     `SELECT name, keys FROM ${STAGED_SCHEMA} WHERE keys <> '[]'`,
   );
@@ -59,7 +59,7 @@ export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<vo
 }
 
 /** Whether staged rows may refer to deferred rows, which postpones the key check. */
-export async function refersToDeferred(cluster: Cluster, plan: Plan): Promise<boolean> {
+export async function refersToDeferred(cluster: ClusterClient, plan: Plan): Promise<boolean> {
   const parents = await cluster.rows<[string, string]>(
     `SELECT name, value ->> 1 FROM ${STAGED_SCHEMA}, json_each(keys)`,
   );
@@ -67,7 +67,7 @@ export async function refersToDeferred(cluster: Cluster, plan: Plan): Promise<bo
     ([child, parent]) =>
       plan.routeOf(child) === 'staged' &&
       plan.routeOf(parent) === 'deferred' &&
-      plan.survey.tallies.has(folded(parent)),
+      plan.survey.tallies.has(foldCase(parent)),
   );
 }
 
@@ -83,7 +83,7 @@ function nameNow(plan: Plan, table: string): string | null {
 }
 
 async function checkKey(
-  cluster: Cluster,
+  cluster: ClusterClient,
   plan: Plan,
   table: string,
   key: readonly KeyColumn[],
@@ -116,7 +116,7 @@ async function checkKey(
   }
 }
 
-async function uniqueKeysOf(cluster: Cluster, table: string): Promise<string[][]> {
+async function uniqueKeysOf(cluster: ClusterClient, table: string): Promise<string[][]> {
   const keys = await cluster.rows<[string]>(
     `SELECT json_group_array(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
       WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(c.name) = count(*)`,
@@ -126,7 +126,7 @@ async function uniqueKeysOf(cluster: Cluster, table: string): Promise<string[][]
 }
 
 function isSameSet(a: readonly string[], b: readonly string[]): boolean {
-  return a.map(folded).sort().join('\0') === b.map(folded).sort().join('\0');
+  return a.map(foldCase).sort().join('\0') === b.map(foldCase).sort().join('\0');
 }
 
 function mismatch(child: string, parent: string): QuorliteError {
@@ -148,7 +148,7 @@ function dangling(what: string): QuorliteError {
 
 /** Splits a table into key ranges. Yields `t AS c WHERE …` and its parameters. */
 async function* windowsOf(
-  cluster: Cluster,
+  cluster: ClusterClient,
   table: string,
   rows: number = Infinity,
 ): AsyncGenerator<[string, SqlValue[]]> {

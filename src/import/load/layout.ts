@@ -3,7 +3,7 @@
  * avoids parsing CREATE TABLE.
  */
 import { rowidName } from '../../state-machine/staging/rowid-name.ts';
-import type { Cluster } from '../cluster.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 
 /** Values of `table_xinfo.hidden` for generated columns. */
 const VIRTUAL = 2;
@@ -17,7 +17,7 @@ export interface TableLayout {
   readonly primaryKey: readonly string[];
 }
 
-export async function layoutOf(cluster: Cluster, table: string): Promise<TableLayout> {
+export async function layoutOf(cluster: ClusterClient, table: string): Promise<TableLayout> {
   const [all, indexed, keyIndexes] = await Promise.all([
     cluster.rows<[string, number, number]>(
       'SELECT name, hidden, pk FROM pragma_table_xinfo(?)',

@@ -6,7 +6,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type Load, STEP } from '../../wire/import-steps.ts';
-import type { Cluster, Unfinished } from '../cluster.ts';
+import type { ClusterClient, UnfinishedImport } from '../cluster-client.ts';
 import type { RoutedStep } from './steps.ts';
 
 /** A slice takes a few milliseconds to apply. Other writes wait for the slices in flight. */
@@ -53,9 +53,9 @@ export async function* slicesOf(
 
 /** Sends the slices that the cluster lacks, and returns the total count. */
 export async function sendSlices(
-  cluster: Cluster,
+  cluster: ClusterClient,
   slices: AsyncIterable<Slice>,
-  loaded: Pick<Unfinished, 'slices' | 'checksum'>,
+  loaded: Pick<UnfinishedImport, 'slices' | 'checksum'>,
   onLoaded: (rows: number) => void,
 ): Promise<{ slices: number; resumedRows: number }> {
   const inFlight: { readonly slice: Slice; readonly failure: Promise<unknown> }[] = [];
@@ -71,7 +71,7 @@ export async function sendSlices(
   const sent = { slices: 0, resumedRows: 0 };
   for await (const slice of slices) {
     sent.slices = slice.slice;
-    if (slice.slice === loaded.slices && slice.checksum !== loaded.checksum) throw cannotGoOn();
+    if (slice.slice === loaded.slices && slice.checksum !== loaded.checksum) throw cannotResume();
     if (slice.slice <= loaded.slices) sent.resumedRows = slice.rows;
     else {
       if (inFlight.length === IN_FLIGHT) await awaitOldest();
@@ -85,12 +85,12 @@ export async function sendSlices(
     }
   }
   while (inFlight.length > 0) await awaitOldest();
-  if (sent.slices < loaded.slices) throw cannotGoOn();
+  if (sent.slices < loaded.slices) throw cannotResume();
   return sent;
 }
 
 /** The error for an unfinished import whose loaded data differs from what this one would load. */
-export function cannotGoOn(): QuorliteError {
+export function cannotResume(): QuorliteError {
   return new QuorliteError(
     'CONFLICT',
     'the unfinished import of this input was started with different options, settings or tables',

@@ -2,13 +2,13 @@
 
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
-import { folded, quotedName } from '../../wire/sql-names.ts';
+import { foldCase, quotedName } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
-import type { Cluster } from '../cluster.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
 import type { Plan } from '../plan/plan.ts';
 import { isSystem } from '../plan/survey.ts';
-import { type Meaning, meaningOf } from '../sql/statements.ts';
+import { type StatementInfo, classifyStatement } from '../sql/statements.ts';
 import { layoutOf, type TableLayout } from './layout.ts';
 
 /** The PRAGMAs that persist beyond a connection. */
@@ -22,7 +22,7 @@ export interface RoutedStep {
 
 /** `pragmas` run first. The staged schema must already exist. */
 export async function* stepsOf(
-  cluster: Cluster,
+  cluster: ClusterClient,
   plan: Plan,
   pragmas: readonly string[],
   parts: AsyncIterable<Part>,
@@ -46,8 +46,8 @@ export async function* stepsOf(
     }
     const isAppended = plan.withheld.has(objectKey('table', table));
     if (columns !== 'stored' && (columns.length > 0 || !isAppended)) return { columns, unused: [] };
-    const layout = layouts.get(folded(table)) ?? (await layoutOf(cluster, STAGED + table));
-    layouts.set(folded(table), layout);
+    const layout = layouts.get(foldCase(table)) ?? (await layoutOf(cluster, STAGED + table));
+    layouts.set(foldCase(table), layout);
     if (columns === 'stored' && isAppended && !compared.has(`${width} ${table}`)) {
       await refuseOtherDefaults(cluster, table, layout.slots.slice(width));
       compared.add(`${width} ${table}`);
@@ -71,7 +71,7 @@ export async function* stepsOf(
       yield deferred(`PRAGMA foreign_keys = ${enforces ? 'ON' : 'OFF'}`, 0);
     }
     if (part.kind === 'statement') {
-      const meaning = meaningOf(part.sql);
+      const meaning = classifyStatement(part.sql);
       keys.take(meaning);
       if (isInScript && runs(plan, meaning)) yield deferred(part.sql, part.line);
       continue;
@@ -91,7 +91,7 @@ export async function* stepsOf(
 
 /** Appended records that lack columns would get the database's defaults, not their file's. */
 async function refuseOtherDefaults(
-  cluster: Cluster,
+  cluster: ClusterClient,
   table: string,
   lacking: TableLayout['slots'],
 ): Promise<void> {
@@ -114,7 +114,7 @@ function deferred(sql: string, line: number): RoutedStep {
   return { route: 'deferred', step: { type: 'statement', sql, line }, rows: 0 };
 }
 
-function runs(plan: Plan, meaning: Meaning): boolean {
+function runs(plan: Plan, meaning: StatementInfo): boolean {
   if (meaning.verb === 'pragma')
     return PERSISTENT_PRAGMAS.test(meaning.name) && meaning.value !== null;
   if (!('table' in meaning)) return false;

@@ -1,6 +1,6 @@
 /** Tracks `PRAGMA foreign_keys` through an input, and finds the definitions whose rows depend on it. */
 import { Tokens } from '../../wire/sql-tokenizer.ts';
-import type { Meaning } from '../sql/statements.ts';
+import type { StatementInfo } from '../sql/statements.ts';
 
 /** The state of `PRAGMA foreign_keys` at one position of an input. */
 export class ForeignKeysPragma {
@@ -10,7 +10,7 @@ export class ForeignKeysPragma {
   #atBegin: boolean | null = null;
 
   /** Call this for every statement, in order. */
-  take(meaning: Meaning): void {
+  take(meaning: StatementInfo): void {
     if (meaning.verb === 'begin') this.#atBegin = this.value === true;
     if (meaning.verb === 'commit') this.#atBegin = null;
     if (meaning.verb !== 'pragma' || meaning.name !== 'foreign_keys' || meaning.value === null)

@@ -5,8 +5,8 @@
 import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
-import { didYouMean } from '../../wire/nearest.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { didYouMean } from '../../wire/did-you-mean.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { hasKeyAction } from './foreign-keys.ts';
@@ -54,8 +54,8 @@ export class Plan {
     this.live = live;
     this.#options = options;
     this.#owners = shadowOwners(survey.objects.values());
-    this.#only = options.only && new Set(options.only.map(folded));
-    this.#skipped = new Set(options.skip?.map(folded));
+    this.#only = options.only && new Set(options.only.map(foldCase));
+    this.#skipped = new Set(options.skip?.map(foldCase));
     this.#refuseUnknownNames();
     this.#skipUnusable();
     this.#chooseSchema();
@@ -72,14 +72,14 @@ export class Plan {
 
   /** Whether the options include a table or view. */
   takesTable(table: string): boolean {
-    const name = this.#owners.get(folded(table)) ?? folded(table);
+    const name = this.#owners.get(foldCase(table)) ?? foldCase(table);
     if (isSystem(name) && name !== MIGRATIONS) return SYSTEM_TABLES.has(name);
     return !this.#skipped.has(name) && this.#only?.has(name) !== false;
   }
 
   /** Like `takesTable`, for any object. */
   takes({ name, table }: SchemaName): boolean {
-    return this.takesTable(table) && !this.#skipped.has(folded(name));
+    return this.takesTable(table) && !this.#skipped.has(foldCase(name));
   }
 
   /** Returns null if the table's rows are skipped. */
@@ -87,7 +87,7 @@ export class Plan {
     if (!this.takesTable(table)) return null;
     if (isSystem(table)) return 'staged';
     if (isInScript) return 'deferred';
-    if (this.#copied.has(folded(table))) return null;
+    if (this.#copied.has(foldCase(table))) return null;
     const key = objectKey('table', table);
     const created = this.survey.objects.get(key);
     return created?.type === 'table' && created.module === null && !this.withheld.has(key)
@@ -103,7 +103,7 @@ export class Plan {
     );
     const names = new Map<string, string>();
     for (const { name } of [...created, ...tallies.values()])
-      if (!names.has(folded(name))) names.set(folded(name), name);
+      if (!names.has(foldCase(name))) names.set(foldCase(name), name);
     return [...names]
       .filter(
         ([table]) =>
@@ -118,7 +118,7 @@ export class Plan {
 
   /** Returns the case-folded name of the table whose row count is that of `table`. */
   countedBy(table: string): string {
-    const name = folded(table);
+    const name = foldCase(table);
     if (!this.#copied.has(name)) return name;
     const shadows = ['docsize', 'content', 'rowid'].map((suffix) => `${name}_${suffix}`);
     return shadows.find((shadow) => this.survey.tallies.has(shadow)) ?? shadows[0]!;
@@ -156,9 +156,9 @@ export class Plan {
     const names = [...objects.values(), ...createdLater.values(), ...tallies.values()].map(
       ({ name }) => name,
     );
-    const known = new Set([...names.map(folded), MIGRATIONS]);
+    const known = new Set([...names.map(foldCase), MIGRATIONS]);
     const { only = [], skip = [], name: file } = this.#options;
-    const unknown = [...only, ...skip].find((name) => !known.has(folded(name)));
+    const unknown = [...only, ...skip].find((name) => !known.has(foldCase(name)));
     if (unknown !== undefined)
       throw new QuorliteError(
         'BAD_REQUEST',
@@ -175,7 +175,7 @@ export class Plan {
     const isLive = ({ type, name }: Definition): boolean => this.live.has(objectKey(type, name));
     const leave = (object: Definition, why: string): void => {
       if (!this.takes(object)) return;
-      this.#skipped.add(folded(object.name));
+      this.#skipped.add(foldCase(object.name));
       this.notes.push(`${object.type} ${object.name} is skipped: ${why}`);
     };
     for (const object of all) {
@@ -193,7 +193,7 @@ export class Plan {
     );
     for (const trigger of all.filter(({ type }) => type === 'trigger' && missing.length > 0)) {
       const names = namesIn(trigger.sql);
-      const needed = missing.find(({ name }) => names.has(folded(name)));
+      const needed = missing.find(({ name }) => names.has(foldCase(name)));
       if (needed) leave(trigger, `it needs ${needed.name}`);
     }
   }
@@ -201,9 +201,9 @@ export class Plan {
   #chooseSchema(): void {
     for (const object of this.survey.objects.values()) {
       if (!this.takes(object)) continue;
-      const owner = object.type === 'table' ? this.#owners.get(folded(object.name)) : undefined;
+      const owner = object.type === 'table' ? this.#owners.get(foldCase(object.name)) : undefined;
       if (owner === undefined) this.schema.push(object);
-      else if (this.survey.tallies.has(folded(object.name))) {
+      else if (this.survey.tallies.has(foldCase(object.name))) {
         this.emptied.push(object.name);
         this.#copied.add(owner);
       }
@@ -274,7 +274,7 @@ export class Plan {
       const { type, name, table } = this.live.get(key)!;
       const own = this.survey.objects.get(key)?.table ?? table;
       const isDroppedAnyway = name !== table && this.replaced.has(objectKey('table', table));
-      if (folded(own) === folded(table) || isDroppedAnyway) continue;
+      if (foldCase(own) === foldCase(table) || isDroppedAnyway) continue;
       throw new QuorliteError(
         'CONFLICT',
         `${type} ${name} belongs to ${table} in the database, but to ${own} in the input`,

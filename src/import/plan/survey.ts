@@ -9,11 +9,11 @@ import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
-import { type Meaning, meaningOf, patternBytes, type SchemaName } from '../sql/statements.ts';
+import { type StatementInfo, classifyStatement, patternBytes, type SchemaName } from '../sql/statements.ts';
 import { ForeignKeysPragma, hasKeyAction, replacesOnConflict } from './foreign-keys.ts';
 
 /** An object that the input creates. */
@@ -52,7 +52,7 @@ const TIME_ZONE = /,\s*['"](?:localtime|utc)['"]/i;
 
 /** Whether a table belongs to SQLite, to migrations, or to an unfinished import. */
 export function isSystem(table: string): boolean {
-  const name = folded(table);
+  const name = foldCase(table);
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
 }
 
@@ -84,7 +84,7 @@ export class Survey {
   longestStatement: Largest = NOTHING;
   longestPattern: Largest = NOTHING;
   /** Whether the input has queries, whose results an import discards. */
-  asks = false;
+  hasQueries = false;
   rows = 0;
   /** The line of the first statement of the script that depends on the time zone. */
   timeZoneLine: number | null = null;
@@ -109,7 +109,7 @@ export class Survey {
     this.#plainParts = plainParts;
     this.#name = name;
     for (const { type, table } of live.values())
-      if (type === 'trigger') this.#liveTriggered.add(folded(table));
+      if (type === 'trigger') this.#liveTriggered.add(foldCase(table));
   }
 
   /** Throws `BAD_REQUEST`. */
@@ -132,7 +132,7 @@ export class Survey {
   }
 
   #count({ table, columns, conflict, count, bytes, largest }: RowBlock): void {
-    const name = folded(table);
+    const name = foldCase(table);
     if (columns !== 'stored' && this.#dependsOnOrder(name)) this.#beginScript(largest.line);
     const replaces = CONFLICTS[conflict] === 'OR REPLACE' || this.#replacesOnConflict(name);
     if (replaces && this.#keys.value) {
@@ -179,7 +179,7 @@ export class Survey {
   }
 
   #statement({ sql, line }: SourceStatement): void {
-    const meaning = meaningOf(sql);
+    const meaning = classifyStatement(sql);
     this.#keys.take(meaning);
     if (this.#isOmitted(meaning, sql, line)) return;
     this.#clearsCounters ||= meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
@@ -202,7 +202,7 @@ export class Survey {
   }
 
   /** Whether to omit a statement: an import is one transaction and returns no rows. */
-  #isOmitted({ verb }: Meaning, sql: string, line: number): boolean {
+  #isOmitted({ verb }: StatementInfo, sql: string, line: number): boolean {
     if (verb === 'unknown') {
       const hint =
         sql[0] === '.'
@@ -223,25 +223,25 @@ export class Survey {
       );
     if (verb === 'begin') this.#open = line;
     if (verb === 'commit') this.#open = null;
-    this.asks ||= verb === 'idle' && !/^ANALYZE\W+sqlite_/i.test(sql);
+    this.hasQueries ||= verb === 'idle' && !/^ANALYZE\W+sqlite_/i.test(sql);
     return verb === 'begin' || verb === 'commit' || verb === 'idle';
   }
 
   /** Returns false if the statement is not plain. */
-  #takePlain(meaning: Meaning, sql: string, line: number): boolean {
+  #takePlain(meaning: StatementInfo, sql: string, line: number): boolean {
     switch (meaning.verb) {
       case 'create':
         return !meaning.selects && this.#define({ ...meaning, sql, line });
       case 'drop': {
         const key = objectKey(meaning.type, meaning.name);
-        if (this.objects.has(key) || this.tallies.has(folded(meaning.name))) return false;
+        if (this.objects.has(key) || this.tallies.has(foldCase(meaning.name))) return false;
         this.dropped.push(meaning);
         return true;
       }
       case 'clear':
         return (
           this.objects.has(objectKey('table', meaning.table)) &&
-          !this.tallies.has(folded(meaning.table))
+          !this.tallies.has(foldCase(meaning.table))
         );
       case 'pragma':
         if (meaning.value !== null) this.pragmas.set(meaning.name, meaning.value);
@@ -257,7 +257,7 @@ export class Survey {
     const belongs = type === 'index' || type === 'trigger';
     const isPlain = belongs
       ? this.objects.has(objectKey('table', table))
-      : !this.tallies.has(folded(name));
+      : !this.tallies.has(foldCase(name));
     if (!isPlain || this.objects.has(key)) return false;
     if (type === 'table' && hasKeyAction(definition.sql)) {
       // Staged rows are published first, so an earlier REPLACE of a parent would delete them.
@@ -265,7 +265,7 @@ export class Survey {
       this.#hasKeyActions = true;
     }
     this.objects.set(key, definition);
-    if (type === 'trigger') this.#triggered.add(folded(table));
+    if (type === 'trigger') this.#triggered.add(foldCase(table));
     return true;
   }
 

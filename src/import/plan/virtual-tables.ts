@@ -1,6 +1,6 @@
 /** The importable virtual table modules, and their shadow tables, which are copied as is. */
 import { fullTextOption } from '../../wire/full-text.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { Definition } from './survey.ts';
 
 const SHADOWS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -26,7 +26,7 @@ export function shadowOwners(objects: Iterable<Definition>): Map<string, string>
         !/contentless_unindexed/i.test(sql)
       )
         continue;
-      owners.set(`${folded(name)}_${suffix}`, folded(name));
+      owners.set(`${foldCase(name)}_${suffix}`, foldCase(name));
     }
   }
   return owners;

@@ -5,7 +5,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
 import { findEndOfStatement } from '../../wire/sql-statements.ts';
 import { firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
-import { Blocks, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
+import { BlockBuilder, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf, type Source } from '../source.ts';
 import { Literals } from './literals.ts';
@@ -57,9 +57,9 @@ export function openSql(file: ImportFile, yieldIfDue?: () => Promise<void>): Sou
 class Script {
   readonly #name: string;
   readonly #input = new Literals();
-  readonly #blocks = new Blocks();
+  readonly #blocks = new BlockBuilder();
   /** Separate, because a multi-row INSERT's last row may force it to stay a statement. */
-  readonly #several = new Blocks();
+  readonly #several = new BlockBuilder();
   /** Unread input. It is scanned again when it has doubled in length. */
   #rest = '';
   #wanted = 0;

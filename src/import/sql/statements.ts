@@ -1,7 +1,7 @@
 /** Classifies the statements of a dump or script by their first tokens. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { CONFLICTS } from '../../wire/import-steps.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { RowsHead } from '../blocks.ts';
 
@@ -18,7 +18,7 @@ export interface SchemaName {
   readonly table: string;
 }
 
-export type Meaning =
+export type StatementInfo =
   | (SchemaName & {
       readonly verb: 'create';
       readonly module: string | null;
@@ -31,7 +31,7 @@ export type Meaning =
   | { readonly verb: 'write'; readonly table: string | null }
   | { readonly verb: 'begin' | 'commit' | 'rollback' | 'idle' | 'unknown' };
 
-export function meaningOf(sql: string): Meaning {
+export function classifyStatement(sql: string): StatementInfo {
   const tokens = new Tokens(sql);
   const verb = tokens.next().toUpperCase();
   switch (verb) {
@@ -101,7 +101,7 @@ export function namesIn(sql: string): Set<string> {
   const names = new Set<string>();
   for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
     if (tokens.kind === 'string' || tokens.kind === 'blob') tokens.next();
-    else names.add(folded(tokens.name()));
+    else names.add(foldCase(tokens.name()));
   }
   return names;
 }
@@ -119,7 +119,7 @@ export function patternBytes(sql: string): number {
   return most;
 }
 
-function created(tokens: Tokens): Meaning {
+function created(tokens: Tokens): StatementInfo {
   const isVirtual = tokens.take('VIRTUAL');
   for (const word of ['UNIQUE', 'TEMP', 'TEMPORARY']) tokens.take(word);
   const object = objectAt(tokens);
@@ -127,7 +127,7 @@ function created(tokens: Tokens): Meaning {
   const { type, name } = object;
   const table =
     (type === 'index' || type === 'trigger') && tokens.pass('ON') ? nameAt(tokens) : name;
-  const module = isVirtual && tokens.take('USING') ? folded(tokens.name()) : null;
+  const module = isVirtual && tokens.take('USING') ? foldCase(tokens.name()) : null;
   return {
     verb: 'create',
     type,
@@ -155,5 +155,5 @@ function writtenTable(tokens: Tokens): string {
 /** Strips a `main.` prefix. */
 function nameAt(tokens: Tokens): string {
   const name = tokens.name();
-  return folded(name) === 'main' && tokens.take('.') ? tokens.name() : name;
+  return foldCase(name) === 'main' && tokens.take('.') ? tokens.name() : name;
 }

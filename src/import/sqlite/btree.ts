@@ -5,7 +5,7 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { damaged, HEADER_BYTES, type Pages } from './pages.ts';
-import { Varints, viewOf } from './view.ts';
+import { Varints, viewOf } from './varints.ts';
 
 /** Page types in the first byte, and the flag for leaves. */
 const INDEX = 2;

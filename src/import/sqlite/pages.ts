@@ -1,7 +1,7 @@
 /** Reads the pages of a SQLite file as of its last commit, which may be in its write-ahead log. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
-import { viewOf } from './view.ts';
+import { viewOf } from './varints.ts';
 import { type CommittedLog, readWal } from './wal.ts';
 
 export const MAGIC = 'SQLite format 3\0';

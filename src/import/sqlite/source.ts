@@ -3,7 +3,7 @@
  * Indexes are rebuilt, not read.
  */
 import { ByteReader, ByteWriter, repeated } from '../../wire/bytes.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import {
   readValue,
   type SqlValue,
@@ -14,12 +14,12 @@ import {
   TAG_TEXT,
   writeValue,
 } from '../../wire/value.ts';
-import { Blocks, type Part, type RowsHead } from '../blocks.ts';
+import { BlockBuilder, type Part, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import type { Source } from '../source.ts';
 import { Btrees, type Cell } from './btree.ts';
 import { damaged, Pages } from './pages.ts';
-import { Varints } from './view.ts';
+import { Varints } from './varints.ts';
 
 /** Offsets in the file header. */
 const HEADER = { journalMode: 18, encoding: 56, user_version: 60, application_id: 68 } as const;
@@ -50,7 +50,7 @@ export async function openSqlite(
       `${file.name} is in WAL mode: commits that are still in its -wal file are not imported`,
     );
   }
-  return { notes, parts: () => partsOf(pages, skip.map(folded)) };
+  return { notes, parts: () => partsOf(pages, skip.map(foldCase)) };
 }
 
 async function* partsOf(pages: Pages, skip: readonly string[]): AsyncGenerator<Part> {
@@ -68,7 +68,7 @@ async function* partsOf(pages: Pages, skip: readonly string[]): AsyncGenerator<P
   for (const [, , , , sql] of schema)
     if (sql !== null) yield { kind: 'statement', sql: sql as string, line: 0 };
   for (const [type, name, , root] of schema as [string, string, string, number][]) {
-    if (type === 'table' && root > 0 && !skip.includes(folded(name)))
+    if (type === 'table' && root > 0 && !skip.includes(foldCase(name)))
       yield* rowsOf(pages, name, trees.rows(name, root));
   }
 }
@@ -101,7 +101,7 @@ async function* rowsOf(
 ): AsyncGenerator<Part> {
   const encoding = pages.header.getUint32(HEADER.encoding);
   const head: RowsHead = { table, columns: 'stored', conflict: 0 };
-  const blocks = new Blocks();
+  const blocks = new BlockBuilder();
   let row = 0;
   for await (const cells of rows) {
     for (const cell of cells) {

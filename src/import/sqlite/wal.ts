@@ -1,7 +1,7 @@
 /** Reads a `-wal` file up to the last commit with valid salt and checksums, as SQLite does. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
-import { viewOf } from './view.ts';
+import { viewOf } from './varints.ts';
 
 /** The lowest bit is set if checksums are big-endian. */
 const MAGIC = 0x377f0682;

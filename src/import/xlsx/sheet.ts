@@ -1,6 +1,6 @@
 /** Streams the rows of a worksheet as records. Numbers are unquoted fields, and everything else is quoted. */
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
-import { type CsvRecord, type Field, wrongAt } from '../csv/records.ts';
+import { type CsvRecord, type Field, errorAt } from '../csv/records.ts';
 import { type Attributes, damaged, tooLarge, type XmlHandler } from './archive.ts';
 import { CellText, numberField } from './cells.ts';
 import type { Sheet, Workbook } from './workbook.ts';
@@ -120,7 +120,7 @@ class RowHandler implements XmlHandler {
     if (text === '') return;
     if (this.#column >= COLUMNS_MAX) {
       const what = `this row has a value beyond column ${COLUMNS_MAX}, the limit for a table`;
-      throw wrongAt(archive.file.name, line, what, 'remove columns from the sheet');
+      throw errorAt(archive.file.name, line, what, 'remove columns from the sheet');
     }
     this.#characters += text.length;
     if (this.#characters > ROW_CHARACTERS_MAX)

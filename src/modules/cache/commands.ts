@@ -5,7 +5,7 @@ import type { Shell } from '../../cli/shell/runner.ts';
 import { UsageError } from '../../cli/usage.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { exactJson, JsonSource } from '../content.ts';
-import { readListWords } from '../list-words.ts';
+import { readListWords } from '../list-arguments.ts';
 import type { CacheResult } from './client.ts';
 
 const USAGE =

@@ -2,7 +2,7 @@
  * Cache values in their wire encoding. The value of a `set` is copied from the log to the store
  * without being decoded.
  */
-import { ByteReader, ByteWriter, malformed, refuseNoUtf8 } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter, malformed, refuseInvalidUtf8 } from '../../wire/bytes.ts';
 import {
   type BoundValue,
   PARAMS_POSITIONAL,
@@ -16,7 +16,7 @@ import {
 /** Up to this size, a loop is faster than a call to the UTF-8 validator. */
 const SHORT_BYTES = 256;
 /** The argument count of `SET`, which is the highest. */
-export const MOST_ARGUMENTS = 7;
+export const MAX_ARGUMENTS = 7;
 
 /** A string or blob in `bytes[start, end)`, as encoded by `writeValue`. */
 export class EncodedContent {
@@ -67,7 +67,7 @@ export function skipContent(input: ByteReader): number {
   const length = input.uint();
   const { bytes, at } = input;
   input.skip(length);
-  if (isText && !isShortAscii(bytes, at, input.at)) refuseNoUtf8(bytes.subarray(at, input.at));
+  if (isText && !isShortAscii(bytes, at, input.at)) refuseInvalidUtf8(bytes.subarray(at, input.at));
   return length;
 }
 
@@ -106,7 +106,7 @@ export function readName(input: ByteReader): BoundValue {
  */
 export function readArguments(input: ByteReader, isValue: boolean): BoundValue[] {
   const count = input.u8() === PARAMS_POSITIONAL ? input.uint() : 0;
-  if (count === 0 || count > MOST_ARGUMENTS) throw malformed('arguments of a write to a cache');
+  if (count === 0 || count > MAX_ARGUMENTS) throw malformed('arguments of a write to a cache');
   const args: unknown[] = [readName(input), null, null, null, null, null, null];
   for (let i = 1; i < count; i++) {
     const staysEncoded = isValue && i === 2 && isContent(input.bytes[input.at]);

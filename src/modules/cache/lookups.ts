@@ -1,14 +1,14 @@
 /** Cache lookups on this node, with hit and miss counts. */
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { type CacheMoment, type CacheStore, get, keyIn, nameIn, type Stored } from './rules.ts';
+import { type CacheContext, type CacheStore, get, keyIn, nameIn, type Stored } from './rules.ts';
 
 export class Lookups {
   hits = 0;
   misses = 0;
 
   /** Runs `GET`. */
-  get(store: CacheStore, args: readonly BoundValue[], at: CacheMoment): StatementResult {
+  get(store: CacheStore, args: readonly BoundValue[], at: CacheContext): StatementResult {
     const result = get(args)(store, at);
     for (const row of result.rows!) this.#count(row[0]);
     return result;

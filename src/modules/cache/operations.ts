@@ -55,7 +55,7 @@ export const VOLATILE_CODES = 128;
 /**
  * The volatile equivalents of `CACHE_OPERATIONS`, in the same order and with the same arguments.
  */
-export const VOLATILE_TWINS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((one) => ({
+export const VOLATILE_OPERATIONS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((one) => ({
   ...one,
   code: one.code + VOLATILE_CODES,
   name: `volatile.${one.name}`,
@@ -63,7 +63,7 @@ export const VOLATILE_TWINS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((
 
 /** Selects the durable or the volatile variant of an operation. */
 export function ofKind(operation: ModuleOperation, volatile: boolean | undefined): ModuleOperation {
-  return volatile ? VOLATILE_TWINS[CACHE_OPERATIONS.indexOf(operation)]! : operation;
+  return volatile ? VOLATILE_OPERATIONS[CACHE_OPERATIONS.indexOf(operation)]! : operation;
 }
 
 export function isVolatile(name: string): boolean {

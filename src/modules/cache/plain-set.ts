@@ -5,8 +5,8 @@
  */
 import type { ByteReader } from '../../wire/bytes.ts';
 import { PARAMS_POSITIONAL, TAG_NULL, TAG_POSITIVE, TAG_TEXT } from '../../wire/value.ts';
-import { isContent, isShortAscii, MOST_ARGUMENTS, readName, skipContent } from './encoded.ts';
-import { type CacheMoment, mostValueBytes, nameIn } from './rules.ts';
+import { isContent, isShortAscii, MAX_ARGUMENTS, readName, skipContent } from './encoded.ts';
+import { type CacheContext, maxValueBytes, nameIn } from './rules.ts';
 import type { Store } from './store/store.ts';
 
 /** Argument count of a `set` without options. */
@@ -18,17 +18,17 @@ const DEFAULT_OPTIONS = [TAG_NULL, TAG_POSITIVE, 0, TAG_POSITIVE, 0];
  * Runs the `set` encoded in `input`. Returns the new version, or 0 if the fast path does not apply.
  * Throws `BAD_REQUEST`.
  */
-export function setPlain(store: Store, input: ByteReader, at: CacheMoment): number {
+export function setPlain(store: Store, input: ByteReader, at: CacheContext): number {
   const { bytes } = input;
   const count = input.u8() === PARAMS_POSITIONAL ? input.uint() : 0;
-  if (count !== MIN_ARGUMENTS && count !== MOST_ARGUMENTS) return 0;
+  if (count !== MIN_ARGUMENTS && count !== MAX_ARGUMENTS) return 0;
   const cache = readName(input);
   const start = input.at + 1;
   if (!skipShortKey(input) || !isContent(bytes[input.at])) return 0;
   const keyEnd = input.at;
-  if (skipContent(input) > mostValueBytes(at)) return 0;
+  if (skipContent(input) > maxValueBytes(at)) return 0;
   const end = input.at;
-  const ttlMs = count === MOST_ARGUMENTS ? ttlAlone(input) : Infinity;
+  const ttlMs = count === MAX_ARGUMENTS ? ttlAlone(input) : Infinity;
   if (ttlMs === 0 || input.remaining > 0) return 0;
   return store.putBody(nameIn(cache), bytes, start, keyEnd, end, at.elapsed + ttlMs);
 }

@@ -1,16 +1,16 @@
 /** The `/v1/cache` routes, and cache operations in `POST /v1/txn`. */
 import {
-  answerAt,
-  answerHeaders,
+  indexedResponse,
+  responseHeaders,
   digits,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
-} from '../../api/answer.ts';
+} from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY, freshnessQuery } from '../../api/freshness.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import { WholeReal } from '../../api/json/exact-numbers.ts';
-import { type Answer, WholeAnswer } from '../../api/messages.ts';
+import { type ApiResponse, BufferedResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, refuse, type Shape, text } from '../../api/shape.ts';
@@ -21,7 +21,7 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import { exactJson, JsonSource } from '../content.ts';
-import { LIST_QUERY, listAnswer, listQuery } from '../list-query.ts';
+import { LIST_QUERY, listSchema, listQuery } from '../list-query.ts';
 import {
   type CacheChange,
   type CacheCondition,
@@ -135,26 +135,26 @@ function read(
   });
 }
 
-async function get(call: Call): Promise<Answer> {
+async function get(call: Call): Promise<ApiResponse> {
   const { rows, index } = await read(call, [call.path['key']!]);
   const [value, version] = rows[0]!;
   return valueResponse(call, value!, Number(version), index);
 }
 
-async function names(call: Call): Promise<Answer> {
+async function names(call: Call): Promise<ApiResponse> {
   const { rows, index } = await read(call, listQuery(call), KEYS);
-  return answerAt(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
+  return indexedResponse(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
 }
 
 /** Gets several values, or lists keys if the request names none. */
-async function getMany(call: Call): Promise<Answer> {
+async function getMany(call: Call): Promise<ApiResponse> {
   const keys = call.query?.getAll('key') ?? [];
   if (keys.length === 0) {
     const { rows, index } = await read(call, listQuery(call), KEYS);
     const found = rows.map(
       ([key, version]) => `{"key":${JSON.stringify(key)},"version":${version}}`,
     );
-    return answerAt(call, `"keys":[${found}]`, index);
+    return indexedResponse(call, `"keys":[${found}]`, index);
   }
   const { rows, index } = await read(call, keys);
   const entries = rows.map(([value, version]) => {
@@ -165,7 +165,7 @@ async function getMany(call: Call): Promise<Answer> {
         : `"bytes":"${encodeBase64(value as Uint8Array)}"`;
     return `{"version":${version},${content}}`;
   });
-  return answerAt(call, `"entries":[${entries}]`, index);
+  return indexedResponse(call, `"entries":[${entries}]`, index);
 }
 
 /** Responds with the raw value. Throws `NOT_FOUND` if there is none. */
@@ -174,13 +174,13 @@ function valueResponse(
   value: SqlValue,
   version: number,
   index: number,
-): Answer {
+): ApiResponse {
   if (value === null) throw new QuorliteError('NOT_FOUND', 'the cache has no entry with this key');
-  const headers = answerHeaders(call.api);
+  const headers = responseHeaders(call.api);
   if (typeof value !== 'string') headers['content-type'] = BYTES;
   headers['quorlite-index'] = String(index);
   if (version > 0) headers['etag'] = `"${version}"`;
-  return new WholeAnswer(value as WholeAnswer['body'], headers);
+  return new BufferedResponse(value as BufferedResponse['body'], headers);
 }
 
 interface Changed {
@@ -199,9 +199,9 @@ async function change(call: Call<unknown>, { operation, params }: ModuleCall): P
   return { previous, version, changed: rowsAffected > 0, index };
 }
 
-function changeResponse(call: Call<unknown>, { version, changed, index }: Changed): Answer {
+function changeResponse(call: Call<unknown>, { version, changed, index }: Changed): ApiResponse {
   const etag = version > 0 ? `"${version}"` : undefined;
-  return answerAt(call, `"version":${version},"changed":${changed}`, index, etag);
+  return indexedResponse(call, `"version":${version},"changed":${changed}`, index, etag);
 }
 
 /** Throws `VERSION_MISMATCH` if the condition failed. */
@@ -211,7 +211,7 @@ function requireMet(condition: SqlInput, { changed, version }: Changed): void {
   throw new QuorliteError('VERSION_MISMATCH', `nothing was changed: ${is}`);
 }
 
-async function put(call: Call): Promise<Answer> {
+async function put(call: Call): Promise<ApiResponse> {
   const ttlMs = call.query?.get('ttlMs') ?? null;
   const swaps = flagIn(call, 'swap');
   const params: SqlInput[] = [
@@ -238,7 +238,7 @@ async function put(call: Call): Promise<Answer> {
   return new Response(null, { status: 204, headers });
 }
 
-async function remove(call: Call): Promise<Answer> {
+async function remove(call: Call): Promise<ApiResponse> {
   const takes = flagIn(call, 'take');
   const [cache, key, condition] = [call.path['cache']!, call.path['key']!, conditionIn(call)];
   const { operation } = cacheCall({ cache, key, delete: true });
@@ -248,7 +248,7 @@ async function remove(call: Call): Promise<Answer> {
   return valueResponse(call, changed.previous, 0, changed.index);
 }
 
-async function clear(call: Call): Promise<Answer> {
+async function clear(call: Call): Promise<ApiResponse> {
   const cleared = cacheCall({ cache: call.path['cache']!, clear: true });
   return changeResponse(call, await change(call, cleared));
 }
@@ -283,7 +283,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     summary: 'List non-empty caches, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
-    response: listAnswer('CachesAnswer', 'caches', { cache: { type: 'string' } }),
+    response: listSchema('CachesAnswer', 'caches', { cache: { type: 'string' } }),
     handle: names,
   }),
   route({

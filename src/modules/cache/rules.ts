@@ -2,7 +2,7 @@
  * The semantics of cache operations, shared by durable and volatile caches: conditions, TTLs,
  * reservations and size limits.
  */
-import type { Page } from '../../state-machine/first-keys.ts';
+import type { Page } from '../../state-machine/key-paging.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -44,7 +44,7 @@ export interface CacheStore {
 }
 
 /** The replicated time and settings under which an operation runs. */
-export interface CacheMoment {
+export interface CacheContext {
   readonly elapsed: number;
   readonly settings: Pick<ClusterSettings, 'valueBytes' | 'cacheBytes' | 'resultBytes'>;
   /** True in a transaction, where a failed condition is an error. */
@@ -54,7 +54,7 @@ export interface CacheMoment {
 /** Validates arguments, and returns a function that runs the operation. Throws `BAD_REQUEST`. */
 export type CacheRule = (
   args: readonly BoundValue[],
-) => (store: CacheStore, at: CacheMoment) => StatementResult;
+) => (store: CacheStore, at: CacheContext) => StatementResult;
 
 const COLUMNS: StatementResult['columns'] = [
   { name: 'value', decltype: null },
@@ -93,12 +93,12 @@ function valueIn(given: unknown): EncodedContent {
 }
 
 /** At most half the capacity, so that the key fits too. */
-export function mostValueBytes({ settings }: CacheMoment): number {
+export function maxValueBytes({ settings }: CacheContext): number {
   return Math.min(settings.valueBytes, settings.cacheBytes / 2);
 }
 
 /** The result of a successful `set` without `previous`. */
-export function wasSet(version: number): StatementResult {
+export function setResult(version: number): StatementResult {
   return result(undefined, version, true);
 }
 
@@ -111,7 +111,7 @@ export const set: CacheRule = (args) => {
   const keepsTtl = args[5] === 1;
   const previous = args[6] === 1;
   return (store, at) => {
-    refuseLarge(value, mostValueBytes(at), 'a cache', 'cacheBytes');
+    refuseLarge(value, maxValueBytes(at), 'a cache', 'cacheBytes');
     const found = condition !== null || keepsTtl || previous ? store.get(cache, key) : undefined;
     const old = visible(found);
     if (!holds(condition, found)) {
@@ -152,7 +152,7 @@ export const reserve: CacheRule = (args) => {
   return (store, at) => {
     const old = visible(store.get(cache, key));
     if (old !== undefined) return result(old, old.version, false);
-    return wasSet(store.put(cache, key, RESERVATION, at.elapsed + RESERVATION_MS));
+    return setResult(store.put(cache, key, RESERVATION, at.elapsed + RESERVATION_MS));
   };
 };
 
@@ -189,7 +189,7 @@ export function keysIn([name, ...given]: readonly BoundValue[]): [string | null,
   return [name === null ? null : nameIn(name), listIn(given)];
 }
 
-export function keysAnswer(rows: [key: string, version: number][]): StatementResult {
+export function keysResult(rows: [key: string, version: number][]): StatementResult {
   return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
 }
 
@@ -232,7 +232,7 @@ function unmet(
   key: string,
   entry: Stored | undefined,
   previous: boolean,
-  { strict }: CacheMoment,
+  { strict }: CacheContext,
 ): StatementResult {
   const version = entry?.version ?? 0;
   if (!strict) return result(previous ? entry : undefined, version, false);

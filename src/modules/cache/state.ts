@@ -1,7 +1,7 @@
 /** Durable caches in the state machine. The store changes only when a whole entry commits. */
-import { andThen } from '../../state-machine/first-keys.ts';
-import type { StoreModule } from '../../state-machine/module.ts';
-import { atOnce } from '../../state-machine/pace.ts';
+import { andThen } from '../../state-machine/key-paging.ts';
+import type { StoreModule } from '../../state-machine/module-contract.ts';
+import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import type {
   FrozenModule,
@@ -12,8 +12,8 @@ import type {
 import { readArguments } from './encoded.ts';
 import { Lookups } from './lookups.ts';
 import { CLEAR, DELETE, GET, KEYS, RESERVE_KEY, SET, TOUCH } from './operations.ts';
-import { type CacheRule, clear, keysAnswer, keysIn, remove, reserve, set, touch } from './rules.ts';
-import { freezeSection, restoreSection } from './section.ts';
+import { type CacheRule, clear, keysResult, keysIn, remove, reserve, set, touch } from './rules.ts';
+import { freezeSection, restoreSection } from './checkpoint.ts';
 import { StagedCaches } from './staged.ts';
 import { Store } from './store/store.ts';
 
@@ -115,10 +115,10 @@ const get: Operate = (args) => (caches, at) =>
 const keys: Operate = (args) => {
   const [name, page] = keysIn(args);
   return (caches, at) => {
-    const scan = andThen(caches.seenAt(at.elapsed).scan(name, page), keysAnswer);
-    if (at.wall === undefined) return atOnce(scan);
+    const scan = andThen(caches.seenAt(at.elapsed).scan(name, page), keysResult);
+    if (at.wall === undefined) return runToCompletion(scan);
     const first = scan.next();
-    return first.done ? first.value : { ...keysAnswer([]), scan };
+    return first.done ? first.value : { ...keysResult([]), scan };
   };
 };
 

@@ -12,7 +12,7 @@ export type * from './contract.ts';
 /** Maximum replication lag of the serving node, which excludes partitioned nodes. */
 export const LAG_MS = 5000;
 /** Added to the duration of a long poll to get its timeout. */
-export const PATIENCE_MS = 10_000;
+export const POLL_MARGIN_MS = 10_000;
 
 export function createChanges(
   { read }: ModuleCalls,
@@ -25,7 +25,7 @@ export function createChanges(
     const page: ReadPage = (position, waitMs, consistency = { maxLagMs: LAG_MS }) =>
       read(
         { operation: CHANGES, params: [position, JSON.stringify(tables) ?? null, waitMs] },
-        { consistency, integers: 'auto', timeoutMs: waitMs + PATIENCE_MS, signal },
+        { consistency, integers: 'auto', timeoutMs: waitMs + POLL_MARGIN_MS, signal },
       );
     const from = after === undefined ? null : String(after);
     // Requested immediately, so that the feed starts at this call even if the loop begins later.

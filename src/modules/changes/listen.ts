@@ -3,7 +3,7 @@
 import type { Driver } from '../../client/driver.ts';
 import type { IntegerMode } from '../../client/statements.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { outlast } from '../outlast.ts';
+import { waitToRetry } from '../retry-wait.ts';
 import type { ChangeEvent, ChangeOptions, ReadPage } from './contract.ts';
 import { decodePage } from './decode.ts';
 
@@ -35,7 +35,7 @@ export async function* follow<T>(
   for (let pending = first; ; pending = page(after, WAIT_MS)) {
     const sentAt = clock.monotonicMs();
     const rows = await confirmed(pending, page, after).catch((error) =>
-      outlast(error, sentAt, clock, signal),
+      waitToRetry(error, sentAt, clock, signal),
     );
     if (!rows) continue;
     const { events, reached } = decodePage(rows, tables, integers);

@@ -12,9 +12,9 @@ import {
   QUIET_MS,
   type ServerEvent,
   serveEvents,
-} from '../../api/server-events.ts';
-import { nextTurn } from '../../api/turns.ts';
-import { LAG_MS, PATIENCE_MS, type ReadPage } from './client.ts';
+} from '../../api/server-sent-events.ts';
+import { yieldToEventLoop } from '../../api/time-slice.ts';
+import { LAG_MS, POLL_MARGIN_MS, type ReadPage } from './client.ts';
 import { decodePage } from './decode.ts';
 import { changeJson } from './json.ts';
 import { confirmed } from './listen.ts';
@@ -27,7 +27,7 @@ function streamChanges(call: Call): Promise<Response> {
   return serveEvents(call, async (listening, isFirst): Promise<ServerEvent[]> => {
     const page = pagesOf(listening, tables);
     // A listener that is catching up never waits, so yield between its pages.
-    if (after?.includes('.')) await nextTurn();
+    if (after?.includes('.')) await yieldToEventLoop();
     try {
       const rows = await confirmed(page(after, isFirst ? 0 : QUIET_MS), page, after);
       const { events, reached } = decodePage(rows, tables);
@@ -46,7 +46,7 @@ function pagesOf(call: Call, tables: readonly string[] | null): ReadPage {
   return async (after, waitMs, consistency = { maxLagMs: LAG_MS }) => {
     const params = [after, tables && JSON.stringify(tables), waitMs];
     const read = { sql: CHANGES.name, call: true, params, consistency };
-    return (await readOnce(call, { ...read, timeoutMs: waitMs + PATIENCE_MS })).rows;
+    return (await readOnce(call, { ...read, timeoutMs: waitMs + POLL_MARGIN_MS })).rows;
   };
 }
 

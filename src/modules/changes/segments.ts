@@ -5,7 +5,7 @@
 import type { Block } from '../../state-machine/capture/items.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { isBehind, type Position } from '../topics/pages.ts';
+import { isAfter, type Position } from '../topics/reads.ts';
 
 const FEED_VERSION = 1;
 /** Key of the newest segment, which always exists, even if empty. */
@@ -34,7 +34,7 @@ export interface Segment extends Position {
 }
 
 /** A stored block. Its position is that of its last event. */
-export interface KeptBlock extends Pick<Block, 'events' | 'more'>, Position {
+export interface StoredBlock extends Pick<Block, 'events' | 'more'>, Position {
   /** Folded names. */
   readonly tables: readonly string[];
   /** See `format.ts`. */
@@ -93,13 +93,13 @@ export function writeBlock(
 }
 
 /** The blocks of a segment that have events after `from`. */
-export function* blocksOf({ bytes, length }: Segment, from: Position): Generator<KeptBlock> {
+export function* blocksOf({ bytes, length }: Segment, from: Position): Generator<StoredBlock> {
   const input = new ByteReader(bytes);
   for (let end = 0; end < length; input.at = end) {
     end = input.u32();
     const index = input.uint();
     const part = input.uint();
-    if (!isBehind({ index, part }, from)) continue;
+    if (!isAfter({ index, part }, from)) continue;
     const [time, events, more] = [input.f64(), input.uint(), input.u8() === 1];
     const tables: string[] = [];
     for (let left = input.uint(); left > 0; left--) tables.push(input.wholeText());

@@ -1,5 +1,5 @@
 /** Cluster settings for the change feed and its retention. */
-import type { SettingSpec } from '../../state-machine/setting.ts';
+import type { SettingSpec } from '../../state-machine/setting-spec.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,14 +1,14 @@
 /** The change feed in the state machine: its read operation, records and eviction. */
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import type { RecordOrder } from '../../state-machine/module-records.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { waitIn } from '../arguments.ts';
-import { positionIn } from '../topics/pages.ts';
+import { positionIn } from '../topics/reads.ts';
 import { foldedName } from './format.ts';
 import { type BlockRow, CHANGES } from './operations.ts';
-import { FeedView } from './pages.ts';
+import { FeedView } from './feed-view.ts';
 import {
   emptySegment,
   HEAD,
@@ -26,7 +26,7 @@ const QUIET_SHARE = 1 / 8;
 /** Length of the JSON list of tables. */
 const MAX_TABLES_LENGTH = 16_384;
 
-const COLUMNS: ModuleAnswer['columns'] = [
+const COLUMNS: ModuleResult['columns'] = [
   'reached',
   'index',
   'first',
@@ -46,7 +46,7 @@ const read: Operate<Segment> = ([after = null, named = null, given]) => {
     // A lagging replica must not move a listener backwards.
     const end = from === null || from.index <= index ? String(index) : String(after);
     if (from === null) return result([], end);
-    const { rows, reached = end, passed } = view.pageBehind(from);
+    const { rows, reached = end, passed } = view.pageAfter(from);
     const quietBytes = changeBytes * QUIET_SHARE - passed;
     const waits = waitMs > 0 && rows.length === 0 && reached === end && quietBytes >= 0;
     if (!waits) return result(rows, reached);
@@ -78,7 +78,7 @@ export function feedIsOff(): QuorliteError {
   });
 }
 
-function result(blocks: readonly BlockRow[], reached: string): ModuleAnswer {
+function result(blocks: readonly BlockRow[], reached: string): ModuleResult {
   const rows = [...blocks, [reached, null, null, null, null, null, null]] as SqlValue[][];
   return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
 }
@@ -126,7 +126,7 @@ class FeedOrder implements RecordOrder<Segment> {
   }
 }
 
-export const changes: ActingModule<Segment> = {
+export const changes: RecordModule<Segment> = {
   section: 'changes',
   order: () => new FeedOrder(),
   write: writeSegment,

@@ -3,9 +3,9 @@ import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { readListWords } from '../list-words.ts';
+import { readListWords } from '../list-arguments.ts';
 import type { CounterResult } from './client.ts';
-import { COUNTER_USAGE, readCounterWords } from './words.ts';
+import { COUNTER_USAGE, readCounterWords } from './shell-arguments.ts';
 
 const COUNTERS_USAGE = '.counters [PREFIX] [after=NAME]';
 

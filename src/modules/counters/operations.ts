@@ -50,7 +50,7 @@ export interface CounterChange {
 const FIELDS: readonly string[] = ['counter', 'add', 'set', 'delete', 'ttlMs', 'min', 'max'];
 
 /** Like `counterCall`, but also rejects unknown fields. */
-export function writtenCall(change: CounterChange): ModuleCall {
+export function checkedCounterCall(change: CounterChange): ModuleCall {
   for (const name in change) {
     if (!FIELDS.includes(name)) throw badRequest(`a counter operation has no field ${name}`);
   }

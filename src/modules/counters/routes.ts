@@ -1,20 +1,20 @@
 /** The `/v1/counters` routes, and counter operations in `POST /v1/txn`. */
 import {
-  answerAt,
+  indexedResponse,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
-} from '../../api/answer.ts';
+} from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY, freshnessQuery } from '../../api/freshness.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import { int64Shape, jsonOf, valueShape } from '../../api/json/values.ts';
-import type { Answer } from '../../api/messages.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
-import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
+import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
 import { type CounterChange, counterCall, GET, LIST } from './operations.ts';
 
 const CHANGE = {
@@ -59,7 +59,7 @@ const changeSchema = described('CounterChangeAnswer', {
   },
 });
 
-async function get(call: Call): Promise<Answer> {
+async function get(call: Call): Promise<ApiResponse> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const { rows, index, lagMs } = await readOnce(call, {
     ...freshnessQuery(call),
@@ -68,15 +68,15 @@ async function get(call: Call): Promise<Answer> {
     params: [call.path['name']!],
     timeoutMs,
   });
-  return answerAt(call, `"value":${jsonOf(rows[0]![0]!)},"lagMs":${lagMs}`, index);
+  return indexedResponse(call, `"value":${jsonOf(rows[0]![0]!)},"lagMs":${lagMs}`, index);
 }
 
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<ApiResponse> {
   const { rows, index } = await readList(call, LIST);
   const found = rows.map(
     ([name, value]) => `{"name":${JSON.stringify(name)},"value":${jsonOf(value!)}}`,
   );
-  return answerAt(call, `"counters":[${found}]`, index);
+  return indexedResponse(call, `"counters":[${found}]`, index);
 }
 
 async function change(
@@ -85,12 +85,12 @@ async function change(
     timeoutMs,
     ...how
   }: Omit<CounterChange, 'counter'> & { readonly timeoutMs?: number | undefined },
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const { operation, params } = counterCall({ ...how, counter: call.path['name']! });
   const request = { op: 'call', code: operation.code, params } as const;
   const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
   const { rows = [], rowsAffected } = result.result;
-  return answerAt(call, `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`, index);
+  return indexedResponse(call, `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`, index);
 }
 
 export const counterRoutes: readonly AnyRoute[] = [
@@ -100,7 +100,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     summary: 'List counters, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
-    response: listAnswer('CountersAnswer', 'counters', {
+    response: listSchema('CountersAnswer', 'counters', {
       name: { type: 'string' },
       value: valueShape.schema,
     }),

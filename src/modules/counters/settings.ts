@@ -1,5 +1,5 @@
 /** The cluster setting for the number of counters. */
-import type { SettingSpec } from '../../state-machine/setting.ts';
+import type { SettingSpec } from '../../state-machine/setting-spec.ts';
 
 export type CounterSetting = 'counters';
 

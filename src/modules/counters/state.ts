@@ -1,5 +1,5 @@
 /** Counters in the state machine: bounds, 64-bit overflow and TTLs. */
-import type { ActingModule, Moment, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, OperationContext, Operate } from '../../state-machine/module-contract.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -110,7 +110,7 @@ function narrow(value: bigint): Integer {
   return Number.isSafeInteger(number) ? number : value;
 }
 
-function refuseFull(size: number, { settings }: Moment): void {
+function refuseFull(size: number, { settings }: OperationContext): void {
   if (size < settings.counters) return;
   throw new QuorliteError('OVERLOADED', `all ${settings.counters} counters are in use`, {
     retryable: false,
@@ -129,7 +129,7 @@ function outside(name: string, sum: bigint, min: Integer, max: Integer): Quorlit
   return new QuorliteError('EXPECTATION_FAILED', what);
 }
 
-export const counters: ActingModule<Counter> = {
+export const counters: RecordModule<Counter> = {
   section: 'counters',
   write(out, { value, endsAt }) {
     out.u8(COUNTER_VERSION);

@@ -12,10 +12,10 @@ import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { DEFAULT_TTL_MS, isLoss, type Lease, renewUntilLost } from '../lease.ts';
-import { outlast } from '../outlast.ts';
-import type { HeldLock } from './held.ts';
+import { waitToRetry } from '../retry-wait.ts';
+import type { HeldLock } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
-import { isHeld, takeTurn } from './turn.ts';
+import { isHeld, waitInQueue } from './wait-in-queue.ts';
 
 /** How long closing a client waits for its locks to be released. */
 const CLOSE_MS = 1000;
@@ -156,7 +156,7 @@ async function acquire(
     const place = { key, token: given, ttlMs, holds: isHeld(rows), index, askedAt };
     try {
       const now = (): number => clock.monotonicMs();
-      const leasedAt = await takeTurn({ ...calls, now }, place, until - askedAt, signal);
+      const leasedAt = await waitInQueue({ ...calls, now }, place, until - askedAt, signal);
       if (context.closed) {
         await release(context, key, given);
         throw context.closed;
@@ -265,7 +265,7 @@ async function campaign(context: LockContext, key: string, options: LeadOptions)
     try {
       return await acquire(context, key, { ...options, waitMs: Infinity });
     } catch (error) {
-      await outlast(error, askedAt, clock, options.signal);
+      await waitToRetry(error, askedAt, clock, options.signal);
     }
   }
 }

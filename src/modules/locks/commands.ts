@@ -4,7 +4,7 @@ import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
 import { UsageError } from '../../cli/usage.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { readListWords } from '../list-words.ts';
+import { readListWords } from '../list-arguments.ts';
 
 const LOCK_USAGE = '.lock KEY [waitMs=N] [ttlMs=N] [permits=N] [owner=NAME]';
 const UNLOCK_USAGE = '.unlock KEY TOKEN';

@@ -1,27 +1,27 @@
 /** The `/v1/locks` routes, and the `lock` condition of `POST /v1/txn`. */
 import {
-  answerAt,
+  indexedResponse,
   digits,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
-} from '../../api/answer.ts';
+} from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/freshness.ts';
-import type { Answer } from '../../api/messages.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { type CallStatement, writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
-import { change } from '../change.ts';
+import { change } from '../route-write.ts';
 import { DEFAULT_TTL_MS } from '../lease.ts';
-import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
-import { type HeldLock, holding } from './held.ts';
+import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
+import { type HeldLock, fencingStatement } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
-import { isHeld, type TurnCalls, takeTurn } from './turn.ts';
+import { isHeld, type QueueCalls, waitInQueue } from './wait-in-queue.ts';
 
 const ttlMs = integer('Lease duration in milliseconds', 1);
 const token = integer('Fencing token returned when the lock was acquired', 1);
@@ -33,7 +33,7 @@ const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('Lock key', 1, 4
 
 export const lockCondition: Shape<CallStatement> = {
   schema: heldShape.schema,
-  read: (value, path) => holding(heldShape.read(value, path)),
+  read: (value, path) => fencingStatement(heldShape.read(value, path)),
 };
 
 interface AcquireBody {
@@ -93,7 +93,7 @@ const ENTRY = {
   },
 } as const;
 
-async function acquire(call: Call<AcquireBody>): Promise<Answer> {
+async function acquire(call: Call<AcquireBody>): Promise<ApiResponse> {
   const { ttlMs = DEFAULT_TTL_MS, owner = null, permits = null } = call.body;
   // The wait is limited like a request timeout.
   const waitMs = timeoutOf(call, call.body.waitMs);
@@ -103,18 +103,18 @@ async function acquire(call: Call<AcquireBody>): Promise<Answer> {
   const { rows, index } = await change(call, request);
   const token = rows[0]![0] as number;
   const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt, needsFullLease: true };
-  await takeTurn(turnCalls(call), place, waitMs);
+  await waitInQueue(turnCalls(call), place, waitMs);
   return lockResponse(call, rows, index);
 }
 
-async function renew(call: Call<RenewBody>): Promise<Answer> {
+async function renew(call: Call<RenewBody>): Promise<ApiResponse> {
   const { token, ttlMs = null, timeoutMs } = call.body;
   const request = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
   const { rows, index } = await change(call, request, timeoutMs);
   return lockResponse(call, rows, index);
 }
 
-async function release(call: Call): Promise<Answer> {
+async function release(call: Call): Promise<ApiResponse> {
   const named = call.query?.get('token') ?? undefined;
   const request = {
     operation: RELEASE,
@@ -124,28 +124,28 @@ async function release(call: Call): Promise<Answer> {
   return lockResponse(call, rows, index);
 }
 
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<ApiResponse> {
   const { rows, index } = await readList(call, LIST);
   const locks = rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => ({
     ...{ key, token, owner, since, heldMs, leftMs, waiting },
     waiters: JSON.parse(waiters as string),
   }));
-  return answerAt(call, `"locks":${JSON.stringify(locks)}`, index);
+  return indexedResponse(call, `"locks":${JSON.stringify(locks)}`, index);
 }
 
 type StatementOutcome = OperationResult & { readonly type: 'statement' };
-type Rows = Awaited<ReturnType<TurnCalls['read']>>;
+type Rows = Awaited<ReturnType<QueueCalls['read']>>;
 
-function lockResponse(call: Call<unknown>, rows: Rows, index: number): Answer {
+function lockResponse(call: Call<unknown>, rows: Rows, index: number): ApiResponse {
   const [token, , ttlMs] = rows[0]!;
-  return answerAt(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
+  return indexedResponse(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
 }
 
 /**
  * The calls for a lock wait. Writes ignore a disconnect, so that the queue position is still
  * released afterwards.
  */
-function turnCalls(call: Call<unknown>): TurnCalls {
+function turnCalls(call: Call<unknown>): QueueCalls {
   const timeoutMs = timeoutOf(call, undefined);
   return {
     now: () => call.api.monotonicMs(),
@@ -174,7 +174,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     summary: 'List held locks with their holders and waiters, ordered by key',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
-    response: listAnswer('LocksAnswer', 'locks', ENTRY),
+    response: listSchema('LocksAnswer', 'locks', ENTRY),
     handle: list,
   }),
   route<AcquireBody>({

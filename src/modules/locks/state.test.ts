@@ -19,7 +19,7 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
-import { HOLD, holding } from './held.ts';
+import { HOLD, fencingStatement } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
 let machine: StateMachine;
@@ -118,7 +118,7 @@ describe('a lock', () => {
     const insert = { sql: 'INSERT INTO t VALUES (1)' };
     const under = (token: number): Operation => ({
       op: 'txn',
-      statements: [insert, holding({ key: 'job', token })],
+      statements: [insert, fencingStatement({ key: 'job', token })],
     });
     applyOne(machine, { op: 'execute', sql: 'CREATE TABLE t (n)' });
     placesAt(0, queue('a'), queue('b'));

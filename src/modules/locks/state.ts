@@ -3,12 +3,12 @@
  * fencing token. The first entries hold the lock, as many as all their `permits` allow. Holders and
  * waiters both renew a lease, so a dead client is removed from any position.
  */
-import type { ActingModule, ModuleAnswer, Moment, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, OperationContext, Operate } from '../../state-machine/module-contract.ts';
 import { type ByteReader, repeated } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
-import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
-import { HOLD } from './held.ts';
+import { listIn, MAX_LEASE_MS, textIn, waitIn, integerIn } from '../arguments.ts';
+import { HOLD } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
 const LOCK_VERSION = 1;
@@ -42,13 +42,13 @@ type LockRecord = readonly QueueEntry[] | number;
 
 type Records = Parameters<ReturnType<Operate<LockRecord>>>[0];
 
-const COLUMNS: ModuleAnswer['columns'] = [
+const COLUMNS: ModuleResult['columns'] = [
   { name: 'token', decltype: 'INTEGER' },
   { name: 'holds', decltype: 'INTEGER' },
   { name: 'ttlMs', decltype: 'INTEGER' },
 ];
 
-const LIST_COLUMNS: ModuleAnswer['columns'] = [
+const LIST_COLUMNS: ModuleResult['columns'] = [
   { name: 'key', decltype: 'TEXT' },
   { name: 'token', decltype: 'INTEGER' },
   { name: 'owner', decltype: 'TEXT' },
@@ -63,7 +63,7 @@ function result(
   { token, ttlMs }: QueueEntry,
   holds: boolean,
   changed: boolean = true,
-): ModuleAnswer {
+): ModuleResult {
   return {
     rowsAffected: changed ? 1 : 0,
     lastInsertRowid: 0,
@@ -77,7 +77,7 @@ const acquire: Operate<LockRecord> = (args) => {
   const ttlMs = ttlIn(args[1]);
   const waits = args[2] === 1;
   const owner = ownerIn(args[3]);
-  const permits = wholeIn(args[4] ?? 1, 'permits', 1, MAX_PERMITS);
+  const permits = integerIn(args[4] ?? 1, 'permits', 1, MAX_PERMITS);
   return (locks, at) => {
     const entries = queueOf(locks, key);
     if (entries.length === 0) refuseFull(locks.size, at);
@@ -237,7 +237,7 @@ function tokenIn([, token]: readonly BoundValue[]): number {
 
 /** Throws `BAD_REQUEST`. */
 function ttlIn(ttlMs: BoundValue | undefined): number {
-  return wholeIn(ttlMs, 'the ttlMs of a lock', 1, MAX_LEASE_MS);
+  return integerIn(ttlMs, 'the ttlMs of a lock', 1, MAX_LEASE_MS);
 }
 
 /** Throws `BAD_REQUEST`. */
@@ -247,7 +247,7 @@ function ownerIn(given: BoundValue | undefined): string {
   throw badRequest(`the owner of a lock is a text of up to ${MAX_OWNER_LENGTH} characters`);
 }
 
-function refuseFull(size: number, { settings }: Moment): void {
+function refuseFull(size: number, { settings }: OperationContext): void {
   // `size` includes the `LAST_TOKEN` record.
   if (size <= settings.locks) return;
   throw new QuorliteError('OVERLOADED', `all ${settings.locks} locks are in use`, {
@@ -261,7 +261,7 @@ function tooMany(key: string): QuorliteError {
   return new QuorliteError('OVERLOADED', `${what}: it takes no more`);
 }
 
-function held(key: string, { owner, since }: QueueEntry, { elapsed }: Moment): QuorliteError {
+function held(key: string, { owner, since }: QueueEntry, { elapsed }: OperationContext): QuorliteError {
   const by = owner === '' ? '' : ` by ${JSON.stringify(owner)}`;
   const what = `lock ${JSON.stringify(key)} has been held${by} for ${elapsed - since} ms`;
   return new QuorliteError('LOCK_HELD', what);
@@ -271,7 +271,7 @@ function lost(key: string, token: number): QuorliteError {
   return new QuorliteError('LOCK_LOST', `token ${token} does not hold lock ${JSON.stringify(key)}`);
 }
 
-export const locks: ActingModule<LockRecord> = {
+export const locks: RecordModule<LockRecord> = {
   section: 'locks',
   write(out, record) {
     out.u8(LOCK_VERSION);

@@ -2,7 +2,7 @@
  * After a restore, preserves the numbers that must never decrease (fencing tokens, versions of
  * volatile caches), and restarts the change feed.
  */
-import type { ActingModule } from '../../state-machine/module.ts';
+import type { RecordModule } from '../../state-machine/module-contract.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { emptySegment, HEAD } from '../changes/segments.ts';
@@ -10,7 +10,7 @@ import { changes } from '../changes/state.ts';
 import { locks } from '../locks/state.ts';
 import { epochs, NO_EPOCH } from '../volatile/state.ts';
 
-export type RecordsOf = <V>(module: ActingModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
+export type RecordsOf = <V>(module: RecordModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
 
 /** Makes fencing tokens, and versions in later volatile epochs, continue above `floor`. */
 export function raiseFences(recordsOf: RecordsOf, floor: number): void {

@@ -11,9 +11,9 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type PageStore, type Pin } from '../../../wasm/page-store.ts';
 import { type AdmittedEntry, Verdict } from '../../state-machine/admission.ts';
-import type { ActingModule } from '../../state-machine/module.ts';
+import type { RecordModule } from '../../state-machine/module-contract.ts';
 import { ModuleRecords } from '../../state-machine/module-records.ts';
-import type { Pace, Sliced } from '../../state-machine/pace.ts';
+import type { Pace, Sliced } from '../../state-machine/time-slicing.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -38,7 +38,7 @@ export function isRestored(section: string | undefined): boolean {
 const STEP_PAGES = 4096;
 
 /** The parts of the state machine that a restore uses. */
-export interface StagingHost {
+export interface StagingDeps {
   readonly store: PageStore;
   readonly pace: Pace;
   readonly engine: Engine;
@@ -49,16 +49,16 @@ export interface StagingHost {
 
 /** Applies one entry's restore operations to the page store, after its commands have run. */
 export class Staging {
-  readonly #deps: StagingHost;
-  readonly #recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>;
+  readonly #deps: StagingDeps;
+  readonly #recordsOf: <V>(module: RecordModule<V>) => ModuleRecords<V>;
   readonly #caches: DurableCaches;
   readonly #pause: Pause;
   readonly #index: LogIndex;
   #isSwitched = false;
 
   constructor(
-    deps: StagingHost,
-    recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>,
+    deps: StagingDeps,
+    recordsOf: <V>(module: RecordModule<V>) => ModuleRecords<V>,
     caches: DurableCaches,
     index: LogIndex,
   ) {

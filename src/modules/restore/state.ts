@@ -3,11 +3,11 @@
  * pause expires if the restoring node dies. `staging.ts` changes the pages and the other modules.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { textIn, wholeIn } from '../arguments.ts';
+import { textIn, integerIn } from '../arguments.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from './operations.ts';
 
 const PAUSE_VERSION = 1;
@@ -18,7 +18,7 @@ export const OVER: number = Number.POSITIVE_INFINITY;
 /** Maximum floor for fencing tokens and versions. */
 const MAX_FLOOR = 2 ** 52;
 const MAX_PAGE = 2 ** 30;
-const DONE: ModuleAnswer = { rowsAffected: 0, lastInsertRowid: 0 };
+const DONE: ModuleResult = { rowsAffected: 0, lastInsertRowid: 0 };
 
 /** The module's only record, present during a restore. */
 export interface Pause {
@@ -39,7 +39,7 @@ const pause: Operate<Pause> =
   };
 
 const stage: Operate<Pause> = ([since, first, bytes]) => {
-  wholeIn(first, 'a page', 1, MAX_PAGE);
+  integerIn(first, 'a page', 1, MAX_PAGE);
   if (!(bytes instanceof Uint8Array) || bytes.length % PAGE_SIZE !== 0) {
     throw badRequest(`pages have ${PAGE_SIZE} bytes each`);
   }
@@ -47,9 +47,9 @@ const stage: Operate<Pause> = ([since, first, bytes]) => {
 };
 
 const switchOver: Operate<Pause> = ([since, pages, hash, floor]) => {
-  wholeIn(pages, 'a count of pages', 0, MAX_PAGE);
+  integerIn(pages, 'a count of pages', 0, MAX_PAGE);
   textIn(hash, 'a hash', 16);
-  wholeIn(floor, 'a floor', 0, MAX_FLOOR);
+  integerIn(floor, 'a floor', 0, MAX_FLOOR);
   return extendPause(since, OVER);
 };
 
@@ -79,7 +79,7 @@ export function writesPause(): QuorliteError {
   });
 }
 
-export const restore: ActingModule<Pause> = {
+export const restore: RecordModule<Pause> = {
   section: 'restore',
   write(out, { since, pages, endsAt }) {
     for (const number of [PAUSE_VERSION, since, pages]) out.uint(number);

@@ -4,7 +4,7 @@ import type { Grant } from '../../wire/grant.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { ListOptions, ModuleCall } from '../../wire/module-operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { tokenId } from '../../wire/token-form.ts';
+import { tokenId } from '../../wire/token-format.ts';
 import { keysOfRandomToken } from '../../wire/token-proof.ts';
 import { CREATE, LIST, REVOKE } from './operations.ts';
 
@@ -52,7 +52,7 @@ const RANDOM_BYTES = 22;
 type Write = (call: ModuleCall, options?: CallOptions) => Promise<Pick<StatementResult, 'rows'>>;
 
 /** `fill` generates the random bytes of new tokens. */
-export function tokenCalls(
+export function createTokens(
   write: Write,
   fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = (bytes) => crypto.getRandomValues(bytes),
 ): Tokens {

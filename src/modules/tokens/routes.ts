@@ -1,15 +1,15 @@
 /** `/v1/tokens` for admins, and `/v1/whoami` and `/v1/tokens/sse` for any token. */
 import { whoAmI } from '../../api/access/who-am-i.ts';
 import {
-  answerAt,
+  indexedResponse,
   digits,
   jsonResponse,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
-} from '../../api/answer.ts';
+} from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import type { Answer } from '../../api/messages.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import {
   described,
@@ -23,9 +23,9 @@ import {
 } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import { RIGHTS, SCOPES, type TokenLimits } from '../../wire/grant.ts';
-import { listAnswer } from '../list-query.ts';
+import { listSchema } from '../list-query.ts';
 import type { TokenOptions, Tokens } from './client.ts';
-import { tokenCalls } from './late.ts';
+import { createTokens } from './client.ts';
 
 const LIMIT_TEXTS: Readonly<Record<keyof TokenLimits, string>> = {
   readsPerSecond: 'Maximum queries per second',
@@ -82,19 +82,19 @@ function responseShape(title: string, properties: JsonSchema): Shape<unknown> {
 }
 
 /** Responds with the fields that `use` returns. */
-async function run(call: Call<unknown>, use: (tokens: Tokens) => Promise<object>): Promise<Answer> {
+async function run(call: Call<unknown>, use: (tokens: Tokens) => Promise<object>): Promise<ApiResponse> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   let index = 0;
-  const tokens = tokenCalls(async ({ operation: { code }, params }) => {
+  const tokens = createTokens(async ({ operation: { code }, params }) => {
     const done = await write(call, { op: 'call', code, params }, timeoutMs, 'statement');
     index = done.index;
     return done.result.result;
   });
   const fields = JSON.stringify(await use(tokens)).slice(1, -1);
-  return answerAt(call, fields, index);
+  return indexedResponse(call, fields, index);
 }
 
-function listTokens(call: Call): Promise<Answer> {
+function listTokens(call: Call): Promise<ApiResponse> {
   const { prefix, after, limit = '100' } = Object.fromEntries(call.query ?? []);
   const page = { prefix, after, limit: integer('').read(digits(limit), ['limit']) };
   return run(call, async (tokens) => ({ tokens: await tokens.list(page) }));
@@ -124,7 +124,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
       after: 'List only names after this one',
       limit: 'Maximum number of results, up to 1,000. Default: 100',
     },
-    response: listAnswer('TokensAnswer', 'tokens', ENTRY),
+    response: listSchema('TokensAnswer', 'tokens', ENTRY),
     handle: listTokens,
   }),
   route({

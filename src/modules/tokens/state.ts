@@ -2,14 +2,14 @@
  * Tokens in the state machine. Only a verifier is stored, which does not suffice to authenticate.
  */
 
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type Grant, readGrant } from '../../wire/grant.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { tablesPart } from '../../wire/scope.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { listIn, wholeIn } from '../arguments.ts';
+import { listIn, integerIn } from '../arguments.ts';
 import { CREATE, LIST, REVOKE } from './operations.ts';
 
 const TOKEN_VERSION = 1;
@@ -40,7 +40,7 @@ const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null]) => {
     throw badRequest('a token needs its id and its verifier');
   }
   const grant = readGrant(parsed(json));
-  const ttlMs = ttl === null ? Infinity : wholeIn(ttl, 'ttlMs', 1, MAX_TTL_MS);
+  const ttlMs = ttl === null ? Infinity : integerIn(ttl, 'ttlMs', 1, MAX_TTL_MS);
   return (records, { elapsed, wall = 0 }) => {
     if (records.get(BY_NAME + name) ?? records.get(id)) {
       throw new QuorliteError('CONFLICT', `there is a token named ${name} already`, {
@@ -98,7 +98,7 @@ function entryOf({ name, id, grant, createdAt, expiresAt }: StoredToken): object
   return { name, id, ...grant, createdAt, expiresAt };
 }
 
-function result(value: unknown): ModuleAnswer {
+function result(value: unknown): ModuleResult {
   const columns = [{ name: 'json', decltype: 'TEXT' }];
   return { rowsAffected: 0, lastInsertRowid: 0, columns, rows: [[JSON.stringify(value)]] };
 }
@@ -122,7 +122,7 @@ export function admitScope(
   return tables;
 }
 
-export const tokens: ActingModule<StoredToken> = {
+export const tokens: RecordModule<StoredToken> = {
   section: 'tokens',
   isSecret: true,
   write(out, { verifier, endsAt, ...rest }) {

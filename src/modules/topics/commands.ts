@@ -3,7 +3,7 @@ import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { displayValue, formatRows } from '../../cli/shell/format.ts';
 import { UsageError } from '../../cli/usage.ts';
 import { exactJson, JsonSource } from '../content.ts';
-import { readListWords } from '../list-words.ts';
+import { readListWords } from '../list-arguments.ts';
 import type { TopicEvent } from './client.ts';
 import type { GroupEvent } from './consume.ts';
 

@@ -6,7 +6,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
 import type { EncodingOptions } from '../content.ts';
 import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
-import { outlast } from '../outlast.ts';
+import { waitToRetry } from '../retry-wait.ts';
 import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import type { TopicEvent } from './listen.ts';
 import { ACK, type TopicReceipt } from './operations.ts';
@@ -137,7 +137,7 @@ async function take(
         timeoutMs: WAIT_MS + POLL_MARGIN_MS,
       });
     } catch (error) {
-      await outlast(error, sentAt, clock, signal);
+      await waitToRetry(error, sentAt, clock, signal);
     }
   }
 }

@@ -1,18 +1,18 @@
 /** The consumer group routes, and acknowledgements in `POST /v1/txn`. */
-import { answerAt, POSITION_SCHEMA, timeoutOf } from '../../api/answer.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/freshness.ts';
-import type { Answer } from '../../api/messages.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { type Changed, change } from '../change.ts';
+import { type Changed, change } from '../route-write.ts';
 import { DEFAULT_TTL_MS } from '../lease.ts';
-import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
-import { eventJson } from './events.ts';
+import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
+import { eventJson } from './event-stream.ts';
 import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import { ACK, type TopicReceipt } from './operations.ts';
 
@@ -59,7 +59,7 @@ const changedSchema = described('GroupAnswer', {
 /** Properties common to the routes that change a group. */
 const CHANGE = { method: 'POST', access: 'write', keyed: true, response: changedSchema } as const;
 
-async function take(call: Call<TakeBody>): Promise<Answer> {
+async function take(call: Call<TakeBody>): Promise<ApiResponse> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs, limit = null, after = null } = call.body;
   if (waitMs !== 0 && call.request.headers.has('idempotency-key')) {
     throw badRequest(
@@ -87,25 +87,25 @@ async function take(call: Call<TakeBody>): Promise<Answer> {
 }
 
 /** Throws `INDEX_GONE`. */
-function eventsResponse(call: Call<unknown>, { rows, index }: Changed): Answer {
+function eventsResponse(call: Call<unknown>, { rows, index }: Changed): ApiResponse {
   const events = rows.map(([id, value = null, attempt, receipt]) => {
     if (id === null)
       throw new QuorliteError('INDEX_GONE', gapMessage(call.path['topic']!, call.path['group']!));
     return `{"id":"${id}","value":${eventJson(value)},"attempt":${attempt},"receipt":"${receipt}"}`;
   });
-  return answerAt(call, `"events":[${events}]`, index);
+  return indexedResponse(call, `"events":[${events}]`, index);
 }
 
 async function settle(
   call: Call<unknown>,
   operation: ModuleOperation,
   ...rest: SqlInput[]
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const { rowsAffected, index } = await changeGroup(call, operation, rest);
-  return answerAt(call, `"changed":${rowsAffected > 0}`, index);
+  return indexedResponse(call, `"changed":${rowsAffected > 0}`, index);
 }
 
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<ApiResponse> {
   const { rows, index } = await readList(call, GROUPS);
   const groups = rows.map(([topic, group, waiting, taken, gaps]) => ({
     topic,
@@ -114,7 +114,7 @@ async function list(call: Call): Promise<Answer> {
     taken,
     gaps,
   }));
-  return answerAt(call, `"groups":${JSON.stringify(groups)}`, index);
+  return indexedResponse(call, `"groups":${JSON.stringify(groups)}`, index);
 }
 
 function changeGroup(
@@ -136,7 +136,7 @@ export const groupRoutes: readonly AnyRoute[] = [
     summary: 'List consumer groups and their backlogs, ordered by topic/group',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
-    response: listAnswer('GroupsAnswer', 'groups', {
+    response: listSchema('GroupsAnswer', 'groups', {
       topic: { type: 'string' },
       group: { type: 'string' },
       waiting: { type: 'integer', description: 'Events waiting for a consumer' },
@@ -152,7 +152,7 @@ export const groupRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: takeBody,
     keyed: true,
-    response: listAnswer('TakeAnswer', 'events', {
+    response: listSchema('TakeAnswer', 'events', {
       id: { type: 'string' },
       value: {},
       attempt: { type: 'integer' },

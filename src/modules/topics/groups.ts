@@ -2,27 +2,27 @@
  * Consumer groups in the state machine. The cluster tracks leased claims, not consumers: each
  * `TAKE` gets the oldest unclaimed events, and an event is redelivered when its lease expires.
  */
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import { type ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
-import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
+import { listIn, MAX_LEASE_MS, textIn, waitIn, integerIn } from '../arguments.ts';
 import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import { ACK } from './operations.ts';
-import type { Claim, TopicGroup, TopicRecord } from './order.ts';
+import type { Claim, TopicGroup, TopicRecord } from './records.ts';
 import {
   eventOf,
-  firstBehind,
+  firstAfter,
   hasMissed,
   headOf,
-  isBehind,
+  isAfter,
   PAGE_LENGTH,
   positionIn,
   type Records,
   rowOf,
   topicIn,
-} from './pages.ts';
+} from './reads.ts';
 
 /** Across all topics. */
 const MAX_GROUPS = 10_000;
@@ -43,8 +43,8 @@ const LIST_COLUMNS = ['topic', 'group', 'waiting', 'taken', 'gaps'];
 
 const take: Operate<TopicRecord> = (args) => {
   const [topic, key] = namesIn(args);
-  const ttlMs = wholeIn(args[2], 'ttlMs', 1, MAX_LEASE_MS);
-  const limit = wholeIn(args[3] ?? 1, 'limit', 1, MAX_CLAIMS);
+  const ttlMs = integerIn(args[2], 'ttlMs', 1, MAX_LEASE_MS);
+  const limit = integerIn(args[3] ?? 1, 'limit', 1, MAX_CLAIMS);
   const after = args[4] ?? '0';
   positionIn(after);
   return (records, { index, elapsed }) => {
@@ -75,7 +75,7 @@ const defer: Operate<TopicRecord> = (args) => {
   const [, key] = namesIn(args);
   const matches = receiptIn(args[2]);
   const givesBack = args[4] === 1;
-  const ms = wholeIn(args[3], givesBack ? 'delayMs' : 'ttlMs', 0, MAX_LEASE_MS);
+  const ms = integerIn(args[3], givesBack ? 'delayMs' : 'ttlMs', 0, MAX_LEASE_MS);
   return (records, { elapsed }) => {
     const endsAt = ms === 0 ? DUE : elapsed + ms;
     const deferred = (claim: Claim): Claim[] => [
@@ -117,7 +117,7 @@ const ungroup: Operate<TopicRecord> = (args) => {
   };
 };
 
-export const GROUP_OPERATE: ActingModule<TopicRecord>['operations'] = {
+export const GROUP_OPERATE: RecordModule<TopicRecord>['operations'] = {
   [TAKE.name]: take,
   [ACK.name]: ack,
   [DEFER.name]: defer,
@@ -147,7 +147,7 @@ function skipGap(records: Records, topic: string, group: TopicGroup): TopicGroup
     records,
     topic,
     from,
-    eventOf(records, topic, firstBehind(records, topic, from)),
+    eventOf(records, topic, firstAfter(records, topic, from)),
   );
   const claims = group.claims.filter(
     ({ number, index, endsAt }) =>
@@ -187,7 +187,7 @@ function claimEvents(
   let { after } = group;
   const from = positionIn(after)!;
   for (
-    let number = firstBehind(records, topic, from);
+    let number = firstAfter(records, topic, from);
     hasCapacity() && claims.length < MAX_CLAIMS;
     number++
   ) {
@@ -222,7 +222,7 @@ function hasWork(records: Records, topic: string, group: TopicGroup | undefined)
   return (
     head !== undefined &&
     group.claims.length < MAX_CLAIMS &&
-    isBehind(head, positionIn(group.after)!)
+    isAfter(head, positionIn(group.after)!)
   );
 }
 
@@ -234,7 +234,7 @@ function entryOf(records: Records, key: string, { after, claims, gaps }: TopicGr
   const cut = key.lastIndexOf('/');
   const topic = topicOfGroup(key);
   const fresh =
-    (headOf(records, topic)?.last ?? 0) + 1 - firstBehind(records, topic, positionIn(after)!);
+    (headOf(records, topic)?.last ?? 0) + 1 - firstAfter(records, topic, positionIn(after)!);
   const taken = claims.filter(({ takenAt, endsAt }) => takenAt > 0 && endsAt !== DUE).length;
   return [topic, key.slice(cut + 1), fresh + claims.length - taken, taken, gaps];
 }
@@ -243,7 +243,7 @@ function groupOf(records: Records, key: string): TopicGroup | undefined {
   return records.get(key) as TopicGroup | undefined;
 }
 
-function result(rowsAffected: number, names: string[] = [], rows: SqlValue[][] = []): ModuleAnswer {
+function result(rowsAffected: number, names: string[] = [], rows: SqlValue[][] = []): ModuleResult {
   const columns = names.map((name) => ({ name, decltype: null }));
   return { rowsAffected, lastInsertRowid: 0, columns, rows };
 }

@@ -1,6 +1,6 @@
 /** The long-polling loop of a topic subscription. It resumes after failures. */
 import type { Driver } from '../../client/driver.ts';
-import { outlast } from '../outlast.ts';
+import { waitToRetry } from '../retry-wait.ts';
 
 /** Duration of one long poll. The response advances the position even if nothing was published. */
 const WAIT_MS = 20_000;
@@ -46,7 +46,7 @@ export async function* follow<T>(
     try {
       rows = await pending;
     } catch (error) {
-      await outlast(error, sentAt, clock, signal);
+      await waitToRetry(error, sentAt, clock, signal);
     }
     for (const [id, value] of rows as readonly (readonly [string, string | Uint8Array | null])[]) {
       after = id;

@@ -1,22 +1,22 @@
 /** The `/v1/topics` routes, and events in `POST /v1/txn`. */
 import {
-  answerAt,
+  indexedResponse,
   jsonResponse,
   POSITION_SCHEMA,
   summaryOf,
   timeoutOf,
   timeoutQuery,
-} from '../../api/answer.ts';
+} from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/freshness.ts';
-import type { Answer } from '../../api/messages.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { EVENT_STREAM } from '../../api/server-events.ts';
+import { EVENT_STREAM } from '../../api/server-sent-events.ts';
 import { described, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import { valueJson } from '../cache/routes.ts';
-import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
-import { streamEvents } from './events.ts';
+import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
+import { streamEvents } from './event-stream.ts';
 import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 
 const TIMEOUT = { timeoutMs: 'Request timeout in milliseconds' };
@@ -40,7 +40,7 @@ const ENTRY = {
   newest: { type: 'integer', description: 'Log index of the newest event' },
 } as const;
 
-async function publish(call: Call): Promise<Answer> {
+async function publish(call: Call): Promise<ApiResponse> {
   const { bodies, service } = call.api;
   const event = await bodies.textOrBytes(call.request, service.settings()['valueBytes']!);
   const operation = {
@@ -54,10 +54,10 @@ async function publish(call: Call): Promise<Answer> {
   return jsonResponse(call.api, JSON.stringify({ index, history }));
 }
 
-async function list(call: Call): Promise<Answer> {
+async function list(call: Call): Promise<ApiResponse> {
   const { rows, index } = await readList(call, LIST);
   const topics = rows.map(([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }));
-  return answerAt(call, `"topics":${JSON.stringify(topics)}`, index);
+  return indexedResponse(call, `"topics":${JSON.stringify(topics)}`, index);
 }
 
 export const topicRoutes: readonly AnyRoute[] = [
@@ -67,7 +67,7 @@ export const topicRoutes: readonly AnyRoute[] = [
     summary: 'List topics with retained events, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT },
-    response: listAnswer('TopicsAnswer', 'topics', ENTRY),
+    response: listSchema('TopicsAnswer', 'topics', ENTRY),
     handle: list,
   }),
   route({

@@ -1,8 +1,8 @@
 /**
- * Topics in the state machine: publishing, reading and retention. `pages.ts` finds events, and
+ * Topics in the state machine: publishing, reading and retention. `reads.ts` finds events, and
  * `groups.ts` has the consumer groups.
  */
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { readValue, type SqlValue, writeValue } from '../../wire/value.ts';
@@ -16,19 +16,19 @@ import {
   type TopicHead,
   TopicOrder,
   type TopicRecord,
-} from './order.ts';
-import { beforeAll, eventOf, firstOf, headOf, pageBehind, positionIn, topicIn } from './pages.ts';
+} from './records.ts';
+import { beforeAll, eventOf, firstOf, headOf, pageAfter, positionIn, topicIn } from './reads.ts';
 
 const TOPIC_VERSION = 1;
 /** Record tags in checkpoints. */
 const Kind = { event: 0, head: 1, number: 2, group: 3 } as const;
 
-const EVENT_COLUMNS: ModuleAnswer['columns'] = [
+const EVENT_COLUMNS: ModuleResult['columns'] = [
   { name: 'id', decltype: 'TEXT' },
   { name: 'value', decltype: null },
 ];
 
-const LIST_COLUMNS: ModuleAnswer['columns'] = [
+const LIST_COLUMNS: ModuleResult['columns'] = [
   { name: 'topic', decltype: 'TEXT' },
   { name: 'events', decltype: 'INTEGER' },
   { name: 'oldest', decltype: 'INTEGER' },
@@ -59,7 +59,7 @@ const events: Operate<TopicRecord> = ([name, after, given]) => {
   const from = positionIn(after ?? null);
   const waitMs = waitIn(given);
   return (records, { index }) => {
-    const rows = from === null ? [] : pageBehind(records, topic, from);
+    const rows = from === null ? [] : pageAfter(records, topic, from);
     const waits = rows.length === 0 && from !== null && waitMs > 0;
     // A lagging replica must not move a listener backwards.
     if (rows.length === 0)
@@ -90,7 +90,7 @@ const list: Operate<TopicRecord> = (args) => {
   };
 };
 
-export const topics: ActingModule<TopicRecord> = {
+export const topics: RecordModule<TopicRecord> = {
   section: 'topics',
   order: () => new TopicOrder(),
   write(out, record) {

@@ -9,7 +9,7 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
  * Starts an epoch: the number of the abandoned epoch, then node and replica id of each initial
  * member.
  */
-export const FOUND: ModuleOperation = { code: 45, name: 'volatile.found', since: 2, role: 'admin' };
+export const START_EPOCH: ModuleOperation = { code: 45, name: 'volatile.found', since: 2, role: 'admin' };
 /** The current ceiling, which is to be raised. */
 export const RESERVE: ModuleOperation = {
   code: 46,
@@ -20,7 +20,7 @@ export const RESERVE: ModuleOperation = {
 /** No arguments. */
 export const EPOCH: ModuleOperation = { code: 47, name: 'volatile.epoch', since: 2, role: 'read' };
 
-export const EPOCH_OPERATIONS: readonly ModuleOperation[] = [FOUND, RESERVE, EPOCH];
+export const EPOCH_OPERATIONS: readonly ModuleOperation[] = [START_EPOCH, RESERVE, EPOCH];
 
 /**
  * Versions per reservation, and so volatile writes per write to the main log. It allows 2^25

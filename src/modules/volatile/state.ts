@@ -2,12 +2,12 @@
  * The current epoch of volatile caches. Each epoch starts empty but issues versions between its
  * floor and its ceiling, which becomes the next floor. Versions therefore never decrease.
  */
-import type { ActingModule, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, Operate } from '../../state-machine/module-contract.ts';
 import { readCounted } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { VOLATILE_TWINS } from '../cache/operations.ts';
-import { EPOCH, FOUND, RESERVE, RESERVED_VERSIONS } from './operations.ts';
+import { VOLATILE_OPERATIONS } from '../cache/operations.ts';
+import { EPOCH, START_EPOCH, RESERVE, RESERVED_VERSIONS } from './operations.ts';
 
 const EPOCH_VERSION = 1;
 
@@ -61,7 +61,7 @@ function refuseInTransaction(): never {
   });
 }
 
-export const epochs: ActingModule<EpochRow> = {
+export const epochs: RecordModule<EpochRow> = {
   section: 'volatile',
   write(out, epoch) {
     for (const number of [EPOCH_VERSION, epoch.length, ...epoch]) out.uint(number);
@@ -74,8 +74,8 @@ export const epochs: ActingModule<EpochRow> = {
   endsAt: () => Number.POSITIVE_INFINITY,
   stats: () => ({}),
   operations: {
-    ...Object.fromEntries(VOLATILE_TWINS.map(({ name }) => [name, refuseInTransaction])),
-    [FOUND.name]: startEpoch,
+    ...Object.fromEntries(VOLATILE_OPERATIONS.map(({ name }) => [name, refuseInTransaction])),
+    [START_EPOCH.name]: startEpoch,
     [RESERVE.name]: reserve,
     [EPOCH.name]: () => (records) => result(records.get('')),
   },

@@ -9,7 +9,7 @@ import { reword } from '../../state-machine/rewording.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
-import { PATIENCE_MS } from '../changes/client.ts';
+import { POLL_MARGIN_MS } from '../changes/client.ts';
 import { type ChangePage, decodePage } from '../changes/decode.ts';
 import { changeJson } from '../changes/json.ts';
 import { CHANGES } from '../changes/operations.ts';
@@ -145,7 +145,7 @@ export class Delivery {
 
   async #page(after: string, tables: Webhook['tables'], waitMs: number): Promise<ChangePage> {
     const params = [after, tables && JSON.stringify(tables), waitMs];
-    const timeoutMs = waitMs + PATIENCE_MS;
+    const timeoutMs = waitMs + POLL_MARGIN_MS;
     const read = { sql: CHANGES.name, params, consistency: 'linearizable', timeoutMs } as const;
     const rows = await this.#until<Parameters<typeof decodePage>[0]>((resolve, reject) =>
       this.#reads.run(read, (error, result) => (result ? resolve(result.rows) : reject(error))),
@@ -169,7 +169,7 @@ export class Delivery {
     } as const;
     return this.#until((resolve, reject) => {
       this.#node.session.write(
-        { operation: (out) => writeOperation(out, call), timeoutMs: PATIENCE_MS },
+        { operation: (out) => writeOperation(out, call), timeoutMs: POLL_MARGIN_MS },
         (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
       );
       return () => {};

@@ -1,16 +1,16 @@
 /** The `/v1/webhooks` routes. */
-import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/answer.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/responses.ts';
 import type { Call } from '../../api/context.ts';
-import type { Answer } from '../../api/messages.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, list, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { listAnswer } from '../list-query.ts';
+import { listSchema } from '../list-query.ts';
 import type { WebhookTarget } from './client.ts';
-import { targetParams } from './late.ts';
+import { targetParams } from './client.ts';
 import { DELETE, LIST, SET } from './operations.ts';
 
 const query = { timeoutMs: 'Request timeout in milliseconds' };
@@ -54,10 +54,10 @@ async function run(
   call: Call<unknown>,
   { code }: ModuleOperation,
   params: SqlInput[],
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const done = await write(call, { op: 'call', code, params }, timeoutMs, 'statement');
-  return answerAt(call, fieldOf(done.result.result), done.index);
+  return indexedResponse(call, fieldOf(done.result.result), done.index);
 }
 
 function fieldOf({ rows, rowsAffected }: StatementResult): string {
@@ -79,7 +79,7 @@ export const webhookRoutes: readonly AnyRoute[] = [
     summary: 'List webhooks and their delivery status',
     access: 'admin',
     query,
-    response: listAnswer('WebhooksAnswer', 'webhooks', ENTRY),
+    response: listSchema('WebhooksAnswer', 'webhooks', ENTRY),
     handle: (call) => run(call, LIST, []),
   }),
   route({

@@ -1,11 +1,11 @@
 /** Webhooks in the state machine: their configuration and delivery position. */
 
-import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { textIn } from '../arguments.ts';
 import { feedIsOff, tablesIn } from '../changes/state.ts';
-import { positionIn } from '../topics/pages.ts';
+import { positionIn } from '../topics/reads.ts';
 import { DELETE, LIST, SET, TRIED } from './operations.ts';
 
 const WEBHOOK_VERSION = 1;
@@ -98,11 +98,11 @@ function nameIn(name: Parameters<typeof textIn>[0]): string {
   return textIn(name, 'the name of a webhook', 128);
 }
 
-function affected(any: boolean): ModuleAnswer {
+function affected(any: boolean): ModuleResult {
   return { rowsAffected: Number(any), lastInsertRowid: 0 };
 }
 
-export const webhooks: ActingModule<Webhook> = {
+export const webhooks: RecordModule<Webhook> = {
   section: 'webhooks',
   isSecret: true,
   write(out, webhook) {

@@ -5,7 +5,7 @@
  */
 
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
-import { selectAllOf } from '../../state-machine/database/names.ts';
+import { selectAllOf } from '../../state-machine/sql-text.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf, ownerOfShadow } from '../../wire/full-text.ts';

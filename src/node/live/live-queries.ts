@@ -9,9 +9,9 @@ import { amendError, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
-import { ListenerTurns } from '../reads/listener-turns.ts';
+import { ListenerThrottle } from '../reads/listener-throttle.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
-import type { QueryDeps } from './host.ts';
+import type { QueryDeps } from './query-deps.ts';
 import {
   IDLE_MS,
   LIVE_BYTES,
@@ -31,8 +31,8 @@ export class LiveQueries implements LiveRegistry {
   readonly stateMachine: () => StateMachine;
   readonly #deps: QueryDeps;
   readonly #sourcesOf: (query: Query) => Sources;
-  readonly #runs: ListenerTurns;
-  readonly #answers: ListenerTurns;
+  readonly #runs: ListenerThrottle;
+  readonly #answers: ListenerThrottle;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byTable = new Map<string | null, Set<LiveQuery>>();
   /** Random prefix of version names. */
@@ -46,8 +46,8 @@ export class LiveQueries implements LiveRegistry {
     this.stateMachine = deps.stateMachine;
     this.#deps = deps;
     this.#sourcesOf = sourcesOf;
-    this.#runs = new ListenerTurns(deps.platform.timers);
-    this.#answers = new ListenerTurns(deps.platform.timers);
+    this.#runs = new ListenerThrottle(deps.platform.timers);
+    this.#answers = new ListenerThrottle(deps.platform.timers);
     const name = new Uint8Array(8);
     deps.platform.entropy.fill(name);
     this.#name = hexOf(name);

@@ -8,9 +8,9 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { type Table, withHead } from '../../wire/live.ts';
-import { matchRows } from '../../wire/same-rows.ts';
+import { matchRows } from '../../wire/row-diff.ts';
 import type { Callback, QueryResult } from '../contract.ts';
-import { inTurns } from '../in-turns.ts';
+import { runSliced } from '../run-sliced.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
 import { QUICK_MS, REST_MS } from './limits.ts';
 import { Versions } from './versions.ts';
@@ -139,7 +139,7 @@ export class LiveQuery {
         return;
       }
       const matching = matchRows(this.versions.comparable(result), result.rows);
-      inTurns(registry.platform, matching, (failure, from) =>
+      runSliced(registry.platform, matching, (failure, from) =>
         this.#attempt(() => {
           if (!from) throw failure;
           // The schema may have changed while the read was queued, and the sources with it.

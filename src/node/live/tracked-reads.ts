@@ -6,11 +6,11 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { CACHED, LIVE, withHead } from '../../wire/live.ts';
-import { valuesText } from '../../wire/same-rows.ts';
+import { valuesText } from '../../wire/row-diff.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { changedAt, Dependencies, type Query, type Sources } from './dependencies.ts';
-import type { QueryDeps } from './host.ts';
+import type { QueryDeps } from './query-deps.ts';
 import { LiveQueries } from './live-queries.ts';
 
 /** The first feature level at which all nodes support these reads. */

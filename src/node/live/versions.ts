@@ -2,7 +2,7 @@
  * The recent results of a live query, so that a subscriber with one of them receives only a diff.
  */
 import { memoryOf, type Rows, runsOf, type Table, withHead } from '../../wire/live.ts';
-import { haveSameColumns, isUnchanged } from '../../wire/same-rows.ts';
+import { haveSameColumns, isUnchanged } from '../../wire/row-diff.ts';
 
 /** A subscriber with an older version receives all rows. */
 const MAX_VERSIONS = 8;

@@ -7,7 +7,7 @@
 import { memoryMargin } from '../../../wasm/limits.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { DEFAULT_SETTINGS, SETTINGS } from '../../state-machine/settings.ts';
-import { engineLimits } from '../../state-machine/settings-module.ts';
+import { engineLimits } from '../../state-machine/settings-state.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
 const MIB = 1024 * 1024;
@@ -22,7 +22,7 @@ export interface MemorySettings {
  * null if the defaults fit. The soft limit is below the hard one by the margin of the two-limit
  * rule. Throws `CONFIG_INVALID` if a bound is too small.
  */
-export function foundingSettings(bounds: readonly number[]): MemorySettings | null {
+export function bootstrapSettings(bounds: readonly number[]): MemorySettings | null {
   const bound = Math.min(...bounds.map((bytes) => (bytes === 0 ? Infinity : bytes)));
   if (bound >= DEFAULT_SETTINGS.hardMemoryBytes) return null;
   const margin = memoryMargin(engineLimits(DEFAULT_SETTINGS));

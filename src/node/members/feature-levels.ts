@@ -15,7 +15,7 @@ import {
 } from '../../wire/feature-level.ts';
 import type { FeatureStatus } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
-import type { HibernatingLearners } from './sleepers.ts';
+import type { HibernatingLearners } from './hibernation.ts';
 
 /**
  * The levels that this node advertises. The option `featureLevel` caps them, but not below the

@@ -8,14 +8,14 @@ import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, stampEntry } from '../../wire/entry.ts';
 import { encodeLevelChange, FIRST_LEVELS } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
-import { encodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import { ownHello } from '../peers/hello.ts';
-import { idText } from '../reports/id-text.ts';
+import { formatId } from '../reports/format-id.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
-import { foundingSettings } from './engine-memory.ts';
+import { bootstrapSettings } from './engine-memory.ts';
 import { commonLevel, levelsOf, ownLevels } from './feature-levels.ts';
-import { Bootstrap, type Promised } from './founding.ts';
+import { Bootstrap, type Promised } from './bootstrap.ts';
 
 /**
  * Timeout of a join request, after which it is repeated. It doubles up to `ASK_MAX_MS`, because
@@ -79,7 +79,7 @@ export class Joining {
     const { storage, logger, platform } = node.options;
     const entries = this.#firstEntries(members);
     const hardState = { term: 1, vote: 0, commit: entries.length };
-    logger.info('bootstrapping cluster', { cluster: idText(cluster), members: members.length });
+    logger.info('bootstrapping cluster', { cluster: formatId(cluster), members: members.length });
     if (!node.memory.save({ ...node.identity, cluster })) return;
     this.#writing = true;
     const write = { token: 0, hardState, entries, mustSync: true };
@@ -122,7 +122,7 @@ export class Joining {
     const { options } = this.#node;
     const bounds = hellos.map((hello) => hello?.engineBytes);
     const patch = {
-      ...foundingSettings(bounds.map((bytes) => bytes ?? 0)),
+      ...bootstrapSettings(bounds.map((bytes) => bytes ?? 0)),
       ...(hellos.every((hello) => hello?.large) && { maxPageCount: LARGE_PAGE_COUNT }),
     };
     if (Object.keys(patch).length === 0) return null;

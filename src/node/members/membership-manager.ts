@@ -242,7 +242,7 @@ export class MembershipManager {
 
   #notJoined(task: Task): QuorliteError {
     const { node, replica } = task.member;
-    const refused = this.#node.company?.sender.problemOf(replica);
+    const refused = this.#node.peering?.sender.problemOf(replica);
     const isLearner = known(this.#raft, replica);
     const slow = isLearner ? `node ${node} did not catch up in time` : BUSY;
     const why = refused ? `${slow}; it ${cannotTake(refused)}` : slow;

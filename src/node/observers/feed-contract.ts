@@ -24,7 +24,7 @@ export interface FeedSource {
    * Applied entries after `index`, up to `maxBytes` but at least one if any exist; null if they
    * were compacted.
    */
-  entriesBehind(index: LogIndex, maxBytes: number): readonly Entry[] | null;
+  entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null;
   /** Whether the state can be frozen now, because no entry is partly applied. */
   readonly isWhole: boolean;
   /**

@@ -7,10 +7,10 @@ import type { FrozenState, StateMachine } from '../../state-machine/contract.ts'
 import { OBSERVED_SECTIONS } from '../../state-machine/modules.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { executedEntry } from '../../wire/executed-entry.ts';
+import { executedEntry } from '../../wire/observer-entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { engineOf } from '../members/engine-name.ts';
-import { idText } from '../reports/id-text.ts';
+import { formatId } from '../reports/format-id.ts';
 import type { FeedSource } from './feed-contract.ts';
 
 const MAX_CACHE_BYTES = 4 * 1024 * 1024;
@@ -34,7 +34,7 @@ export class NodeFeed implements FeedSource {
   }
 
   history(): string {
-    return this.#node.pristine ? '' : idText(this.#node.identity.cluster);
+    return this.#node.pristine ? '' : formatId(this.#node.identity.cluster);
   }
 
   applied(): { readonly index: LogIndex; readonly term: Term } {
@@ -69,7 +69,7 @@ export class NodeFeed implements FeedSource {
     return index > applied.index ? null : this.#node.replica.raft.termAt(index);
   }
 
-  entriesBehind(index: LogIndex, maxBytes: number): readonly Entry[] | null {
+  entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null {
     const { applied, skipped } = this.#state;
     const { raft } = this.#node.replica;
     if (index >= applied.index) return [];

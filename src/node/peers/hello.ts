@@ -40,7 +40,7 @@ export function ownHello(node: ConnectedNode): Hello {
 }
 
 /** A warning about this node's data for operators, or ''. */
-export function ownNote({ options, company }: ConnectedNode): string {
+export function ownNote({ options, peering: company }: ConnectedNode): string {
   const damage = options.storage.damage?.() ?? '';
   const lost = damage && `restarted without its data: ${damage}`;
   return [lost, company?.installer.problem].filter(Boolean).join('; ').slice(0, NOTE_CHARS);

@@ -4,7 +4,7 @@
  * and the next read of the key tries again.
  */
 import { MAX_TOUCHED_KEYS } from '../../modules/cache/operations.ts';
-import type { Room, Store } from '../../modules/cache/store/store.ts';
+import type { Capacity, Store } from '../../modules/cache/store/store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -112,7 +112,7 @@ export class CacheTouches {
   #bytesToTouch(cache: string, key: string): number {
     const { stateMachine, stopped } = this.#node.replica;
     if (stopped || stateMachine.level < this.#caches.operation.since) return 0;
-    const room = stateMachine.settings() as unknown as Room;
+    const room = stateMachine.settings() as unknown as Capacity;
     return this.#caches.store()?.bytesToTouch(cache, key, room) ?? 0;
   }
 }

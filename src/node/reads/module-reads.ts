@@ -9,9 +9,9 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
-import type { QueryDeps } from '../live/host.ts';
+import type { QueryDeps } from '../live/query-deps.ts';
 import { TrackedReads } from '../live/tracked-reads.ts';
-import { ListenerTurns } from './listener-turns.ts';
+import { ListenerThrottle } from './listener-throttle.ts';
 import { Scans } from './scans.ts';
 
 export interface ModuleReadDeps extends QueryDeps {
@@ -53,7 +53,7 @@ interface Group {
 export class ModuleReads {
   readonly #scans: Scans;
   readonly #deps: ModuleReadDeps;
-  readonly #throttle: ListenerTurns;
+  readonly #throttle: ListenerThrottle;
   /** By subject. */
   readonly #groups = new Map<string, Group>();
   /** The state machine that the groups refer to. */
@@ -66,7 +66,7 @@ export class ModuleReads {
   constructor(deps: ModuleReadDeps) {
     this.#deps = deps;
     this.#scans = new Scans(deps.platform);
-    this.#throttle = new ListenerTurns(deps.platform.timers);
+    this.#throttle = new ListenerThrottle(deps.platform.timers);
   }
 
   /** Runs the operation that `request` names, after the read gate. Returns a cancel function. */

@@ -8,7 +8,7 @@
  */
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
-import { refuseHalfPairs, SQL_TEXT } from '../../wire/bytes.ts';
+import { refuseLoneSurrogates, SQL_TEXT } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { toSqlParams } from '../../wire/value.ts';
@@ -20,13 +20,13 @@ import type {
   QueryStream,
 } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
-import { InlineReads } from './first-looks.ts';
+import { InlineReads } from './inline-reads.ts';
 import { LongReads } from './long-reads.ts';
-import type { DueRead } from './overflow.ts';
-import type { ReadSlots } from './read-places.ts';
+import type { DueRead } from './thread-offload.ts';
+import type { ReadSlots } from './read-slots.ts';
 import { ReadStreams } from './read-streams.ts';
-import { SliceScheduler } from './read-turns.ts';
-import type { LongReadDeps, ReadDeps } from './reads-host.ts';
+import { SliceScheduler } from './slice-scheduler.ts';
+import type { LongReadDeps, ReadDeps } from './read-deps.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 /** An inline engine call may take at most the election timeout divided by this. */
@@ -287,7 +287,7 @@ export class ReadGate {
 
   #request(request: QueryRequest, deadlineMs: number): ReadRequest {
     const { limits } = this.#deps;
-    refuseHalfPairs(request.sql, SQL_TEXT);
+    refuseLoneSurrogates(request.sql, SQL_TEXT);
     return {
       sql: request.sql,
       params: toSqlParams(request.params),

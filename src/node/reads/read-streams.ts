@@ -12,7 +12,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { QueryStream } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
-import type { LongReadDeps } from './reads-host.ts';
+import type { LongReadDeps } from './read-deps.ts';
 import type { ThreadRows } from './thread-rows.ts';
 
 /** A registered snapshot pin. */

@@ -3,7 +3,7 @@ import type { Platform } from '../../platform/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { Callback } from '../contract.ts';
-import { inTurns } from '../in-turns.ts';
+import { runSliced } from '../run-sliced.ts';
 
 const MAX_SCANS = 1024;
 
@@ -33,7 +33,7 @@ export class Scans {
       this.#busy = true;
       // Deferred, because many short scans would otherwise run in one tick.
       this.#platform.timers.soon(() =>
-        inTurns(this.#platform, this.#all(), () => {
+        runSliced(this.#platform, this.#all(), () => {
           this.#busy = false;
         }),
       );

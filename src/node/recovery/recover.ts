@@ -18,7 +18,7 @@ import type {
   SnapshotStore,
   SyncMode,
 } from '../../storage/contract.ts';
-import { OBSERVER_NOTE } from '../../storage/observer-note.ts';
+import { OBSERVER_MARKER } from '../../storage/observer-marker.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import {
   type Entry,
@@ -29,14 +29,14 @@ import {
 } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
-import { decodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { engineOf } from '../members/engine-name.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import type { Timing } from '../replica/timing.ts';
-import { type ReconciledStorage, reconcileStorage } from './agree.ts';
-import { checkNodeId } from './own-number.ts';
-import { asDamage } from './remedy.ts';
+import { type ReconciledStorage, reconcileStorage } from './reconcile.ts';
+import { checkNodeId } from './check-node-id.ts';
+import { asDamage } from './damaged-storage.ts';
 
 export interface NodeStorage {
   readonly identity: IdentityStore;
@@ -85,7 +85,7 @@ function openIdentity(
   { storage, platform, engine }: RecoverOptions,
 ): OpenedIdentity {
   const known = loaded ?? pristineIdentity(platform);
-  if (known.promise === OBSERVER_NOTE) {
+  if (known.promise === OBSERVER_MARKER) {
     throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to an observer', {
       hint: 'use separate storage for each node',
     });

@@ -8,9 +8,9 @@ import type { CheckpointContent, Identity, SalvagedLog } from '../../storage/con
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openMachine } from '../replica/open-machine.ts';
-import { checkNodeId } from './own-number.ts';
+import { checkNodeId } from './check-node-id.ts';
 import type { RecoverOptions } from './recover.ts';
-import type { DamagedStorage } from './remedy.ts';
+import type { DamagedStorage } from './damaged-storage.ts';
 
 export interface LostEntries {
   readonly from: LogIndex;

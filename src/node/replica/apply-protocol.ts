@@ -3,7 +3,7 @@
  * memory, as for reader threads (`wasm/reader-thread/protocol.ts`).
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
-import type { EntryResult, EntryWork } from '../../state-machine/database/entry-work.ts';
+import type { EntryResult, EntryWork } from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 
 /** First one `load-applier`, then one `apply` at a time. */

@@ -13,7 +13,7 @@ import {
   type EntryResult,
   type EntryThread,
   type EntryWork,
-} from '../../state-machine/database/entry-work.ts';
+} from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { PageSlot, staleSince } from '../reads/page-slot.ts';

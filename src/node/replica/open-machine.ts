@@ -5,14 +5,14 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
-import type { PagePlaces, StateMachine } from '../../state-machine/contract.ts';
-import type { EntryThread } from '../../state-machine/database/entry-work.ts';
+import type { PageStorage, StateMachine } from '../../state-machine/contract.ts';
+import type { EntryThread } from '../../state-machine/database/offload.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
 import type { CheckpointContent, SnapshotStore } from '../../storage/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { OpenApplyThread } from './apply-thread.ts';
 
-export interface MachinePlace {
+export interface OpenMachineOptions {
   readonly engine: Engine;
   readonly platform: Platform;
   readonly limits: NodeLimits;
@@ -22,7 +22,7 @@ export interface MachinePlace {
   readonly storage: {
     readonly snapshots: SnapshotStore;
     /** If absent, all pages stay in memory. */
-    readonly openPages?: PagePlaces['openBacking'] | undefined;
+    readonly openPages?: PageStorage['openBacking'] | undefined;
   };
 }
 
@@ -31,7 +31,7 @@ export interface MachinePlace {
  * time slices or in a thread.
  */
 export function openMachine(
-  options: MachinePlace,
+  options: OpenMachineOptions,
   checkpoint: CheckpointContent | null,
   sliced: boolean,
 ): StateMachine {
@@ -64,13 +64,13 @@ export function threadOf({
   limits,
   logger,
   openApplyThread,
-}: MachinePlace): EntryThread | undefined {
+}: OpenMachineOptions): EntryThread | undefined {
   if (parts === undefined || limits.readerThreads === 0) return undefined;
   return openApplyThread?.({ engine: parts, clock, timers, logger });
 }
 
 /** The backing for pages that exceed the cache; undefined if all pages stay in memory. */
-function pagePlaces(storage: MachinePlace['storage'], limits: NodeLimits): PagePlaces | undefined {
+function pagePlaces(storage: OpenMachineOptions['storage'], limits: NodeLimits): PageStorage | undefined {
   const { openPages, snapshots } = storage;
   const { pageCacheBytes } = limits;
   if (pageCacheBytes === 0 || openPages === undefined) return undefined;

@@ -32,17 +32,17 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { inTurns } from '../in-turns.ts';
+import { runSliced } from '../run-sliced.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
 import { Proposals, type ProposalsOptions } from '../writes/proposals.ts';
-import { IdleTime, newStamper } from '../writes/stamps.ts';
+import { IdleTime, newStamper } from '../writes/timestamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { Pacer } from './pacer.ts';
-import { ElectionHold } from './slow-hold.ts';
+import { ElectionHold } from './election-hold.ts';
 import type { Timing } from './timing.ts';
-import { CachedClock } from './turn-clock.ts';
+import { CachedClock } from './cached-clock.ts';
 
 export interface ReplicaOptions {
   readonly platform: Platform;
@@ -388,7 +388,7 @@ export class Replica {
 
   /** Computes the checksum in time slices, then resumes `#apply` with the result. */
   #verifyLongEntry(entry: Entry, done: () => void): void {
-    inTurns(this.#options.platform, verifyInSteps(entry), (_, isIntact) => {
+    runSliced(this.#options.platform, verifyInSteps(entry), (_, isIntact) => {
       if (this.#stopped) return;
       try {
         this.#apply(entry, done, isIntact === true);

@@ -6,14 +6,14 @@ import type { SchemaSource } from '../../state-machine/contract.ts';
 import { Constraints } from '../../state-machine/reads/constraints.ts';
 import { withHint } from '../../state-machine/refusal-hints.ts';
 import { reword } from '../../state-machine/rewording.ts';
-import { amendError, type QuorliteError, withReading } from '../../wire/error.ts';
-import { readSqlite } from '../../wire/sqlite-reading.ts';
+import { amendError, type QuorliteError, withParsedDetails } from '../../wire/error.ts';
+import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
 
 const known = new WeakMap<SchemaSource, Constraints>();
 
 /** Returns the error as callers see it. Constraints and hints are looked up by the stored wording, so rewording comes last. */
 export function explain(schema: SchemaSource | undefined, error: QuorliteError): QuorliteError {
-  return reword(withHint(withConstraint(schema, withReading(error, readSqlite))));
+  return reword(withHint(withConstraint(schema, withParsedDetails(error, parseSqliteError))));
 }
 
 function withConstraint(schema: SchemaSource | undefined, error: QuorliteError): QuorliteError {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { entryOf, execute } from '../../../test/kit/entries.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { type Entry, EntryKind, makeEntry } from '../../wire/entry.ts';
-import { encodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { describeEntry, readLogPage } from './log-page.ts';
 
 /** A log of `entries` whose first one has index `first`. */

@@ -5,7 +5,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryIsSlow, entryPayload } from '../../wire/entry.ts';
 import { decodeLevelChange } from '../../wire/feature-level.ts';
-import { decodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { readOperation } from '../../wire/operation.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 

@@ -59,7 +59,7 @@ function queueNumbers(node: NodeInside): Numbers {
   };
 }
 
-function storageNumbers({ options, company }: ConnectedNode): Numbers {
+function storageNumbers({ options, peering: company }: ConnectedNode): Numbers {
   const { log, snapshots, damage } = options.storage;
   return {
     damage_set_aside: damage?.() ? 1 : 0,

@@ -7,12 +7,12 @@
 import { callName } from '../../modules/operations.ts';
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
 import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
-import { mapErrors } from '../../wire/constraint-notes.ts';
+import { mapErrors } from '../../wire/constraint-trailer.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, failureOf } from '../../wire/result.ts';
 import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
 import { explain } from './explain.ts';
-import { withTexts } from './metric-texts.ts';
+import { withHelp } from './metric-help.ts';
 
 /** Callbacks for monitoring. */
 export interface StatementHooks {
@@ -141,7 +141,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     databaseHash: () => service.databaseHash(),
     live: () => service.live(),
     readiness: () => service.readiness(),
-    metrics: () => withTexts(service.metrics()),
+    metrics: () => withHelp(service.metrics()),
     ...(service.whenFailed && { whenFailed: service.whenFailed.bind(service) }),
     onApplied: (listener, tables) => service.onApplied(listener, tables),
     ...(service.handOver && { handOver: service.handOver.bind(service) }),

@@ -8,7 +8,7 @@ import { memoryRefusal } from '../members/engine-memory.ts';
 import type { NodeParts } from '../parts.ts';
 import { ownNote } from '../peers/hello.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
-import { idText } from './id-text.ts';
+import { formatId } from './format-id.ts';
 
 type RoleName = MemberStatus['role'];
 
@@ -18,13 +18,13 @@ export function clusterStatus(node: NodeParts): ClusterStatus {
   const { members } = raft.membership;
   const leader = members.find(({ replica }) => replica === raft.leader);
   return {
-    clusterId: idText(node.identity.cluster),
+    clusterId: formatId(node.identity.cluster),
     leader: leader?.node ?? null,
     leaderUrl: leader?.url ?? null,
     term: raft.term,
     index: stateMachine.applied.index,
     node: node.options.node,
-    replica: idText(node.self),
+    replica: formatId(node.self),
     role: ownRole(node),
     members: [...members]
       .sort((a, b) => a.node - b.node)
@@ -54,7 +54,7 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
   const now = node.now();
   return {
     id,
-    replica: idText(replica),
+    replica: formatId(replica),
     url,
     role: self ? ownRole(node) : otherRole(replica === raft.leader, voter),
     voter,
@@ -68,7 +68,7 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
 
 function noteOf(node: NodeParts, replica: ReplicaId): { readonly note?: string } {
   const hello = node.peers.connected(replica)?.peer.hello;
-  const refused = node.company?.sender.problemOf(replica) ?? '';
+  const refused = node.peering?.sender.problemOf(replica) ?? '';
   const note =
     replica === node.self ? ownNote(node) : (hello?.note ?? (refused && cannotTake(refused)));
   return note === '' ? {} : { note };

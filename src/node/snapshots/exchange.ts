@@ -11,5 +11,5 @@ export interface SnapshotExchange {
 /** A running node that may have peers. */
 export interface ConnectedNode extends NodeInside {
   /** Null until the first peer connects. */
-  readonly company: SnapshotExchange | null;
+  readonly peering: SnapshotExchange | null;
 }

@@ -9,7 +9,7 @@ import {
   type Recorded,
 } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
-import { rowBytes } from '../../state-machine/kept.ts';
+import { rowBytes } from '../../state-machine/result-sizes.ts';
 import { must } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';

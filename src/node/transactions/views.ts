@@ -3,7 +3,7 @@
  * own view, and all other transactions share one. Long statements move to a thread if the runtime
  * has threads.
  */
-import type { EntryThread } from '../../state-machine/database/entry-work.ts';
+import type { EntryThread } from '../../state-machine/database/offload.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import { type Left, View } from '../../state-machine/interactive/view.ts';
 import type {
@@ -12,7 +12,7 @@ import type {
   ViewResult,
   ViewWork,
 } from '../../state-machine/interactive/view-contract.ts';
-import { Pace, type Sliced } from '../../state-machine/pace.ts';
+import { Pace, type Sliced } from '../../state-machine/time-slicing.ts';
 import { must } from '../../wire/assert.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError } from '../../wire/error.ts';

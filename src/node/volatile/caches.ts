@@ -5,9 +5,9 @@
 
 import { Lookups } from '../../modules/cache/lookups.ts';
 import { GET, KEYS, ofKind, SET, TOUCH } from '../../modules/cache/operations.ts';
-import { type CacheMoment, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
+import { type CacheContext, keysResult, keysIn } from '../../modules/cache/rules.ts';
 import { moduleOperation } from '../../modules/operations.ts';
-import { andThen } from '../../state-machine/first-keys.ts';
+import { andThen } from '../../state-machine/key-paging.ts';
 import { SETTINGS } from '../../state-machine/settings.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
@@ -149,7 +149,7 @@ export class VolatileCaches implements VolatilePart {
         throw malformed(`read ${sql}`);
       if (sql === KEYS_NAME) {
         const scan = this.group.replica.machine.store.scan(...keysIn(params));
-        return this.#scans.run(andThen(scan, keysAnswer), timeoutMs, done);
+        return this.#scans.run(andThen(scan, keysResult), timeoutMs, done);
       }
       found = this.#get(params);
     } catch (error) {
@@ -162,7 +162,7 @@ export class VolatileCaches implements VolatilePart {
 
   #get(params: readonly BoundValue[]): StatementResult {
     const { store } = this.group.replica.machine;
-    const settings = this.#node.replica.stateMachine.settings() as CacheMoment['settings'];
+    const settings = this.#node.replica.stateMachine.settings() as CacheContext['settings'];
     const found = this.#lookups.get(store, params, { elapsed: store.now, settings, strict: false });
     this.#touches.noteGet(params);
     return found;

@@ -2,7 +2,7 @@
 import type { Platform } from '../../platform/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { OutcomeChannel } from '../peers/answers.ts';
+import { OutcomeChannel } from '../peers/outcome-channel.ts';
 import { isLongOutcomes, readFrame } from '../peers/frames.ts';
 import type { Proposals } from '../writes/proposals.ts';
 import { type Links, FrameKind } from './links.ts';

@@ -2,9 +2,9 @@
  * Keeps a node's volatile group in step with the main group. It enters the epoch recorded in the
  * main log, follows the main group's membership and leader, and dispatches incoming frames.
  */
-import { EPOCH, FOUND, RESERVE, RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import { EPOCH, START_EPOCH, RESERVE, RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import type { EpochRow } from '../../modules/volatile/state.ts';
-import { type Peer, REPLACED, STOPS } from '../../transport/contract.ts';
+import { type Peer, REPLACED, NODE_STOPPING } from '../../transport/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -163,7 +163,7 @@ export class VolatileGroup {
   #maintain(): void {
     const { raft, machine } = this.replica;
     const founders = this.#watch.founders();
-    if (founders !== null) this.#proposeToMain(FOUND, [this.links.epoch, ...founders]);
+    if (founders !== null) this.#proposeToMain(START_EPOCH, [this.links.epoch, ...founders]);
     if (!raft.ready) return;
     if (this.#ceiling - machine.store.version < RESERVED_VERSIONS / 2)
       this.#proposeToMain(RESERVE, [this.#ceiling]);
@@ -282,7 +282,7 @@ export class VolatileGroup {
     raft.unreachable(peer);
     if (raft.leader !== peer) return;
     proposals.leaderChanged();
-    if (reason !== REPLACED) raft.leaderLost(clean || reason === STOPS);
+    if (reason !== REPLACED) raft.leaderLost(clean || reason === NODE_STOPPING);
     this.replica.wake();
   }
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { type Change, changeRequest, rowOf } from '../../../test/kit/volatile.ts';
 import { ofKind, RESERVE_KEY, TOUCH } from '../../modules/cache/operations.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
-import { atOnce } from '../../state-machine/pace.ts';
+import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { BatchBuilder } from '../../wire/command.ts';
 import { type Entry, EntryKind, stampEntry } from '../../wire/entry.ts';
@@ -49,7 +49,7 @@ function apply(machine: VolatileMachine, entry: Entry): CommandOutcome[] {
 }
 
 function contentOf({ store }: VolatileMachine): unknown {
-  const lists = [null, ...CACHES].map((cache) => atOnce(store.scan(cache, ['', '', 100])));
+  const lists = [null, ...CACHES].map((cache) => runToCompletion(store.scan(cache, ['', '', 100])));
   return [store.entries, store.bytes, store.version, lists];
 }
 

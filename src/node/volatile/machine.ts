@@ -16,7 +16,7 @@ import {
 } from '../../modules/cache/operations.ts';
 import { setPlain } from '../../modules/cache/plain-set.ts';
 import {
-  type CacheMoment,
+  type CacheContext,
   type CacheRule,
   clear,
   remove,
@@ -32,7 +32,7 @@ import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
-import { type Answer, outcomeOf } from './answers.ts';
+import { type Answer, outcomeOf } from './retained-outcomes.ts';
 import { Senders, writeSender } from './senders.ts';
 
 const SET_CODE = VOLATILE_CODES + SET.code;
@@ -70,7 +70,7 @@ export interface Bounds {
   readonly level: number;
 }
 
-type Moment = CacheMoment & { readonly settings: Bounds };
+type Moment = CacheContext & { readonly settings: Bounds };
 
 /** Encodes the bounds in place of an entry's seed. */
 export function writeBounds(out: ByteWriter, bounds: Bounds): void {
@@ -81,7 +81,7 @@ export function writeBounds(out: ByteWriter, bounds: Bounds): void {
   out.u53(bounds.ceiling);
 }
 
-function readBounds(input: ByteReader): Bounds & CacheMoment['settings'] {
+function readBounds(input: ByteReader): Bounds & CacheContext['settings'] {
   return {
     cacheEntries: input.u53(),
     cacheBytes: input.u53(),

@@ -8,7 +8,7 @@ import type { CommandHeader } from '../../wire/command.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
-import { type Answer, RetainedOutcomes } from './answers.ts';
+import { type Answer, RetainedOutcomes } from './retained-outcomes.ts';
 
 /** An inactive sender expires after this many replicated milliseconds. */
 const SENDER_MS = 600_000;

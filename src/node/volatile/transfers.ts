@@ -8,7 +8,7 @@ import type { InstalledSnapshot } from '../../raft/follower.ts';
 import { Lane } from '../../transport/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import { decodeMembership, encodeMembership } from '../../wire/membership-bytes.ts';
+import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
 import { type Links, FrameKind } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import { BatchBuilder } from '../../wire/command.ts';
-import { Slabs } from '../../wire/slab.ts';
+import { Slabs } from '../../wire/bytes.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** Capacity of the first builder. Later ones are sized after the previous batch. */

@@ -14,7 +14,7 @@ import { encodeCommand, NO_SESSION } from './encode-command.ts';
 import { NodeSession } from './node-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
-import { Stamper } from './stamps.ts';
+import { Stamper } from './timestamps.ts';
 
 const LEADER = 7;
 

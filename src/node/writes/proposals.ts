@@ -28,7 +28,7 @@ import {
   type SessionCursor,
   type WriteGate,
 } from './pending-write.ts';
-import type { Stamper } from './stamps.ts';
+import type { Stamper } from './timestamps.ts';
 import {
   isLeaderChange,
   writeTimeout,

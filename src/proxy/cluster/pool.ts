@@ -59,7 +59,7 @@ export class Pool {
   }
 
   /** Returns the node with this id, unless it is down. */
-  numbered(id: number): Upstream | null {
+  byId(id: number): Upstream | null {
     return this.nodes.find((node) => node.id === id && node.health !== 'down') ?? null;
   }
 
@@ -82,7 +82,7 @@ export class Pool {
     const first = this.#roundRobin++;
     for (let i = 0; i < nodes.length; i++) {
       const node = nodes[(first + i) % nodes.length]!;
-      if (best === null || node.users.size < best.users.size) best = node;
+      if (best === null || node.inFlight.size < best.inFlight.size) best = node;
     }
     return best;
   }

@@ -2,12 +2,12 @@
  * Unauthenticated health probes: a node's readiness, its leader, and whether it requires tokens.
  */
 import { once } from 'node:events';
-import { afterPatience } from '../../client/remote/patience.ts';
+import { setLenientTimeout } from '../../client/remote/lenient-timeout.ts';
 import type { Health } from '../../node/contract.ts';
 import type { Timers } from '../../platform/contract.ts';
-import { SILENT_MS } from '../limits.ts';
+import { PROBE_TIMEOUT_MS } from '../limits.ts';
 import { asksForProof, helloOf } from '../stream/frames.ts';
-import type { AnswerHead, HeaderFields } from '../upstream/answer-parser.ts';
+import type { ResponseHead, HeaderFields } from '../upstream/response-parser.ts';
 import { jsonOf } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
@@ -18,7 +18,7 @@ export interface Readiness extends Health {
   readonly history: string;
 }
 
-export class Silence extends Error {}
+export class ProbeTimeout extends Error {}
 
 /** Every probe rejects with `ProbeTimeout` if it takes too long. */
 export class Prober {
@@ -65,11 +65,11 @@ export class Prober {
     node: Upstream,
     target: string,
     given: HeaderFields,
-  ): Promise<AnswerHead & { readonly body: T | null }> {
+  ): Promise<ResponseHead & { readonly body: T | null }> {
     const headers = { host: new URL(node.url).host, ...given };
     const sending = node.send({ method: 'GET', target, headers });
     try {
-      const response = await this.#withTimeout(sending.answer);
+      const response = await this.#withTimeout(sending.response);
       return {
         ...response,
         body: (await this.#withTimeout(jsonOf(response).catch(() => null))) as T | null,
@@ -81,8 +81,8 @@ export class Prober {
 
   #withTimeout<T>(response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const onTimeout = (): void => reject(new Silence(`no response within ${SILENT_MS} ms`));
-      response.then(resolve, reject).finally(afterPatience(this.#timers, SILENT_MS, onTimeout));
+      const onTimeout = (): void => reject(new ProbeTimeout(`no response within ${PROBE_TIMEOUT_MS} ms`));
+      response.then(resolve, reject).finally(setLenientTimeout(this.#timers, PROBE_TIMEOUT_MS, onTimeout));
     });
   }
 }

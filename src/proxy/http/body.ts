@@ -1,16 +1,16 @@
 /** Buffers request bodies for routing and retries, within the bounds in `limits.ts`. */
 import type { IncomingMessage } from 'node:http';
 import type { ProxyContext } from '../context.ts';
-import { ALL_KEPT_BYTES, KEPT_BYTES } from '../limits.ts';
+import { MAX_TOTAL_BUFFER_BYTES, MAX_REQUEST_BUFFER_BYTES } from '../limits.ts';
 
 /** A whole body, or its beginning while the rest remains unread in the request. */
-export interface KeptBody {
+export interface BufferedBody {
   readonly bytes: Buffer;
   readonly isWhole: boolean;
 }
 
 /** The caller must subtract the length from `bufferedBytes` when it releases the body. */
-export function keepBody(request: IncomingMessage, context: ProxyContext): Promise<KeptBody> {
+export function bufferBody(request: IncomingMessage, context: ProxyContext): Promise<BufferedBody> {
   const announced = Number(request.headers['content-length']);
   return new Promise((resolve) => {
     const pieces: Buffer[] = [];
@@ -18,9 +18,9 @@ export function keepBody(request: IncomingMessage, context: ProxyContext): Promi
     function take(piece: Buffer): void {
       pieces.push(piece);
       length += piece.length;
-      context.keptBytes += piece.length;
+      context.bufferedBytes += piece.length;
       if (length === announced) finish(true);
-      else if (length > KEPT_BYTES || context.keptBytes > ALL_KEPT_BYTES) stop();
+      else if (length > MAX_REQUEST_BUFFER_BYTES || context.bufferedBytes > MAX_TOTAL_BUFFER_BYTES) stop();
     }
     function stop(): void {
       request.pause();

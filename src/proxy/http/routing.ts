@@ -7,7 +7,7 @@ import { STREAM_PATH } from '../../wire/stream.ts';
 import type { Preference } from '../cluster/pool.ts';
 import { PARSED_BYTES } from '../limits.ts';
 import { preferenceOfMessage } from '../stream/frames.ts';
-import type { KeptBody } from './body.ts';
+import type { BufferedBody } from './body.ts';
 
 export interface Routing {
   readonly preference: Preference;
@@ -32,7 +32,7 @@ export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
 
 export function routingOf(
   request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
-  body: KeptBody,
+  body: BufferedBody,
 ): Routing {
   const path = pathOf(request);
   const held = HRANA.test(path) ? BATON.exec(body.bytes.toString('latin1')) : null;
@@ -66,11 +66,11 @@ function isRelaxed({ consistency, maxLagMs, minIndex }: Fields): boolean {
   return consistency === 'stale' || (typeof consistency === 'object' && consistency !== null);
 }
 
-function isShort({ bytes, isWhole }: KeptBody): boolean {
+function isShort({ bytes, isWhole }: BufferedBody): boolean {
   return isWhole && bytes.length <= PARSED_BYTES;
 }
 
-function fieldsOf(body: KeptBody): Fields {
+function fieldsOf(body: BufferedBody): Fields {
   if (!isShort(body) || !body.bytes.includes('"consistency"')) return {};
   try {
     return JSON.parse(body.bytes.toString());

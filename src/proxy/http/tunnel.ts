@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
 import { refuseSocket } from '../../runtime/node/upgrade.ts';
-import { clusterAway, type ProxyContext } from '../context.ts';
+import { clusterUnreachable, type ProxyContext } from '../context.ts';
 import { headOf } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { forwardedHeaders } from './headers.ts';
@@ -12,7 +12,7 @@ import { forwardedHeaders } from './headers.ts';
  * wait in `client`.
  */
 export async function tunnel(
-  { pool, lasting }: ProxyContext,
+  { pool, onShutdown: lasting }: ProxyContext,
   request: IncomingMessage,
   client: Duplex,
 ): Promise<void> {
@@ -26,7 +26,7 @@ export async function tunnel(
     tried.add(node);
     if (await offer(node, request, client)) return;
   }
-  refuseSocket(client, clusterAway());
+  refuseSocket(client, clusterUnreachable());
 }
 
 function offer(node: Upstream, request: IncomingMessage, client: Duplex): Promise<boolean> {
@@ -34,11 +34,11 @@ function offer(node: Upstream, request: IncomingMessage, client: Duplex): Promis
   const head = headOf({ method: 'GET', target: node.basePath + request.url, headers });
   const socket = node.connect(() => socket.write(head, 'latin1'));
   const cut = (): void => void socket.destroy();
-  node.users.add(cut);
+  node.inFlight.add(cut);
   client.once('close', cut);
   return new Promise((resolve) => {
     socket.on('error', cut).once('close', () => {
-      node.users.delete(cut);
+      node.inFlight.delete(cut);
       resolve(false);
     });
     socket.once('data', (first: Buffer) => {

@@ -6,7 +6,7 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { readError, writeError } from '../../wire/result.ts';
 import { type FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { writeLeader } from '../../wire/stream-greeting.ts';
+import { writeLeader } from '../../wire/stream-handshake-server.ts';
 import {
   type LeaderHint,
   NONCE_BYTES,

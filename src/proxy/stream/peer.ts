@@ -8,7 +8,7 @@ import { WebSocket } from 'ws';
 import type { Problem } from '../../api/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { BUFFERED_BYTES } from '../limits.ts';
-import type { HeaderFields } from '../upstream/answer-parser.ts';
+import type { HeaderFields } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 export interface PeerEvents {
@@ -44,8 +44,8 @@ export class Peer {
     const socket = node.dial(headers);
     const peer = new Peer(socket, events);
     const cut = (): void => peer.#end();
-    node.users.add(cut);
-    socket.once('close', () => node.users.delete(cut));
+    node.inFlight.add(cut);
+    socket.once('close', () => node.inFlight.delete(cut));
     socket.once('open', () => socket.send(hello));
     socket.once('unexpected-response', async (_, response) => {
       const problem = (await json(response).catch(() => null)) as Problem | null;

@@ -8,14 +8,14 @@ import type { WebSocket } from 'ws';
 import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { readHello } from '../../wire/stream-greeting.ts';
+import { readHello } from '../../wire/stream-handshake-server.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
 import { writeCall } from '../../wire/stream-requests.ts';
-import { clusterAway, type ProxyContext } from '../context.ts';
-import { mayReadCopy } from '../copy/admission.ts';
+import { clusterUnreachable, type ProxyContext } from '../context.ts';
+import { mayReadCopy } from '../local-replica/admission.ts';
 import { forwardedHeaders } from '../http/headers.ts';
 import { LOGIN_BYTES, LOGIN_MS, READER_PAUSE_MS } from '../limits.ts';
-import type { HeaderFields } from '../upstream/answer-parser.ts';
+import type { HeaderFields } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {
   asksForProof,
@@ -27,7 +27,7 @@ import {
   readBody,
 } from './frames.ts';
 import { Peer, type PeerEvents } from './peer.ts';
-import { Reader } from './reader.ts';
+import { ReadConnection } from './read-connection.ts';
 
 /** Clients of this feature level or higher respond to a challenge on an open connection. */
 const SECOND_LOGIN_LEVEL = 2;
@@ -50,7 +50,7 @@ export class Relay implements PeerEvents {
   readonly #excluded: Set<Upstream> = new Set();
   readonly #endLogin: () => void;
   #first: FirstConnection | null = null;
-  #reader: Reader | null = null;
+  #reader: ReadConnection | null = null;
   #nextReaderAt = 0;
   /**
    * Valid for as long as the first connection, which the node closes when the token expires or is
@@ -68,7 +68,7 @@ export class Relay implements PeerEvents {
       headers.filter(([name]) => !/^(sec-websocket|content)-/.test(name)),
     );
     this.#endLogin = limitLogin(request, () => socket.terminate());
-    context.lasting.add(this.#askToReconnect);
+    context.onShutdown.add(this.#askToReconnect);
     context.pool.listeners.add(this.#onPoolChange);
   }
 
@@ -80,7 +80,7 @@ export class Relay implements PeerEvents {
   ended(error?: QuorliteError): void {
     if (error !== undefined) this.#client.send(errorFrame(0, error));
     this.#endLogin();
-    this.#context.lasting.delete(this.#askToReconnect);
+    this.#context.onShutdown.delete(this.#askToReconnect);
     this.#context.pool.listeners.delete(this.#onPoolChange);
     this.#reader?.close();
     this.#first?.peer.close();
@@ -94,7 +94,7 @@ export class Relay implements PeerEvents {
     const logsInAgain = readBody(hello, frame, readHello).level >= SECOND_LOGIN_LEVEL;
     const node = this.#context.pool.choose('leader');
     if (node === null) {
-      this.ended(clusterAway());
+      this.ended(clusterUnreachable());
       return;
     }
     const onHint = ({ leader, members }: LeaderHint): void => {
@@ -179,7 +179,7 @@ export class Relay implements PeerEvents {
     const { pool } = this.#context;
     const node = pool.reader(this.#mayReadCopy ? 'copy' : 'follower', this.#excluded);
     if (node === null || (node !== pool.copy && !logsInAgain)) return;
-    this.#reader = new Reader(node, {
+    this.#reader = new ReadConnection(node, {
       client: this.#client,
       first: peer,
       headers: this.#headers,

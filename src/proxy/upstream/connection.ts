@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { Readable, Transform } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { type AnswerHead, AnswerParser, type HeaderFields } from './answer-parser.ts';
+import { type ResponseHead, ResponseParser, type HeaderFields } from './response-parser.ts';
 
 /**
  * All strings come from the proxy or have passed the server's parser, so they contain no line
@@ -22,17 +22,17 @@ export interface NodeRequest {
 }
 
 /** The body is a stream unless it arrived together with the head. */
-export interface NodeAnswer extends AnswerHead {
+export interface NodeResponse extends ResponseHead {
   readonly body: Buffer | Readable;
 }
 
-export interface AnswerEvents {
-  answered(answer: NodeAnswer): void;
+export interface ResponseEvents {
+  answered(answer: NodeResponse): void;
   /** The request no longer uses the connection. */
   ended(error: Error | null): void;
 }
 
-export async function jsonOf({ body }: NodeAnswer): Promise<unknown> {
+export async function jsonOf({ body }: NodeResponse): Promise<unknown> {
   return body instanceof Readable ? json(body) : JSON.parse(body.toString());
 }
 
@@ -48,8 +48,8 @@ export function headOf({ method, target, headers }: NodeRequest, length = ''): s
 export class NodeConnection {
   idleSince = 0;
   readonly #socket: Socket;
-  #parser: AnswerParser = new AnswerParser('GET');
-  #events: AnswerEvents | null = null;
+  #parser: ResponseParser = new ResponseParser('GET');
+  #events: ResponseEvents | null = null;
   #body: Readable | null = null;
   #isStreamed = false;
 
@@ -73,10 +73,10 @@ export class NodeConnection {
     return !this.#socket.destroyed;
   }
 
-  send(request: NodeRequest, events: AnswerEvents): void {
+  send(request: NodeRequest, events: ResponseEvents): void {
     const { method, headers, body = Buffer.alloc(0), rest } = request;
     const socket = this.#socket;
-    this.#parser = new AnswerParser(method);
+    this.#parser = new ResponseParser(method);
     this.#events = events;
     this.#isStreamed = rest !== undefined;
     const length = rest === undefined ? body.length : headers['content-length'];
@@ -120,7 +120,7 @@ export class NodeConnection {
     this.#end(null);
   }
 
-  #openBody(head: AnswerHead, events: AnswerEvents): Readable {
+  #openBody(head: ResponseHead, events: ResponseEvents): Readable {
     const body = new Readable({ read: () => void this.#socket.resume() });
     // The consumer detects errors with `finished`, which also reports earlier ones.
     events.answered({ ...head, body: body.on('error', () => {}) });

@@ -7,8 +7,8 @@ import { addressOfUrl, basePathOf } from '../../config/address.ts';
 import { RAFT_SOCKET_OPTIONS } from '../../runtime/node/links.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
 import { IDLE_MS } from '../limits.ts';
-import type { HeaderFields } from './answer-parser.ts';
-import { type NodeAnswer, NodeConnection, type NodeRequest } from './connection.ts';
+import type { HeaderFields } from './response-parser.ts';
+import { type NodeResponse, NodeConnection, type NodeRequest } from './connection.ts';
 
 /** An `unready` node responds, but has no leader, is catching up or is stopping. */
 export type Health = 'ready' | 'unready' | 'down';
@@ -16,8 +16,8 @@ export type Health = 'ready' | 'unready' | 'down';
 /** Returns the trusted authorities and the client certificate for an `https:` URL. */
 export type Trust = (url: string) => Promise<ConnectionOptions>;
 
-export interface Sending {
-  readonly answer: Promise<NodeAnswer>;
+export interface PendingRequest {
+  readonly response: Promise<NodeResponse>;
   /** Whether any part of the request may have reached the node. */
   isSent(): boolean;
   abort(): void;
@@ -44,7 +44,7 @@ export class Upstream {
   /** Set only for the local replica. */
   credentials: Credentials | null = null;
   /** One abort callback for each open request and socket. */
-  readonly users: Set<() => void> = new Set();
+  readonly inFlight: Set<() => void> = new Set();
   readonly #trust: Trust | undefined;
   /** Longest idle first. */
   readonly #idle: NodeConnection[] = [];
@@ -80,18 +80,18 @@ export class Upstream {
   }
 
   /** Sends a request, on an idle connection if there is one. */
-  send(request: NodeRequest): Sending {
+  send(request: NodeRequest): PendingRequest {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
     let socket: Socket | undefined;
     const abort = (): void => {
-      if (this.users.has(abort))
+      if (this.inFlight.has(abort))
         (connection ?? socket)?.destroy(new Error('the request was aborted'));
     };
-    this.users.add(abort);
-    const answer = new Promise<NodeAnswer>((answered, reject) => {
+    this.inFlight.add(abort);
+    const answer = new Promise<NodeResponse>((answered, reject) => {
       const ended = (error: Error | null): void => {
-        this.users.delete(abort);
+        this.inFlight.delete(abort);
         if (error !== null) reject(error);
         else this.#release(connection!);
       };
@@ -105,7 +105,7 @@ export class Upstream {
       if (connection === undefined) socket = this.connect(begin).on('error', ended);
       else begin();
     });
-    return { answer, abort, isSent: () => connection !== undefined };
+    return { response: answer, abort, isSent: () => connection !== undefined };
   }
 
   /** Opens a WebSocket of the client protocol. */
@@ -120,8 +120,8 @@ export class Upstream {
   }
 
   /** Aborts all requests and closes all connections. */
-  cut(): void {
-    for (const end of [...this.users]) end();
+  disconnect(): void {
+    for (const end of [...this.inFlight]) end();
     for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 

@@ -1,12 +1,12 @@
 /** The configuration of a node in a browser, with its validation and defaults. */
 import type { SqliteUrls } from '../../../wasm/load/browser.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { configError } from '../../config/problem.ts';
+import { configError } from '../../config/config-error.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { BroughtLinks } from './links/custom-links.ts';
 import type { BrowserStorage } from './storage/contract.ts';
-import { hasOpfs, nodeAddress, storageName } from './storage/places.ts';
+import { hasOpfs, nodeAddress, storageName } from './storage/locations.ts';
 
 /** Options of `startNode` in a browser: those of `NodeConfig` without ports and directories. All are optional. */
 export interface BrowserNodeConfig

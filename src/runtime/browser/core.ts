@@ -9,14 +9,14 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { nodeSettings } from '../node-settings.ts';
-import { observerSettings } from '../observer-settings.ts';
+import { observerSettings } from '../node-settings.ts';
 import { browserClientRuntime } from './client-runtime.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
 import { createBrowserDialer, isTabUrl, tabRaftAddress } from './links/dialer.ts';
 import type { TabLinks } from './links/tab-links.ts';
 import type { OpenedStorage } from './storage/contract.ts';
 import { acceptGated, gatedDialer } from './storage/gated-links.ts';
-import { nodeAddress } from './storage/places.ts';
+import { nodeAddress } from './storage/locations.ts';
 import { publishApplied } from './tabs/applied-channel.ts';
 
 export interface CoreParts {

@@ -10,8 +10,8 @@ import { proofsOfSecret } from '../../api/stream/token-proofs.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { type Life, lifeOf } from '../ending.ts';
-import { openLog, toldService } from '../logging.ts';
+import { type Lifecycle, createLifecycle } from '../shutdown.ts';
+import { openLog, loggedService } from '../logging.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
 import { type Core, type CoreParts, openCore } from './core.ts';
 import { isTabUrl, tabClientAddress } from './links/dialer.ts';
@@ -20,7 +20,7 @@ import { createBrowserPlatform } from './platform.ts';
 import { openBrowserThreads } from './reader-threads.ts';
 import { openStorage } from './storage/open-storage.ts';
 
-export interface HostedNode extends Life {
+export interface HostedNode extends Lifecycle {
   readonly id: number;
   readonly service: NodeService;
   /** Accepts a client's link. */
@@ -54,7 +54,7 @@ export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Pr
 function hostedNode(parts: CoreParts, core: Core): HostedNode {
   const { config, platform, logger, storage, tabs } = parts;
   const { advertise, limits, secretApi } = config.node;
-  const service = toldService(core.service, { resolved: config.node, platform, logger });
+  const service = loggedService(core.service, { resolved: config.node, platform, logger });
   const stream = createStreamServer({
     service,
     platform,
@@ -65,8 +65,8 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   const stopServing = isTabUrl(advertise)
     ? tabs.listen(tabClientAddress(advertise), (link, remote) => stream.accept(link, remote))
     : () => {};
-  const life = lifeOf(service, {
-    async letGo() {
+  const life = createLifecycle(service, {
+    async disconnectClients() {
       core.stopListening();
       stopServing();
       await new Promise<void>((resolve) => stream.close(resolve));

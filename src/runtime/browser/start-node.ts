@@ -5,7 +5,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client } from '../../client/contract.ts';
 import type { OnApplied } from '../../node/contract.ts';
-import { askedTables } from '../../node/observers/asked-tables.ts';
+import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import type { Observing } from '../../observer/observing.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { BrowserNodeConfig } from './config.ts';
@@ -103,7 +103,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     await stopped;
   };
   const onApplied: OnApplied = (listener, tables) => {
-    const stop = subscribeApplied(tab.about.address, listener, askedTables(listener, tables));
+    const stop = subscribeApplied(tab.about.address, listener, parseWatchedTables(listener, tables));
     void stopped.then(stop);
     return stop;
   };

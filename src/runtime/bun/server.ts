@@ -3,18 +3,18 @@ import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { environmentOf } from '../servers/connection-of.ts';
+import { environmentOf } from '../servers/request-connection.ts';
 import {
   boundServer,
   closeWithin,
   explainBind,
   type ListenOptions,
   type NodeServer,
-  nothingHere,
+  peersOnlyResponse,
   refuseHeadersMs,
   requireSecrets,
 } from '../servers/listening.ts';
-import { noSocketHere, offersWebSocket } from '../servers/upgrade-rules.ts';
+import { noEndpointResponse, offersWebSocket } from '../servers/upgrade-rules.ts';
 import { type BunServer, bunApi } from './api.ts';
 import { type BunMount, createBunMount } from './upgrade.ts';
 
@@ -48,8 +48,8 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
   function handle(request: Request, server: BunServer): Response | Promise<Response> {
     const upgraded = mount.upgrade(request, server);
     if (upgraded !== null) return upgraded;
-    if (offersWebSocket(request.headers.get('upgrade'))) return noSocketHere();
-    if (app === undefined) return nothingHere();
+    if (offersWebSocket(request.headers.get('upgrade'))) return noEndpointResponse();
+    if (app === undefined) return peersOnlyResponse();
     // A request has its own deadline. The idle timeout applies only between requests.
     server.timeout(request, 0);
     return app.fetch(request, environmentOf(request, server));

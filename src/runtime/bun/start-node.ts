@@ -4,7 +4,7 @@ import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import { runNode } from '../servers/run-node.ts';
 import type { RunningNode } from '../servers/running-node.ts';
-import { createWebDialer } from '../servers/web-links.ts';
+import { createWebDialer } from '../servers/web-dialer.ts';
 import { listenBun } from './server.ts';
 import { createBunMount } from './upgrade.ts';
 
@@ -22,7 +22,7 @@ export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
   return runNode(config, {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
-    faces: () => import('../servers/faces.ts'),
+    loadApiServers: () => import('../servers/api-servers.ts'),
     createDialer: () => createWebDialer(),
     listen: listenBun,
     mount: createBunMount,

@@ -3,17 +3,17 @@ import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { environmentOf } from '../servers/connection-of.ts';
+import { environmentOf } from '../servers/request-connection.ts';
 import {
   boundServer,
   closeWithin,
   explainBind,
   type ListenOptions,
   type NodeServer,
-  nothingHere,
+  peersOnlyResponse,
   requireSecrets,
 } from '../servers/listening.ts';
-import { noSocketHere, offersWebSocket } from '../servers/upgrade-rules.ts';
+import { noEndpointResponse, offersWebSocket } from '../servers/upgrade-rules.ts';
 import { type DenoAddress, type DenoServer, denoApi } from './api.ts';
 import { createDenoMount } from './upgrade.ts';
 
@@ -41,8 +41,8 @@ export async function listenDeno(options: ListenOptions): Promise<NodeServer> {
   ): Response | Promise<Response> {
     const upgraded = mount.upgrade(request, info);
     if (upgraded !== null) return upgraded;
-    if (offersWebSocket(request.headers.get('upgrade'))) return noSocketHere();
-    return app ? app.fetch(request, environmentOf(request, info)) : nothingHere();
+    if (offersWebSocket(request.headers.get('upgrade'))) return noEndpointResponse();
+    return app ? app.fetch(request, environmentOf(request, info)) : peersOnlyResponse();
   }
 
   const server = bind(options, handle, cut.signal);

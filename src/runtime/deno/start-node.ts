@@ -22,7 +22,7 @@ export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
   return runNode(config, {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
-    faces: () => import('../servers/faces.ts'),
+    loadApiServers: () => import('../servers/api-servers.ts'),
     messageBytes: MESSAGE_BYTES,
     // Deno's native WebSocket delays long messages: see `findWebSocket`.
     createDialer: createWebSocketDialer,

@@ -1,5 +1,5 @@
 /** WebSocket upgrades and links on Deno. */
-import { GOING_AWAY } from '../close-frame.ts';
+import { GOING_AWAY } from '../websocket.ts';
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import type { Endpoint, UpgradeOptions } from '../servers/upgrade-rules.ts';
 import { type DenoAddress, denoApi } from './api.ts';
@@ -74,7 +74,7 @@ class DenoLink extends AcceptedLink {
   }
 
   abandon(): void {
-    this.leave();
+    this.closeForShutdown();
     this.ended(GOING_AWAY, 'the peer did not close the connection');
   }
 

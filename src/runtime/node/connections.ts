@@ -17,7 +17,7 @@ export interface ConnectionOptions {
   /** Timeout for receiving the whole request. */
   readonly requestMs: number;
   /** Limit on unread response bytes, across all connections. */
-  readonly maxUntakenBytes: number;
+  readonly maxUnreadBytes: number;
   /** Closes a connection that has timed out. */
   expired(socket: Socket): void;
 }
@@ -72,14 +72,14 @@ export function watchConnections(server: Server, options: ConnectionOptions): Co
   function closeSlowReaders(): void {
     let unread = 0;
     for (const { bufferedBytes } of connections.values()) unread += bufferedBytes;
-    if (unread <= options.maxUntakenBytes) return;
+    if (unread <= options.maxUnreadBytes) return;
     const byBytes = [...connections].map(([socket, { bufferedBytes: bytes }]) => ({
       socket,
       bytes,
     }));
     byBytes.sort((a, b) => b.bytes - a.bytes);
     for (const { socket, bytes } of byBytes) {
-      if (unread <= options.maxUntakenBytes) return;
+      if (unread <= options.maxUnreadBytes) return;
       unread -= bytes;
       socket.destroy();
     }

@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net';
 import { type ClientOptions, WebSocket } from 'ws';
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { CLOSE_CODE, closedWith, cutReason } from '../close-frame.ts';
+import { CLOSE_CODE, describeClose, truncateReason } from '../websocket.ts';
 import { raftEndpoint } from '../raft-endpoint.ts';
 
 /** Timeout of the closing handshake, after which the socket is destroyed. */
@@ -150,7 +150,7 @@ class WebSocketLink implements AcceptedLink {
     this.#closed = true;
     const ws = this.#ws;
     if (ws === null) return;
-    if (ws.readyState === WebSocket.OPEN) ws.close(CLOSE_CODE, cutReason(reason));
+    if (ws.readyState === WebSocket.OPEN) ws.close(CLOSE_CODE, truncateReason(reason));
     else ws.terminate();
   }
 
@@ -172,7 +172,7 @@ class WebSocketLink implements AcceptedLink {
   #onClose(code: number, reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#events?.closed(closedWith(code, reason || this.#failure));
+    this.#events?.closed(describeClose(code, reason || this.#failure));
   }
 }
 

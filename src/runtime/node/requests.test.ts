@@ -10,7 +10,7 @@ import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { type Api, createApi } from '../../api/app.ts';
-import type { ApiRequest } from '../../api/messages.ts';
+import type { ApiRequest } from '../../api/http-types.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { refuseMalformed, serveRequests } from './requests.ts';
 
@@ -29,7 +29,7 @@ function serve(app: Api): Promise<Server> {
 }
 
 function serveBy(answer: (request: ApiRequest) => Promise<Response>): Promise<Server> {
-  return serve({ fetch: answer, answer });
+  return serve({ fetch: answer, handle: answer });
 }
 
 function send(server: Server, text: string): ReturnType<typeof connect> {
@@ -122,7 +122,7 @@ function linesOf(answer: string): string[] {
 
 test.each([true, false])('the fast path responds like the adapter; token: %s', async (token) => {
   const [app, other] = [api(token), api(token)];
-  const direct = vi.spyOn(app, 'answer');
+  const direct = vi.spyOn(app, 'handle');
   const ours = await serve(app);
   const adapter = await listen(
     getRequestListener((request) => other.fetch(request), {

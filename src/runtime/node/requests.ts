@@ -7,10 +7,10 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { getRequestListener } from '@hono/node-server';
 import type { Api } from '../../api/app.ts';
 import type { RequestEnvironment } from '../../api/context.ts';
-import { type Answer, WholeAnswer } from '../../api/messages.ts';
+import { type ApiResponse, BufferedResponse } from '../../api/http-types.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { arrivedRequest } from './arrived-request.ts';
+import { fastPathRequest } from './http-fast-path.ts';
 
 /** The maximum number of requests started before the first response is written. */
 const BATCH_SIZE = 32;
@@ -35,16 +35,16 @@ export function serveRequests(
   }
 
   function serve(incoming: IncomingMessage, outgoing: ServerResponse): void {
-    const request = arrivedRequest(incoming, outgoing);
+    const request = fastPathRequest(incoming, outgoing);
     if (request === null) void adapter(incoming, outgoing);
     else
       void app
-        .answer(request, environmentOf(incoming))
+        .handle(request, environmentOf(incoming))
         .then((response) => send(response, outgoing));
   }
 
-  function send(response: Answer, outgoing: ServerResponse): void {
-    if (response instanceof WholeAnswer) {
+  function send(response: ApiResponse, outgoing: ServerResponse): void {
+    if (response instanceof BufferedResponse) {
       const { status, headers, body } = response;
       headers['content-length'] = String(Buffer.byteLength(body));
       outgoing.writeHead(status, headers).end(body);

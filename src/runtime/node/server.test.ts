@@ -177,7 +177,7 @@ describe('HTTP', () => {
     const limits = { ...DEFAULT_LIMITS, maxClientBufferBytes: 1024 * 1024 };
     const body = 'x'.repeat(6 * limits.maxClientBufferBytes);
     const answer = async (): Promise<Response> => new Response(body);
-    const server = await listen({ limits, app: { fetch: answer, answer } });
+    const server = await listen({ limits, app: { fetch: answer, handle: answer } });
     const sockets = [1, 2, 3].map(() => connect(server.port, server.host).pause());
     for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nhost: localhost\r\n\r\n');
     // A client that does not read notices the disconnect only when it sends.

@@ -12,7 +12,7 @@ import {
   explainBind,
   type ListenOptions,
   type NodeServer,
-  nothingHere,
+  peersOnlyResponse,
   requireSecrets,
 } from '../servers/listening.ts';
 import { offersWebSocket, type UpgradeOptions } from '../servers/upgrade-rules.ts';
@@ -38,14 +38,14 @@ const MAX_HEADER_BYTES = 16 * 1024;
 const SLOW_CLIENTS = 8;
 
 /** Separate from `ListenOptions`, which must compile without Node's types. */
-export interface Secured {
+export interface TlsOption {
   readonly tls?: Tls | undefined;
 }
 
-const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => nothingHere() };
+const NO_API: Api = { fetch: async () => peersOnlyResponse(), handle: async () => peersOnlyResponse() };
 
 /** Binds the port. Rejects with `CONFIG_INVALID` if it is in use or not permitted. */
-export async function listenNode(options: ListenOptions & Secured): Promise<NodeServer> {
+export async function listenNode(options: ListenOptions & TlsOption): Promise<NodeServer> {
   const { host, app = NO_API, secrets } = options;
   requireSecrets(host, secrets);
   return listenHttp(options, createUpgradeHandler(options), (clientOf) =>
@@ -59,7 +59,7 @@ export async function listenNode(options: ListenOptions & Secured): Promise<Node
  */
 export async function listenHttp(
   options: Omit<ListenOptions, keyof UpgradeOptions | 'app' | 'secrets'> &
-    Secured &
+    TlsOption &
     Pick<UpgradeOptions, 'onRaft'>,
   upgrades: UpgradeHandler,
   serve: (clientOf: Connections['clientOf']) => RequestListener,
@@ -74,16 +74,16 @@ export async function listenHttp(
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
     },
-    tls?.doors.guard(listener) ?? listener,
+    tls?.auth.guard(listener) ?? listener,
   );
   const connections: Connections = watchConnections(server, {
     headersMs: limits.headersMs,
     requestMs: Math.max(REQUEST_MS, limits.headersMs),
-    maxUntakenBytes: SLOW_CLIENTS * limits.maxClientBufferBytes,
+    maxUnreadBytes: SLOW_CLIENTS * limits.maxClientBufferBytes,
     expired: refuseTimedOut,
   });
   const hasPeers = options.onRaft !== undefined;
-  const tlsListener = tls?.front(server, limits, hasPeers);
+  const tlsListener = tls?.createListener(server, limits, hasPeers);
   const outer = tlsListener?.server ?? server;
   limitConnections(outer, limits.maxConnections, options.onFull);
   server.on('clientError', refuseUnparsable);
@@ -92,7 +92,7 @@ export async function listenHttp(
       ignoreUpgrade(server, request, socket, head);
       return;
     }
-    const refusal = tls?.doors.refuseUpgrade(request, hasPeers);
+    const refusal = tls?.auth.refuseUpgrade(request, hasPeers);
     if (!refusal && upgrades.handle(request, socket, head)) return;
     socket.on('error', () => {});
     refuseSocket(
@@ -110,7 +110,7 @@ export async function listenHttp(
           tlsListener?.drain();
           connections.drain();
         }),
-      cut: () => (tlsListener ? tlsListener.cut() : server.closeAllConnections()),
+      cut: () => (tlsListener ? tlsListener.destroyAll() : server.closeAllConnections()),
     });
   return boundServer(host, (outer.address() as AddressInfo).port, close, tls ? 'https' : 'http');
 }

@@ -28,13 +28,13 @@ async function openNodeDriver(): Promise<ServerDriver> {
   return {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
-    faces: loadNetworkStack,
+    loadApiServers: loadNetworkStack,
     createDialer: async (options) => (await loadNetworkStack()).createWebSocketDialer(options),
     listen: async (options) => (await loadNetworkStack()).listenNode(options),
     mount: createUpgradeHandler,
   };
 }
 
-function loadNetworkStack(): Promise<typeof import('./outside.ts')> {
-  return import('./outside.ts');
+function loadNetworkStack(): Promise<typeof import('./network-stack.ts')> {
+  return import('./network-stack.ts');
 }

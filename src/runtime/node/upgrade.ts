@@ -3,11 +3,11 @@ import { type IncomingMessage, type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
-import { hranaOffer, requireVersion } from '../../api/hrana/offer.ts';
+import { hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
-import { STOPS } from '../../transport/contract.ts';
+import { NODE_STOPPING } from '../../transport/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { GOING_AWAY } from '../close-frame.ts';
+import { GOING_AWAY } from '../websocket.ts';
 import {
   admitUpgrade,
   type Endpoint,
@@ -79,7 +79,7 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
     close() {
       closing = true;
       for (const { peers, server } of endpoints.values()) {
-        if (!peers) for (const ws of server.clients) ws.close(GOING_AWAY, STOPS);
+        if (!peers) for (const ws of server.clients) ws.close(GOING_AWAY, NODE_STOPPING);
       }
     },
     terminate() {

@@ -1,16 +1,16 @@
 /** Accepted WebSocket links and upgrade handling, shared by Deno and Bun. */
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import { STOPS } from '../../transport/contract.ts';
+import { NODE_STOPPING } from '../../transport/contract.ts';
 import {
   CLOSE_CODE,
-  closedWith,
-  cutReason,
+  describeClose,
+  truncateReason,
   fromMessage,
   GOING_AWAY,
   toMessage,
-} from '../close-frame.ts';
+} from '../websocket.ts';
 import type { Mount } from './driver.ts';
-import { type Endpoint, endpointsOf, judgeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';
+import { type Endpoint, endpointsOf, routeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';
 
 /** The close code for an oversized message. */
 const TOO_BIG = 1009;
@@ -49,7 +49,7 @@ export abstract class AcceptedLink implements Link {
   close(reason: string = ''): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.finish(CLOSE_CODE, cutReason(reason));
+    this.finish(CLOSE_CODE, truncateReason(reason));
   }
 
   limitIncoming(bytes: number | null): void {
@@ -57,8 +57,8 @@ export abstract class AcceptedLink implements Link {
   }
 
   /** Starts the closing handshake for a shutdown. `closed` is emitted when it completes. */
-  leave(): void {
-    this.finish(GOING_AWAY, STOPS);
+  closeForShutdown(): void {
+    this.finish(GOING_AWAY, NODE_STOPPING);
   }
 
   protected opened(): void {
@@ -96,7 +96,7 @@ export abstract class AcceptedLink implements Link {
   ended(code: number, reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#events?.closed(closedWith(code, reason || this.#failure));
+    this.#events?.closed(describeClose(code, reason || this.#failure));
   }
 }
 
@@ -116,13 +116,13 @@ export function createFetchMount<L extends AcceptedLink>(
   let closing = false;
   return {
     upgrade(request, context) {
-      const endpoint = judgeUpgrade(request, endpoints, options.origins, closing);
+      const endpoint = routeUpgrade(request, endpoints, options.origins, closing);
       if (endpoint === null || endpoint instanceof Response) return endpoint;
       return accept(request, context, endpoint);
     },
     close() {
       closing = true;
-      for (const link of links) if (!link.isPeer) link.leave();
+      for (const link of links) if (!link.isPeer) link.closeForShutdown();
     },
     terminate() {
       for (const link of [...links]) link.abandon();

@@ -5,7 +5,7 @@ import { Sleeper } from '../../../wasm/reader-thread/sleep.ts';
 import { WriteBatch } from '../../../wasm/reader-thread/write-batch.ts';
 import { WrittenPages } from '../../../wasm/reader-thread/written-pages.ts';
 import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.ts';
-import { applyWork } from '../../state-machine/database/apply-work.ts';
+import { applyWork } from '../../state-machine/database/offload-worker.ts';
 import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
 
 /** Size of the thread's page cache, in addition to the engine's own. */
@@ -29,7 +29,7 @@ export async function openApplier(
   };
   const pages = new WrittenPages(slot, sleeper, ask, CACHE_PAGES, {
     open() {
-      sleeper.whileIs(CONTROL.credits, 0);
+      sleeper.waitWhile(CONTROL.credits, 0);
       Atomics.sub(words, CONTROL.credits, 1);
       return new WriteBatch(outbox, batches++);
     },
@@ -41,7 +41,7 @@ export async function openApplier(
   return ({ id, work, epoch, pageCount, stale }) => {
     sleeper.begin(id);
     batches = 0;
-    if (!('statement' in work) || work.opening !== null) pages.become(epoch, pageCount, stale);
+    if (!('statement' in work) || work.opening !== null) pages.switchTo(epoch, pageCount, stale);
     try {
       const result = 'statement' in work ? runInView(work) : applyWork(engine, pages, work);
       send({ op: 'applied', result }, [result.outcomes.buffer as ArrayBuffer]);

@@ -62,7 +62,7 @@ export class FolderStore implements BackupStore {
       const file = await open(path).catch(unlessMissing);
       if (file === null) return null;
       try {
-        if (maxBytes === undefined) return plain(await file.readFile());
+        if (maxBytes === undefined) return plainBytes(await file.readFile());
         const { buffer, bytesRead } = await file.read(new Uint8Array(maxBytes), 0, maxBytes, 0);
         return buffer.subarray(0, bytesRead);
       } finally {
@@ -121,7 +121,7 @@ export class FolderStore implements BackupStore {
 }
 
 /** A plain view of a Buffer, whose own `slice` does not copy. */
-export function plain({ buffer, byteOffset, length }: Uint8Array): Bytes {
+export function plainBytes({ buffer, byteOffset, length }: Uint8Array): Bytes {
   return new Uint8Array(buffer as ArrayBuffer, byteOffset, length);
 }
 

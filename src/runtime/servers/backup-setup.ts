@@ -2,7 +2,7 @@
  * Sets up backups on a server. An invalid address, schedule or key prevents the start; an
  * unreachable store does not.
  */
-import { parseIdentities } from '../../backup/format/keys.ts';
+import { parseIdentities } from '../../backup/format/encryption-keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { parseSchedule } from '../../backup/shipping/schedule.ts';

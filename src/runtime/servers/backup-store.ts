@@ -10,7 +10,7 @@ import { MAX_OBJECT_BYTES } from '../../backup/bytes.ts';
 import { type Codec, type CodecKeys, createCodec } from '../../backup/format/codec.ts';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { openByUrl, type StoreOptions } from '../../backup/stores/open.ts';
-import { FolderStore, plain } from './backup-folder.ts';
+import { FolderStore, plainBytes } from './backup-folder.ts';
 
 /** Opens the store for a directory path or an `s3://` URL. Throws `CONFIG_INVALID`. */
 export function openServerStore(to: string, options: StoreOptions = {}): BackupStore {
@@ -21,7 +21,7 @@ export function openServerStore(to: string, options: StoreOptions = {}): BackupS
 export function createServerCodec(keys: CodecKeys): Promise<Codec> {
   return createCodec(keys, {
     gzip: fastGzip,
-    gunzip: async (bytes) => plain(await promisify(gunzip)(bytes, gunzipOptions(bytes))),
+    gunzip: async (bytes) => plainBytes(await promisify(gunzip)(bytes, gunzipOptions(bytes))),
     turn: () => setImmediate(),
   });
 }
@@ -30,7 +30,7 @@ export function createServerCodec(keys: CodecKeys): Promise<Codec> {
 function fastGzip(): TransformStream<Bytes, Bytes> {
   const packed: Bytes[] = [];
   const zlib = createGzip({ level: 1, chunkSize: 128 * 1024 });
-  const ended = finished(zlib.on('data', (chunk) => packed.push(plain(chunk))));
+  const ended = finished(zlib.on('data', (chunk) => packed.push(plainBytes(chunk))));
   // The failing write reports the error too.
   ended.catch(() => {});
   return new TransformStream({

@@ -9,13 +9,13 @@ import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { resolveJwt } from '../../config/jwt.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { configError, type Origins } from '../../config/problem.ts';
+import { configError, type Origins } from '../../config/config-error.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolveContext, ResolvedConfig } from '../../config/resolved-config.ts';
 import { withTls } from '../../config/tls.ts';
 import { decodeText } from '../../wire/decode-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { pageMemoryOf, processMemory } from './page-memory.ts';
+import { defaultPageCacheBytes, processMemory } from './page-cache-size.ts';
 import { whyUnreadable } from './text-file.ts';
 
 /**
@@ -47,7 +47,7 @@ export function resolveNodeConfig(
   };
   const resolved = withTls(resolveConfig({ ...config, tls: undefined }, context), config, context);
   if (resolved.storage === 'memory') return resolved;
-  const { pageCacheBytes = pageMemoryOf(processMemory()) } = config.limits ?? {};
+  const { pageCacheBytes = defaultPageCacheBytes(processMemory()) } = config.limits ?? {};
   return {
     ...resolved,
     limits: { ...resolved.limits, pageCacheBytes },

@@ -2,19 +2,19 @@
 
 import type { Client } from '../../client/contract.ts';
 import { provideImporter } from '../../client/importer.ts';
-import { LateDispatcher } from '../../client/remote/late-dispatcher.ts';
+import { DeferredDispatcher } from '../../client/remote/deferred-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../../client/remote/remote-client.ts';
 import { connectRqlite, isRqlite } from '../../client/rqlite/connect.ts';
 import type { RqliteOptions } from '../../client/rqlite/options.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { badRequest } from '../../wire/error.ts';
-import { withoutUser } from '../../wire/without-user.ts';
+import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { Tls } from '../tls/tls.ts';
 import { loadImporter } from './importer.ts';
-import { openWithSharedLogins } from './logins.ts';
+import { openWithSharedLogins } from './shared-logins.ts';
 import { withMigrationFolders } from './migration-folder.ts';
-import { findWebSocket } from './web-socket.ts';
+import { findWebSocket } from './find-websocket.ts';
 
 /**
  * Creates a client for a cluster, given the URL of at least one node. It returns immediately and connects on the first
@@ -36,7 +36,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
   const client = remoteClient(urls, given, (reached) => {
     if (trust === null) return openWithSharedLogins(reached);
-    return new LateDispatcher(async () => {
+    return new DeferredDispatcher(async () => {
       const { secureRuntime } = await import('../tls/client.ts');
       return openWithSharedLogins(reached, await secureRuntime(trust, options));
     });
@@ -74,5 +74,5 @@ function checkTls(urls: readonly string[], options: ConnectOptions): ResolvedTls
     );
   const plain = urls.find((url) => /^(http|ws):/i.test(url));
   if (plain === undefined || tls.allowPlain) return tls;
-  throw badRequest(`tls is set, but ${withoutUser(plain)} is not encrypted: use https://`);
+  throw badRequest(`tls is set, but ${withoutCredentials(plain)} is not encrypted: use https://`);
 }

@@ -15,7 +15,7 @@ export interface ServerDriver {
   /** The server's maximum WebSocket message size, if it has one. */
   readonly messageBytes?: number | undefined;
   /** Loads the API servers, which a single embedded node never needs. */
-  faces(): Promise<typeof import('./faces.ts')>;
+  loadApiServers(): Promise<typeof import('./api-servers.ts')>;
   /** Opens links to peers. `maxPayload` is the maximum message size. */
   createDialer(options: { readonly maxPayload: number }): Dialer | Promise<Dialer>;
   /** An observer's dialer. Defaults to the runtime's WebSocket. */

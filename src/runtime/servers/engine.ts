@@ -38,7 +38,7 @@ export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<E
 
 /** A single-file bundle has SQLite embedded. */
 async function embeddedSqlite(): Promise<SqliteFiles> {
-  const { embeddedFile } = await import('./embedded.ts');
+  const { embeddedFile } = await import('./embedded-files.ts');
   const sqlite = embeddedFile('sqlite3.wasm');
   const trampolines = embeddedFile('trampolines.wasm');
   if (sqlite !== null && trampolines !== null) return { sqlite, trampolines };

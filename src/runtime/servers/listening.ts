@@ -125,6 +125,6 @@ function reachable(host: string): string {
 }
 
 /** The response of a Raft-only listener to HTTP requests. */
-export function nothingHere(): Response {
+export function peersOnlyResponse(): Response {
   return problemResponse(new QuorliteError('NOT_FOUND', 'this port is for peers only'));
 }

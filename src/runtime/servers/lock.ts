@@ -10,7 +10,7 @@
  *   lock file through an inherited descriptor. That lock belongs to the open file, which this
  *   process holds.
  * - macOS, the BSDs and Windows: the `O_EXLOCK` flag of open(2), which libuv also supports on
- *   Windows. Bun on Windows lacks it, and uses `lock-by-handle.ts`.
+ *   Windows. Bun on Windows lacks it, and uses `lock-bun-windows.ts`.
  * - Deno: its native file lock, which is compatible with `flock(1)` and needs no further
  *   permission. With full network permission it also binds the socket, to exclude other runtimes on
  *   systems without `flock(1)`.
@@ -29,7 +29,7 @@ import {
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { FileError } from '../../platform/files.ts';
-import { type Kernel, loadKernel, openAlone } from './lock-by-handle.ts';
+import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
 
 /** The file is never removed. Its existence does not mean that the lock is held. */
 export const LOCK_FILE = 'LOCK';
@@ -77,7 +77,7 @@ export function lockFolder(path: string): FolderLock {
 }
 
 function lockByHandle(path: string, kernel: Kernel): FolderLock {
-  const close = openAlone(join(path, LOCK_FILE), kernel);
+  const close = openExclusive(join(path, LOCK_FILE), kernel);
   if (close !== null) return { release: close };
   // Distinguishes a permission error from a held lock.
   accessSync(path, constants.W_OK);

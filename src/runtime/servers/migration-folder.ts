@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { CallOptions, Client } from '../../client/contract.ts';
-import { beginOfStatement } from '../../state-machine/begin-of-statement.ts';
+import { beginOfStatement } from '../../state-machine/sql-text.ts';
 import { countLineEnds } from '../../wire/decode-text.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { lookalikeAt } from '../../wire/lookalikes.ts';

@@ -103,7 +103,7 @@ export function moveAside(folder: FileFolder, reason: string): string {
  * Preserves all files as hard links, or as copies if the file system has none. Returns their
  * directory.
  */
-export function keepAside(folder: FileFolder, reason: string): string {
+export function linkAside(folder: FileFolder, reason: string): string {
   const target = newFolder(folder, RECOVERED, reason);
   for (const name of folder.list()) {
     const [from, to] = [join(folder.label, name), join(folder.label, target, name)];
@@ -121,7 +121,7 @@ export function keepAside(folder: FileFolder, reason: string): string {
  * Writes a move marker to the restore's `work` directory, so that `finishMoving` moves the old
  * files aside. Returns their destination.
  */
-export function noteRestoreAside(folder: FileFolder, work: FileFolder, reason: string): string {
+export function markRestoreAside(folder: FileFolder, work: FileFolder, reason: string): string {
   const target = newFolder(folder, 'before-restore-', reason);
   replaceFile(work, NOTE, new TextEncoder().encode(target));
   return join(folder.label, target);

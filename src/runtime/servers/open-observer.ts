@@ -11,7 +11,7 @@ import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
-import { findWebSocket } from './web-socket.ts';
+import { findWebSocket } from './find-websocket.ts';
 
 export interface ObserverParts {
   readonly resolved: ResolvedConfig;

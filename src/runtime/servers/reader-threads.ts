@@ -25,7 +25,7 @@ async function findEntry(): Promise<URL | null> {
   const beside = entryBeside();
   if (beside === null || existsSync(beside)) return beside;
   // A single-file bundle has the module embedded.
-  const { embeddedFile } = await import('./embedded.ts');
+  const { embeddedFile } = await import('./embedded-files.ts');
   const text = embeddedFile('reader-thread.js');
   if (text === null) return null;
   return new URL(`data:text/javascript;base64,${Buffer.from(text).toString('base64')}`);

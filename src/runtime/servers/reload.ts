@@ -5,7 +5,7 @@
 
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { type Reloaded, takeOver } from '../../config/reloadable.ts';
+import { type Reloaded, applyReload } from '../../config/reload.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../telemetry/monitor.ts';
@@ -58,7 +58,7 @@ export class Reloader {
   #apply(config: NodeConfig): Reloaded {
     const next = resolveNodeConfig(config);
     const policy = policyOf(this.#running, next.origins);
-    const reloaded = takeOver(this.#running, next);
+    const reloaded = applyReload(this.#running, next);
     Object.assign(this.originPolicy, policy);
     this.#log.configure(next);
     this.#given = config;

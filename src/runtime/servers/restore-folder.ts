@@ -5,12 +5,12 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
-import { foundCluster } from '../../backup/restore/new-cluster.ts';
-import { type ReplayPlace, replay } from '../../backup/restore/replay.ts';
+import { bootstrapFromReplay } from '../../backup/restore/new-cluster.ts';
+import { type ReplayOptions, replay } from '../../backup/restore/replay.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
-import { configError } from '../../config/problem.ts';
+import { configError } from '../../config/config-error.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { askAnyMember } from '../../node/members/any-member.ts';
+import { findExistingCluster } from '../../node/members/find-cluster.ts';
 import { engineOf } from '../../node/members/engine-name.ts';
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { FileError, type FileFolder } from '../../platform/files.ts';
@@ -19,7 +19,7 @@ import { createIdentityStore } from '../../storage/identity.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openNodeFolder } from './files.ts';
-import { finishMoving, noteRestoreAside, RESTORED } from './move-aside.ts';
+import { finishMoving, markRestoreAside, RESTORED } from './move-aside.ts';
 import type { OpenStorage } from './storage.ts';
 
 /** The subdirectory in which a restore is built. */
@@ -27,7 +27,7 @@ const WORK = 'restore-unfinished';
 const CHECKPOINTS = 'checkpoint';
 
 /** The caller must hold the directory's lock. */
-export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
+export interface FolderRestore extends Omit<ReplayOptions, 'prefix' | 'limits'> {
   readonly resolved: ResolvedConfig;
   readonly url: string;
   readonly withTokens?: boolean | undefined;
@@ -65,7 +65,7 @@ export async function restoreFolder(
     const inner = openNodeFolder(work);
     const built = await build({ ...options, folder: inner }, point);
     const reason = `replaced by index ${built.index} of cluster ${built.cluster}`;
-    const movedTo = folder.list().length === 0 ? null : noteRestoreAside(folder, inner, reason);
+    const movedTo = folder.list().length === 0 ? null : markRestoreAside(folder, inner, reason);
     renameSync(work, join(folder.label, RESTORED));
     folder.syncFolder();
     finishMoving(folder);
@@ -92,7 +92,7 @@ async function build(
       log,
       identity: createIdentityStore(folder),
     };
-    return { ...replayed.report, newCluster: await foundCluster(replayed, founder) };
+    return { ...replayed.report, newCluster: await bootstrapFromReplay(replayed, founder) };
   } catch (error) {
     if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
     throw new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
@@ -155,7 +155,7 @@ export async function whyNotRestore(
       transport: await openTransport(),
       waiting: (reason: string) => logger.warn('not restoring yet', { reason }),
     };
-    if (await new Promise((resolve) => askAnyMember(question, resolve)))
+    if (await new Promise((resolve) => findExistingCluster(question, resolve)))
       return 'another node still has the data';
   }
   const problems: string[] = [];

@@ -10,12 +10,12 @@ import { provideImporter } from '../../client/importer.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/sender.ts';
+import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
-import { onAppliedOf } from '../../node/observers/asked-tables.ts';
+import { onAppliedOf } from '../../node/observers/on-applied.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
-import { DamagedStorage } from '../../node/recovery/remedy.ts';
+import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
@@ -25,19 +25,19 @@ import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { lifeOf } from '../ending.ts';
+import { createLifecycle } from '../shutdown.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { resolveNodeConfig } from './config.ts';
-import { environmentOf } from './connection-of.ts';
+import { environmentOf } from './request-connection.ts';
 import type { Mount, ServerDriver } from './driver.ts';
 import { loadEngine } from './engine.ts';
-import { Entrance } from './entrance.ts';
-import { heal } from './heal.ts';
+import { LazyApi } from './lazy-api.ts';
+import { heal } from './auto-heal.ts';
 import { loadImporter } from './importer.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
-import { type OperatedParts, operate } from './operated.ts';
+import { type OperationsOptions, setUpOperations } from './operations.ts';
 import { ProcessLog } from './process-log.ts';
 import { Reloader } from './reload.ts';
 import type { RunningNode } from './running-node.ts';
@@ -81,7 +81,7 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
   return inPlace && engine.pageHash !== undefined;
 }
 
-interface Parts extends OperatedParts {
+interface Parts extends OperationsOptions {
   readonly driver: ServerDriver;
   readonly engine: Engine;
   readonly storage: OpenStorage;
@@ -91,7 +91,7 @@ interface Parts extends OperatedParts {
 
 async function compose(parts: Parts): Promise<RunningNode> {
   const { driver, resolved, platform, logger, storage, servers } = parts;
-  const api = new Entrance();
+  const api = new LazyApi();
   const { reloader } = parts;
   const { originPolicy } = reloader;
   const upgrade = {
@@ -118,12 +118,12 @@ async function compose(parts: Parts): Promise<RunningNode> {
   const bound = servers[0]?.url ?? '';
   const url = resolved.listen?.port === 0 ? bound : resolved.advertise || bound;
   // A listening node loads its API eagerly, so that the first request does not wait.
-  if (servers.length > 0) await driver.faces();
+  if (servers.length > 0) await driver.loadApiServers();
   const { core, transport, observing } = await openCore(parts, url);
-  const { service, embedded, operations } = operate(core, parts);
+  const { service, embedded, operations } = setUpOperations(core, parts);
   const { messageBytes } = driver;
   const own = { ...parts, service, operations, originPolicy, basePath, messageBytes };
-  api.open(async () => (await driver.faces()).openNodeFaces(own), transport);
+  api.open(async () => (await driver.loadApiServers()).openNodeApiServers(own), transport);
   if (servers.length > 0) await api.prepare();
   const mount = driver.mount({
     ...upgrade,
@@ -272,7 +272,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
 async function bindAll(
   driver: ServerDriver,
   resolved: ResolvedConfig,
-  api: Entrance,
+  api: LazyApi,
   upgrade: UpgradeOptions & Pick<ListenOptions, 'onFull'>,
   servers: NodeServer[],
 ): Promise<void> {
@@ -298,7 +298,7 @@ function runningNode(parts: {
   embedded: NodeService;
   reloader: Reloader;
   platform: Platform;
-  api: Entrance;
+  api: LazyApi;
   mount: Mount;
   servers: readonly NodeServer[];
   storage: OpenStorage;
@@ -309,8 +309,8 @@ function runningNode(parts: {
   provideImporter(loadImporter);
   const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
   let closing: Promise<unknown> = Promise.resolve();
-  const lifecycle = lifeOf(service, {
-    async letGo() {
+  const lifecycle = createLifecycle(service, {
+    async disconnectClients() {
       // Closing the client first releases its locks immediately.
       await client.close();
       await new Promise<void>((resolve) => api.close(resolve));

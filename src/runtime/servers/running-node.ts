@@ -2,7 +2,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client } from '../../client/contract.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import type { Reloaded } from '../../config/reloadable.ts';
+import type { Reloaded } from '../../config/reload.ts';
 import type { NodeService, OnApplied } from '../../node/contract.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { QuorliteError } from '../../wire/error.ts';

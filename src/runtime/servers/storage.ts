@@ -14,12 +14,12 @@ import { CHECKPOINT_START_BYTES, LOG_FIRST_SEGMENT_BYTES } from '../../storage/l
 import { createMemoryFolder } from '../../storage/memory-folder.ts';
 import { openFileBacking, removeFileBacking } from '../../storage/page-backing/file.ts';
 import type { Histogram } from '../../telemetry/metrics/histogram.ts';
-import { speedUpTexts } from '../../wire/bytes.ts';
+import { useNativeUtf8 } from '../../wire/bytes.ts';
 import { speedUpCrc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openNodeFolder } from './files.ts';
 import { damageNote, finishMoving } from './move-aside.ts';
-import { quickText } from './quick-text.ts';
+import { quickText } from './fast-utf8.ts';
 
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */
@@ -60,7 +60,7 @@ export async function openStorage(
 /** Installs the faster CRC-32C and UTF-8 routines of the server runtimes. */
 export function speedUpBytes(): void {
   speedUpCrc32c(createCrc32c());
-  speedUpTexts(quickText);
+  useNativeUtf8(quickText);
 }
 
 interface StorageOptions {

@@ -2,7 +2,7 @@
 
 import type { OriginPolicy } from '../../api/access/origins.ts';
 import { MAIN_PATH } from '../../api/database-name.ts';
-import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/offer.ts';
+import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
@@ -97,7 +97,7 @@ export function admitUpgrade(
  * Returns the endpoint of a `fetch` upgrade request, a response that refuses it, or null if it is
  * not an upgrade for this node.
  */
-export function judgeUpgrade(
+export function routeUpgrade(
   request: Request,
   endpoints: ReadonlyMap<string, Endpoint>,
   origins: OriginPolicy,
@@ -121,7 +121,7 @@ export function judgeUpgrade(
 }
 
 /** The response of the node's own port to an upgrade at an unknown path. */
-export function noSocketHere(): Response {
+export function noEndpointResponse(): Response {
   return problemResponse(
     new QuorliteError('NOT_FOUND', 'there is no WebSocket endpoint at this path'),
   );

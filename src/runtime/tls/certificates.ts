@@ -20,7 +20,7 @@ const RENEW_MS = DAY_MS;
 const WARN_MS = 14 * DAY_MS;
 
 /** The inputs of a TLS handshake. Immutable: a reload replaces the whole object. */
-export interface Material {
+export interface TlsCredentials {
   /** Chain and key as PEM; null if the process presents no certificate. */
   readonly own: { readonly cert: string; readonly key: string } | null;
   readonly leaf: X509Certificate | null;
@@ -28,7 +28,7 @@ export interface Material {
   readonly ca: readonly string[];
 }
 
-export interface Holder {
+export interface CertificateOwner {
   readonly logger?: Logger | undefined;
   /** The process's host names and addresses, the advertised one first. */
   readonly hosts?: readonly string[] | undefined;
@@ -37,10 +37,10 @@ export interface Holder {
 }
 
 export class Certificates {
-  current: Material = { own: null, leaf: null, ca: [] };
+  current: TlsCredentials = { own: null, leaf: null, ca: [] };
   readonly authority: Authority | null;
   readonly #config: ResolvedTls;
-  readonly #owner: Holder;
+  readonly #owner: CertificateOwner;
   /** The PEM strings that `current` was built from, to detect changes. */
   #source: string | null = null;
   #issued: { readonly at: number; readonly cert: string; readonly key: string } | null = null;
@@ -48,14 +48,14 @@ export class Certificates {
   #loggedProblem = '';
   #loggedExpiry = '';
 
-  private constructor(config: ResolvedTls, owner: Holder, authority: Authority | null) {
+  private constructor(config: ResolvedTls, owner: CertificateOwner, authority: Authority | null) {
     this.#config = config;
     this.#owner = owner;
     this.authority = authority;
   }
 
   /** Rejects with `CONFIG_INVALID`. */
-  static async open(config: ResolvedTls, owner: Holder): Promise<Certificates> {
+  static async open(config: ResolvedTls, owner: CertificateOwner): Promise<Certificates> {
     const { secret } = config;
     const authority =
       secret === null ? null : await (await import('./authority.ts')).deriveAuthority(secret);

@@ -23,7 +23,7 @@ export function fingerprintOf(publicKey: KeyObject): string {
 /**
  * Whether a built-in CA issued the certificate. It then identifies a cluster node at any address.
  */
-export function isOfMember(certificate: X509Certificate): boolean {
+export function isMemberCertificate(certificate: X509Certificate): boolean {
   const isOwn = certificate.issuer?.startsWith(`CN=${AUTHORITY_NAME} `) === true;
   return isOwn && hasName(certificate, MEMBER_NAME);
 }
@@ -40,8 +40,8 @@ export function hasName(certificate: X509Certificate, name: string): boolean {
  * Whether `tls.peers` or `tls.clients` allows the certificate. One from a trusted built-in CA needs
  * no entry.
  */
-export function isNamed(certificate: X509Certificate, names: readonly string[]): boolean {
-  if (isOfMember(certificate)) return true;
+export function isAllowed(certificate: X509Certificate, names: readonly string[]): boolean {
+  if (isMemberCertificate(certificate)) return true;
   return names.some((name) => name === '*' || hasName(certificate, name));
 }
 

@@ -4,7 +4,7 @@
  */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { configError } from '../../config/problem.ts';
+import { configError } from '../../config/config-error.ts';
 import { isPem } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import type { QuorliteError } from '../../wire/error.ts';

@@ -11,9 +11,9 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { createWebSocketDialer } from '../node/links.ts';
 import { listenNode } from '../node/server.ts';
 import type { ServerDriver } from '../servers/driver.ts';
-import { createWebDialer } from '../servers/web-links.ts';
+import { createWebDialer } from '../servers/web-dialer.ts';
 import { secureDial, socketOptions, webSocketWith } from './dial.ts';
-import { needsCertificate } from './doors.ts';
+import { needsCertificate } from './client-auth.ts';
 import { type DialOptions, openTls, type Tls } from './tls.ts';
 
 /** Rejects with `CONFIG_INVALID`. */

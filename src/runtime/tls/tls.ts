@@ -4,12 +4,12 @@ import type { Server as HttpServer } from 'node:http';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
-import { Certificates, type Holder } from './certificates.ts';
-import { Doors, needsCertificate } from './doors.ts';
-import { createFront, type Front, type FrontOptions } from './front.ts';
-import { isNamed, isOfMember, namesOf } from './names.ts';
+import { Certificates, type CertificateOwner } from './certificates.ts';
+import { ClientAuth, needsCertificate } from './client-auth.ts';
+import { createTlsListener, type TlsListener, type TlsListenerOptions } from './listener.ts';
+import { isAllowed, isMemberCertificate, namesOf } from './names.ts';
 import { Pins } from './pins.ts';
-import { createAgent, requestOver } from './request.ts';
+import { createAgent, requestOver } from './fetch.ts';
 
 /**
  * Certificate files are polled, because file watchers miss swapped symlinks, which Kubernetes uses.
@@ -26,23 +26,23 @@ export interface DialOptions {
 }
 
 /** Loads or issues the certificates. The result needs no closing. Rejects with `CONFIG_INVALID`. */
-export async function openTls(config: ResolvedTls, owner: Holder = {}): Promise<Tls> {
+export async function openTls(config: ResolvedTls, owner: CertificateOwner = {}): Promise<Tls> {
   return new Tls(config, await Certificates.open(config, owner), owner);
 }
 
 export class Tls {
   readonly certificates: Certificates;
-  readonly doors: Doors;
+  readonly auth: ClientAuth;
   readonly #config: ResolvedTls;
   readonly #pins: Pins;
   readonly #agent = createAgent();
   #polledAt = performance.now();
 
-  constructor(config: ResolvedTls, certificates: Certificates, { logger }: Holder) {
+  constructor(config: ResolvedTls, certificates: Certificates, { logger }: CertificateOwner) {
     this.certificates = certificates;
     this.#config = config;
     this.#pins = new Pins(config.fingerprint);
-    this.doors = new Doors(config, logger);
+    this.auth = new ClientAuth(config, logger);
   }
 
   /** Reloads changed files now. Never rejects. */
@@ -55,11 +55,11 @@ export class Tls {
    * Creates the listener for `http`, which must check every request with `auth`. Certificates are
    * polled while it listens.
    */
-  front(http: HttpServer, limits: FrontOptions['limits'], hasPeers: boolean): Front {
+  createListener(http: HttpServer, limits: TlsListenerOptions['limits'], hasPeers: boolean): TlsListener {
     const config = this.#config;
-    const listener = createFront(http, {
+    const listener = createTlsListener(http, {
       limits,
-      asks: needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
+      requestCert: needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
       credentials: () => this.certificates.current,
     });
     listener.server.once('listening', () => {
@@ -127,8 +127,8 @@ function checkIdentity(
   peers: readonly string[],
 ): Error | undefined {
   const certificate = new X509Certificate(presented.raw);
-  if (isOfMember(certificate)) return undefined;
-  if (peers.length === 0 || isNamed(certificate, peers))
+  if (isMemberCertificate(certificate)) return undefined;
+  if (peers.length === 0 || isAllowed(certificate, peers))
     return checkServerIdentity(host, presented);
   return new Error(`its certificate for ${namesOf(certificate)} is not in tls.peers`);
 }

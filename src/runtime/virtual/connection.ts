@@ -1,6 +1,6 @@
 /** A simulated connection between two processes: two endpoints, and a pipe in each direction. */
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import type { Life } from './life.ts';
+import type { Incarnation } from './incarnation.ts';
 import type { Path } from './paths.ts';
 
 type Item =
@@ -22,8 +22,8 @@ interface InFlight {
 /** The items in flight in one direction, in order. At most one event is scheduled for a pipe. */
 class Pipe {
   readonly #path: Path;
-  readonly #sender: End;
-  readonly #receiver: End;
+  readonly #sender: Endpoint;
+  readonly #receiver: Endpoint;
   #items: InFlight[] = [];
   #undelivered = 0;
   #messages = 0;
@@ -32,7 +32,7 @@ class Pipe {
   #lastArrival = 0;
   #isScheduled = false;
 
-  constructor(path: Path, sender: End, receiver: End) {
+  constructor(path: Path, sender: Endpoint, receiver: Endpoint) {
     this.#path = path;
     this.#sender = sender;
     this.#receiver = receiver;
@@ -83,13 +83,13 @@ class Pipe {
     }
     const bytes = next.item.type === 'message' ? next.item.bytes : null;
     const kind = bytes === null ? 'io' : 'message';
-    this.#receiver.life.at(next.arrivesAt, kind, () => this.#arrive(next), bytes);
+    this.#receiver.incarnation.at(next.arrivesAt, kind, () => this.#arrive(next), bytes);
   }
 
   #add(item: Item, safe: boolean): void {
     const { options } = this.#path;
     const size = item.type === 'message' ? item.bytes.length : 0;
-    const leavesAt = this.#sender.life.now;
+    const leavesAt = this.#sender.incarnation.now;
     const wire =
       Math.max(leavesAt, this.#wireFreeAt) + Math.floor(size / options.bytesPerMs) * 1000;
     this.#wireFreeAt = wire;
@@ -114,7 +114,7 @@ class Pipe {
   /** The path has reopened: waiting items arrive one latency later. */
   #retry(): void {
     this.#isScheduled = false;
-    const again = this.#receiver.life.now + this.#path.latency();
+    const again = this.#receiver.incarnation.now + this.#path.latency();
     this.#lastArrival = Math.max(this.#lastArrival, again);
     for (const waiting of this.#items) waiting.arrivesAt = Math.max(waiting.arrivesAt, again);
     this.move();
@@ -152,20 +152,20 @@ class Pipe {
   }
 }
 
-export class End implements Link {
-  readonly life: Life;
+export class Endpoint implements Link {
+  readonly incarnation: Incarnation;
   events: LinkEvents | null = null;
   #open = true;
   #out!: Pipe;
-  #other!: End;
+  #other!: Endpoint;
   /** Called on a send to a host that has lost the connection; null otherwise. */
   #onLost: (() => void) | null = null;
 
-  constructor(incarnation: Life) {
-    this.life = incarnation;
+  constructor(incarnation: Incarnation) {
+    this.incarnation = incarnation;
   }
 
-  static join(one: End, other: End, there: Path, back: Path): void {
+  static join(one: Endpoint, other: Endpoint, there: Path, back: Path): void {
     one.#other = other;
     other.#other = one;
     one.#out = new Pipe(there, one, other);
@@ -173,15 +173,15 @@ export class End implements Link {
   }
 
   get open(): boolean {
-    return this.#open && this.life.alive;
+    return this.#open && this.incarnation.alive;
   }
 
   /** This endpoint has not been closed, although its process may just have died. */
-  get unended(): boolean {
+  get unclosed(): boolean {
     return this.#open;
   }
 
-  get other(): End {
+  get other(): Endpoint {
     return this.#other;
   }
 
@@ -193,7 +193,7 @@ export class End implements Link {
     if (!this.open) return;
     this.#out.put({ type: 'message', bytes });
     this.#onLost?.();
-    this.life.onSend?.();
+    this.incarnation.onSend?.();
   }
 
   close(reason: string = 'closed'): void {
@@ -235,12 +235,12 @@ export class End implements Link {
   /** Breaks the connection on this side immediately. */
   reset(reason: string): void {
     if (!this.open) return;
-    this.life.at(this.life.now, 'io', () => this.take({ type: 'close', reason }));
+    this.incarnation.at(this.incarnation.now, 'io', () => this.take({ type: 'close', reason }));
     this.#out.drop();
   }
 
   drained(): void {
-    this.life.at(this.life.now, 'io', () => {
+    this.incarnation.at(this.incarnation.now, 'io', () => {
       if (this.open) this.events?.drained?.();
     });
   }

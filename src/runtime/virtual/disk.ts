@@ -11,7 +11,7 @@ import {
   type Unsynced,
 } from '../../storage/memory-folder.ts';
 import type { Range, VirtualDisk } from './contract.ts';
-import type { Life } from './life.ts';
+import type { Incarnation } from './incarnation.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -22,7 +22,7 @@ export class Disk implements VirtualDisk {
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   #folders = new Map<string, MemoryFolder>();
-  #incarnation: Life | null = null;
+  #incarnation: Incarnation | null = null;
   /** Syncs hang until this time, in true microseconds. */
   #hangsUntil = 0;
 
@@ -53,7 +53,7 @@ export class Disk implements VirtualDisk {
    * Opens a directory for one incarnation. `died` is called when the fault plan crashes the
    * process.
    */
-  open(name: string, incarnation: Life, died: () => void): FileFolder {
+  open(name: string, incarnation: Incarnation, died: () => void): FileFolder {
     this.#incarnation = incarnation;
     const faulty = createFaultyFolder(this.folder(name), (operation) => {
       return this.plan === null ? null : this.plan(operation);
@@ -109,11 +109,11 @@ export class Disk implements VirtualDisk {
 class ProcessFolder implements FileFolder {
   readonly label: string;
   readonly #inner: FileFolder;
-  readonly #incarnation: Life;
+  readonly #incarnation: Incarnation;
   readonly #syncMicros: () => number;
   readonly #died: () => void;
 
-  constructor(inner: FileFolder, incarnation: Life, syncMicros: () => number, died: () => void) {
+  constructor(inner: FileFolder, incarnation: Incarnation, syncMicros: () => number, died: () => void) {
     this.label = inner.label;
     this.#inner = inner;
     this.#incarnation = incarnation;

@@ -1,8 +1,8 @@
 /** The simulated network: listeners, connections, partitions and connection timeouts. */
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { End } from './connection.ts';
+import { Endpoint } from './connection.ts';
 import type { PathOptions, VirtualNetwork } from './contract.ts';
-import type { Life } from './life.ts';
+import type { Incarnation } from './incarnation.ts';
 import { Paths } from './paths.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -17,16 +17,16 @@ interface Host {
   /** Whether the machine has power. It then refuses connections even if its process is dead. */
   up: boolean;
   /** Endpoints that earlier incarnations abandoned without notifying the other side. */
-  lost: End[];
+  lost: Endpoint[];
 }
 
 export class Network implements VirtualNetwork {
   readonly #scheduler: Scheduler;
   readonly #paths: Paths;
-  readonly #listeners = new Map<string, { readonly incarnation: Life; readonly accept: Accept }>();
+  readonly #listeners = new Map<string, { readonly incarnation: Incarnation; readonly accept: Accept }>();
   readonly #urls = new Map<string, string>();
   readonly #hosts = new Map<string, Host>();
-  #ends: End[] = [];
+  #ends: Endpoint[] = [];
 
   constructor(scheduler: Scheduler, random: Random, options: Partial<PathOptions>) {
     this.#scheduler = scheduler;
@@ -85,31 +85,31 @@ export class Network implements VirtualNetwork {
 
   reset(one: string, other: string): void {
     for (const end of this.#unclosed()) {
-      const [a, b] = [end.life.name, end.other.life.name];
+      const [a, b] = [end.incarnation.name, end.other.incarnation.name];
       if ((a === one && b === other) || (a === other && b === one)) end.reset('connection reset');
     }
   }
 
   /** A process starts. Its machine is up, and has lost all earlier connections. */
-  hostUp(incarnation: Life): void {
+  hostUp(incarnation: Incarnation): void {
     const host = this.#host(incarnation.name);
     host.up = true;
     for (const end of host.lost.splice(0)) {
       const peer = end.other;
-      const back = this.#paths.get(incarnation.name, peer.life.name);
+      const back = this.#paths.get(incarnation.name, peer.incarnation.name);
       peer.forget(() => {
         const at = this.#scheduler.now + 2 * back.latency();
-        this.#deliver(incarnation.name, peer.life.name, at, () => peer.reset('connection reset'));
+        this.#deliver(incarnation.name, peer.incarnation.name, at, () => peer.reset('connection reset'));
       });
     }
   }
 
   /** A process died. `silent` means that its machine lost power. */
-  hostDown(incarnation: Life, silent: boolean): void {
+  hostDown(incarnation: Incarnation, silent: boolean): void {
     const host = this.#host(incarnation.name);
     if (silent) host.up = false;
     for (const end of this.#unclosed()) {
-      if (end.life !== incarnation) continue;
+      if (end.incarnation !== incarnation) continue;
       end.die(this.#scheduler.now, silent);
       if (silent) host.lost.push(end);
     }
@@ -118,7 +118,7 @@ export class Network implements VirtualNetwork {
     }
   }
 
-  listen(incarnation: Life, url: string, accept: Accept): () => void {
+  listen(incarnation: Incarnation, url: string, accept: Accept): () => void {
     const key = normalizeUrl(url);
     const listener = { incarnation, accept };
     this.#listeners.set(key, listener);
@@ -128,10 +128,10 @@ export class Network implements VirtualNetwork {
     };
   }
 
-  dialer(incarnation: Life): Dialer {
+  dialer(incarnation: Incarnation): Dialer {
     return {
       dial: (url, events) => {
-        const end = new End(incarnation);
+        const end = new Endpoint(incarnation);
         const dial = new Dial(end);
         end.events = events;
         this.request(dial, end, normalizeUrl(url), incarnation.now, 0);
@@ -141,11 +141,11 @@ export class Network implements VirtualNetwork {
   }
 
   /** Sends a connection request to `url` at time `at`, after `tries` earlier attempts. */
-  request(dial: Dial, end: End, url: string, at: number, tries: number): void {
-    const from = end.life.name;
+  request(dial: Dial, end: Endpoint, url: string, at: number, tries: number): void {
+    const from = end.incarnation.name;
     const to = this.#urls.get(url);
     if (to === undefined) {
-      end.life.at(at + 1, 'io', () => dial.fail('no such host'));
+      end.incarnation.at(at + 1, 'io', () => dial.fail('no such host'));
       return;
     }
     const there = this.#paths.get(from, to);
@@ -155,7 +155,7 @@ export class Network implements VirtualNetwork {
         if (tries < SYN_TRIES) {
           this.request(dial, end, url, this.#scheduler.now + SYN_MICROS, tries + 1);
         } else {
-          end.life.at(this.#scheduler.now, 'io', () => dial.fail('timed out'));
+          end.incarnation.at(this.#scheduler.now, 'io', () => dial.fail('timed out'));
         }
         return;
       }
@@ -163,19 +163,19 @@ export class Network implements VirtualNetwork {
     });
   }
 
-  #establish(dial: Dial, end: End, url: string, to: string): void {
-    const from = end.life.name;
+  #establish(dial: Dial, end: Endpoint, url: string, to: string): void {
+    const from = end.incarnation.name;
     const listener = this.#listeners.get(url);
     const back = this.#paths.get(to, from);
     if (listener === undefined) {
       this.#deliver(to, from, this.#scheduler.now + back.latency(), () => {
-        end.life.at(this.#scheduler.now, 'io', () => dial.fail('connection refused'));
+        end.incarnation.at(this.#scheduler.now, 'io', () => dial.fail('connection refused'));
       });
       return;
     }
     const { incarnation, accept } = listener;
-    const accepted = new End(incarnation);
-    End.join(end, accepted, this.#paths.get(from, to), back);
+    const accepted = new Endpoint(incarnation);
+    Endpoint.join(end, accepted, this.#paths.get(from, to), back);
     dial.established();
     this.#ends.push(end, accepted);
     incarnation.at(this.#scheduler.now, 'io', () => {
@@ -194,8 +194,8 @@ export class Network implements VirtualNetwork {
     });
   }
 
-  #unclosed(): readonly End[] {
-    this.#ends = this.#ends.filter((end) => end.unended);
+  #unclosed(): readonly Endpoint[] {
+    this.#ends = this.#ends.filter((end) => end.unclosed);
     return this.#ends;
   }
 
@@ -211,16 +211,16 @@ export class Network implements VirtualNetwork {
 
 /** The dialer's link. It discards messages until the connection is established. */
 class Dial implements Link {
-  readonly #end: End;
+  readonly #end: Endpoint;
   #state: 'waiting' | 'established' | 'over' = 'waiting';
 
-  constructor(end: End) {
+  constructor(end: Endpoint) {
     this.#end = end;
   }
 
   /** Whether the dialer still waits for the connection. */
   get wanted(): boolean {
-    return this.#state === 'waiting' && this.#end.life.alive;
+    return this.#state === 'waiting' && this.#end.incarnation.alive;
   }
 
   get bufferedBytes(): number {

@@ -1,7 +1,7 @@
 /** The clock, timers and entropy of a simulated process. */
 import type { Clock, Entropy, Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { VirtualClock } from './contract.ts';
-import type { Life } from './life.ts';
+import type { Incarnation } from './incarnation.ts';
 import type { Random } from './random.ts';
 import type { WorldEvent } from './scheduler.ts';
 
@@ -24,7 +24,7 @@ export class DriftingClock implements VirtualClock {
 
   setDrift(ppm: number): void {
     const now = this.#trueNow();
-    this.#localAtChange = this.own(now);
+    this.#localAtChange = this.localMicros(now);
     this.#changedAt = now;
     this.#ppm = ppm;
   }
@@ -34,7 +34,7 @@ export class DriftingClock implements VirtualClock {
   }
 
   /** Converts true time to this clock's time, in microseconds. */
-  own(trueMicros: number): number {
+  localMicros(trueMicros: number): number {
     const passed = trueMicros - this.#changedAt;
     return this.#localAtChange + passed + Math.floor((passed * this.#ppm) / MILLION);
   }
@@ -45,20 +45,20 @@ export class DriftingClock implements VirtualClock {
   }
 
   wallMs(trueMicros: number): number {
-    return Math.floor((this.#wall + this.own(trueMicros)) / 1000);
+    return Math.floor((this.#wall + this.localMicros(trueMicros)) / 1000);
   }
 }
 
 /** The platform of one incarnation. `osBootId` identifies the boot of its machine. */
 export function createVirtualPlatform(
-  incarnation: Life,
+  incarnation: Incarnation,
   drifting: DriftingClock,
   random: Random,
   osBootId: string,
 ): Platform {
-  const startedAt = drifting.own(incarnation.bornAt);
+  const startedAt = drifting.localMicros(incarnation.startedAt);
   const clock: Clock = {
-    monotonicMs: () => (drifting.own(incarnation.now) - startedAt) / 1000,
+    monotonicMs: () => (drifting.localMicros(incarnation.now) - startedAt) / 1000,
     wallMs: () => drifting.wallMs(incarnation.now),
   };
   const timers: Timers = {

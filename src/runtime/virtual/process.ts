@@ -9,7 +9,7 @@ import type { Survival, Unsynced } from '../../storage/memory-folder.ts';
 import { assert, must } from '../../wire/assert.ts';
 import type { VirtualProcess } from './contract.ts';
 import type { Disk } from './disk.ts';
-import { Life } from './life.ts';
+import { Incarnation } from './incarnation.ts';
 import type { Network } from './network.ts';
 import { createVirtualPlatform, type DriftingClock } from './platform.ts';
 import type { Random } from './random.ts';
@@ -33,7 +33,7 @@ export class Process implements VirtualProcess {
   readonly clock: DriftingClock;
   starts = 0;
   readonly #parts: ProcessParts;
-  #incarnation: Life | null = null;
+  #incarnation: Incarnation | null = null;
   #platform: Platform | null = null;
   #dialer: Dialer | null = null;
   /** Boots of the machine. */
@@ -71,7 +71,7 @@ export class Process implements VirtualProcess {
   }
 
   /** The current incarnation; null while the process is dead. */
-  get life(): Life | null {
+  get incarnation(): Incarnation | null {
     return this.#incarnation;
   }
 
@@ -116,7 +116,7 @@ export class Process implements VirtualProcess {
     assert(!this.alive, () => `${this.name} is running`);
     const { scheduler, network, random, number } = this.#parts;
     this.starts++;
-    const incarnation = new Life(scheduler, this.name, number);
+    const incarnation = new Incarnation(scheduler, this.name, number);
     this.#incarnation = incarnation;
     const entropy = random.split(`start ${this.starts}`);
     const bootId = `${this.name} boot ${this.#boots}`;
@@ -144,7 +144,7 @@ export class Process implements VirtualProcess {
     this.#record('resume');
   }
 
-  #running(): Life {
+  #running(): Incarnation {
     return must(this.#incarnation, `${this.name} is dead`);
   }
 

@@ -4,7 +4,7 @@ import type { VirtualEvent } from './contract.ts';
 import { Trace } from './trace.ts';
 
 /** The process incarnation that an event belongs to. */
-export interface Living {
+export interface EventOwner {
   /** The process number. */
   readonly number: number;
   readonly name: string;
@@ -16,7 +16,7 @@ export interface Living {
 export interface WorldEvent extends QueuedEvent {
   readonly kind: VirtualEvent['kind'];
   /** Null for an event of the world itself. */
-  readonly incarnation: Living | null;
+  readonly incarnation: EventOwner | null;
   readonly run: () => void;
   readonly bytes: Uint8Array | null;
   cancelled: boolean;
@@ -27,16 +27,16 @@ export class Scheduler {
   now = 0;
   readonly trace: Trace = new Trace();
   readonly #queue = new EventQueue<WorldEvent>();
-  readonly #onError: (incarnation: Living | null, error: unknown) => void;
+  readonly #onError: (incarnation: EventOwner | null, error: unknown) => void;
 
-  constructor(onError: (incarnation: Living | null, error: unknown) => void) {
+  constructor(onError: (incarnation: EventOwner | null, error: unknown) => void) {
     this.#onError = onError;
   }
 
   schedule(
     time: number,
     kind: VirtualEvent['kind'],
-    incarnation: Living | null,
+    incarnation: EventOwner | null,
     run: () => void,
     bytes: Uint8Array | null = null,
   ): WorldEvent {
@@ -55,7 +55,7 @@ export class Scheduler {
   }
 
   /** Requeues a dequeued event for a later time. */
-  putOff(event: WorldEvent, time: number): void {
+  defer(event: WorldEvent, time: number): void {
     event.time = time;
     this.#queue.push(event);
   }

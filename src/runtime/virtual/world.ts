@@ -12,7 +12,7 @@ import { Network } from './network.ts';
 import { DriftingClock } from './platform.ts';
 import { Process } from './process.ts';
 import { createRandom, type Random } from './random.ts';
-import type { Living } from './scheduler.ts';
+import type { EventOwner } from './scheduler.ts';
 import { Scheduler } from './scheduler.ts';
 
 /** The default initial wall clock time: 2023-11-14 22:13:20 UTC. */
@@ -124,8 +124,8 @@ class World implements VirtualWorld {
     return this.#scheduler.trace.hash();
   }
 
-  #fail(incarnation: Living | null, error: unknown): void {
-    const process = this.processes.find((candidate) => candidate.life === incarnation);
+  #fail(incarnation: EventOwner | null, error: unknown): void {
+    const process = this.processes.find((candidate) => candidate.incarnation === incarnation);
     if (process !== undefined && this.#options.onError !== undefined) {
       this.#options.onError(process, error);
       return;

@@ -3,7 +3,7 @@
  * not bundle it.
  */
 import { createCodec } from '../../backup/format/codec.ts';
-import { parseIdentities } from '../../backup/format/keys.ts';
+import { parseIdentities } from '../../backup/format/encryption-keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { parseSchedule } from '../../backup/shipping/schedule.ts';
@@ -11,7 +11,7 @@ import { openByUrl } from '../../backup/stores/open.ts';
 import { type BackupBucket, R2Store } from '../../backup/stores/r2.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import type { BackupConfig } from '../../config/backup-config.ts';
-import { configError } from '../../config/problem.ts';
+import { configError } from '../../config/config-error.ts';
 import type { ObjectBackup } from './config.ts';
 
 /** Small, because an object shares 128 MB with its engine. */

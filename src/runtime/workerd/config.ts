@@ -12,7 +12,7 @@ import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { ALONE, nodePath, type WorkerEnvironment } from './contract.ts';
+import { STANDALONE, nodePath, type WorkerEnvironment } from './contract.ts';
 
 const MIB = 1024 * 1024;
 
@@ -70,7 +70,7 @@ export function configOfEnvironment(env: WorkerEnvironment): NodeConfig {
  * `CONFIG_INVALID`.
  */
 export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConfig {
-  const config = id === ALONE ? withoutCluster(given) : given;
+  const config = id === STANDALONE ? withoutCluster(given) : given;
   if (config.observe !== undefined) {
     throw new QuorliteError(
       'CONFIG_INVALID',
@@ -83,7 +83,7 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   const resolved = resolveConfig(
     {
       ...config,
-      id: id === ALONE ? 1 : id,
+      id: id === STANDALONE ? 1 : id,
       electionMs:
         config.electionMs ?? (config.nodes === undefined ? STANDALONE_ELECTION_MS : undefined),
       listen: false,

@@ -1,10 +1,10 @@
 /** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
 import type { Client } from '../../client/contract.ts';
-import { type ConnectOptions, connect as connectRemote } from '../../client/remote/lean-connect.ts';
+import { type ConnectOptions, connect as connectRemote } from '../../client/remote/worker-connect.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import {
-  ALONE,
+  STANDALONE,
   type Fetcher,
   nodePath,
   type ObjectNamespace,
@@ -50,7 +50,7 @@ export function connect(
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>
     find().fetch(input instanceof URL ? input.href : input, init);
   const runtime = webRuntime({ webSocket: undefined, token: rest.token, fetch: fetchThere });
-  return connectRemote(ORIGIN + nodePath(isStandalone ? ALONE : node), {
+  return connectRemote(ORIGIN + nodePath(isStandalone ? STANDALONE : node), {
     ...rest,
     followLeader: false,
     runtime,

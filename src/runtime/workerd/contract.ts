@@ -66,7 +66,7 @@ export const BINDING = 'QUORLITE';
 /**
  * The pseudo node id of a standalone database, which ignores the Worker's cluster configuration.
  */
-export const ALONE = 0;
+export const STANDALONE = 0;
 
 export function nodePath(id: number): string {
   return `/nodes/${id}`;

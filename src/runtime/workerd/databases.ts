@@ -1,6 +1,6 @@
 /** Standalone databases: one Durable Object per name. */
 import { QuorliteError } from '../../wire/error.ts';
-import { ALONE, type Fetcher, nodePath, type ObjectNamespace } from './contract.ts';
+import { STANDALONE, type Fetcher, nodePath, type ObjectNamespace } from './contract.ts';
 
 /** Throws `BAD_REQUEST` for an invalid name, or one that is reserved for cluster nodes. */
 export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
@@ -31,7 +31,7 @@ export async function deleteDatabase(
   options: { readonly token?: string | undefined } = {},
 ): Promise<void> {
   const { token } = options;
-  const response = await databaseOf(namespace, name).fetch(`http://localhost${nodePath(ALONE)}`, {
+  const response = await databaseOf(namespace, name).fetch(`http://localhost${nodePath(STANDALONE)}`, {
     method: 'DELETE',
     headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
   });

@@ -3,7 +3,7 @@
  * own windows (`WORKER_LIMITS`) bound the data in flight.
  */
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { CLOSE_CODE, cutReason, fromMessage, toMessage } from '../close-frame.ts';
+import { CLOSE_CODE, truncateReason, fromMessage, toMessage } from '../websocket.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
@@ -151,7 +151,7 @@ class SocketLink implements Link {
 
   #closeSocket(reason: string): void {
     try {
-      this.#socket?.close(CLOSE_CODE, cutReason(reason));
+      this.#socket?.close(CLOSE_CODE, truncateReason(reason));
     } catch {
       // The socket is already closed.
     }

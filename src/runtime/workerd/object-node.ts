@@ -3,7 +3,7 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/sender.ts';
+import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openNode } from '../../node/service.ts';
@@ -18,13 +18,13 @@ import type { Monitor } from '../../telemetry/monitor.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { countingEngine } from '../counting-engine.ts';
+import { frozenClockEngine } from '../frozen-clock-engine.ts';
 import { openLog } from '../logging.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { ENGINE_BYTES, MESSAGE_BYTES, type ObjectBackup } from './config.ts';
 import { nodeOfPath, type ObjectNamespace, type ObjectStorage, objectOf } from './contract.ts';
-import { hostNode, type ObjectNode } from './hosted.ts';
+import { serveInObject, type ObjectNode } from './object-server.ts';
 import { createFetchDialer } from './links.ts';
 import { createWorkerdPlatform } from './platform.ts';
 
@@ -65,15 +65,15 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     mostlyReads: resolved.nodes.length <= 1,
     transport,
   });
-  return hostNode({
+  return serveInObject({
     ...parts,
     resolved,
-    place: resolved.id,
+    pathId: resolved.id,
     core,
     raft: transport,
-    naps: mayHibernate ? 'linearizable' : null,
+    wakeConsistency: mayHibernate ? 'linearizable' : null,
     isCurrent: () => isCurrent(core),
-    behindCheckpoint: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
+    entriesToReplay: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
   });
 }
 
@@ -94,7 +94,7 @@ export function openObject(
     write: (line) => globalThis.console.log(line),
     fields: { node: resolved.id },
   });
-  const engine = countingEngine(engineOf(resolved));
+  const engine = frozenClockEngine(engineOf(resolved));
   const monitor = openMonitor(resolved, platform);
   return { platform, logger, monitor, engine, storage: openObjectStorage(storage) };
 }

@@ -1,6 +1,6 @@
 /**
  * The `Platform` of a Durable Object. Its clocks advance only with I/O, so they cannot measure
- * computation; `counting-engine.ts` bounds that instead.
+ * computation; `frozen-clock-engine.ts` bounds that instead.
  */
 import type { Platform } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';

@@ -7,7 +7,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Grant } from '../../wire/grant.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {
-  ALONE,
+  STANDALONE,
   BINDING,
   nodeOfPath,
   nodePath,
@@ -15,7 +15,7 @@ import {
   type ObjectNamespace,
   type WorkerEnvironment,
 } from './contract.ts';
-import type { ObjectNode } from './hosted.ts';
+import type { ObjectNode } from './object-server.ts';
 import { openObjectNode } from './object-node.ts';
 
 /** Interval of the alarm that restarts an evicted cluster member. */
@@ -76,7 +76,7 @@ export class QuorliteNode {
     try {
       const { pathname } = new URL(request.url);
       const node = await this.#running(nodeOfPath(pathname));
-      if (request.method === 'DELETE' && pathname === nodePath(ALONE)) {
+      if (request.method === 'DELETE' && pathname === nodePath(STANDALONE)) {
         return await this.#delete(node, request);
       }
       return await node.fetch(request);
@@ -90,7 +90,7 @@ export class QuorliteNode {
     const response = await node.fetch(new Request(`${url}/v1/whoami`, { headers }));
     if (!response.ok) return response;
     checkRight((await response.json()) as Grant, 'admin');
-    if (node.configured > 1) {
+    if (node.configuredMembers > 1) {
       throw new QuorliteError(
         'CONFLICT',
         'this Durable Object is a cluster member: remove it from the cluster instead',
@@ -124,7 +124,7 @@ export class QuorliteNode {
    * An object keeps its stored node id, so that a member never runs standalone without its cluster.
    */
   #resolveId(named: number | null): number {
-    if (named !== null && named !== ALONE) return named;
+    if (named !== null && named !== STANDALONE) return named;
     return this.#storedId() ?? named ?? 1;
   }
 
@@ -133,7 +133,7 @@ export class QuorliteNode {
     const node = this.openNode(id);
     this.#node = node;
     this.#startedAt = Date.now();
-    if (node.configured > 1 && !node.naps) void this.#armWatchdog();
+    if (node.configuredMembers > 1 && !node.mayHibernate) void this.#armWatchdog();
     else this.#sleepLater(node);
     // After a failure, which may have happened already, the next request restarts the node.
     node.service.whenFailed?.(() => {
@@ -171,15 +171,15 @@ export class QuorliteNode {
 
   /** A voter in a multi-node cluster never hibernates. */
   #maySleep(node: ObjectNode): boolean {
-    return node.naps || node.service.status().members.length <= 1;
+    return node.mayHibernate || node.service.status().members.length <= 1;
   }
 
   #isIdle(node: ObjectNode): boolean {
     const now = Date.now();
-    if (node.uses > 0 || now - node.lastUse < this.sleepMs) return false;
+    if (node.activeRequests > 0 || now - node.lastUse < this.sleepMs) return false;
     if (node.service.backups?.isReplaying) return false;
     const backup = node.service.backups?.status();
-    if (!node.naps) return node.peers === 0 && !(backup?.copying && backup.problem === '');
+    if (!node.mayHibernate) return node.peers === 0 && !(backup?.copying && backup.problem === '');
     return node.caughtUp || now - this.#startedAt >= CATCH_UP_LIMIT_MS;
   }
 
@@ -190,7 +190,7 @@ export class QuorliteNode {
   async #wakeForBackup(node: ObjectNode): Promise<void> {
     const { service } = node;
     const backup = service.backups?.status();
-    if (backup === undefined || node.naps || backup.index >= service.status().index) return;
+    if (backup === undefined || node.mayHibernate || backup.index >= service.status().index) return;
     const dueAt = backup.continuous || backup.problem ? 0 : Date.parse(backup.nextCopyAt ?? '');
     if (dueAt >= 0) await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
   }

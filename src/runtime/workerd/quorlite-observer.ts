@@ -8,7 +8,7 @@ import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../node-settings.ts';
 import { resolveObserverConfig } from './config.ts';
 import type { ObjectStorage } from './contract.ts';
-import { hostNode, type ObjectNode } from './hosted.ts';
+import { serveInObject, type ObjectNode } from './object-server.ts';
 import { openObject } from './object-node.ts';
 import { QuorliteNode } from './quorlite-node.ts';
 
@@ -43,15 +43,15 @@ function openObserverObject(
     // It follows continuously while awake, and has no connection while it hibernates.
     wakeMs: 0,
   });
-  return hostNode({
+  return serveInObject({
     ...parts,
     resolved,
-    place: pathId,
+    pathId: pathId,
     core: observer,
     raft: null,
-    naps: { maxLagMs: FRESH_MS },
+    wakeConsistency: { maxLagMs: FRESH_MS },
     isCurrent: () => observer.readiness().ok,
     // An observer always takes a checkpoint when it stops.
-    behindCheckpoint: () => 0,
+    entriesToReplay: () => 0,
   });
 }

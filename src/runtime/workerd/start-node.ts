@@ -3,7 +3,7 @@ import type { Client } from '../../client/contract.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { OnApplied } from '../../node/contract.ts';
-import { onAppliedOf } from '../../node/observers/asked-tables.ts';
+import { onAppliedOf } from '../../node/observers/on-applied.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { resolveObjectConfig } from './config.ts';
 import {
@@ -13,7 +13,7 @@ import {
   type ObjectNamespace,
   type ObjectStorage,
 } from './contract.ts';
-import type { ObjectNode } from './hosted.ts';
+import type { ObjectNode } from './object-server.ts';
 import { openObjectNode } from './object-node.ts';
 
 /** The `storage` option of `startNode` in a Durable Object. Create it with `durableObject`. */

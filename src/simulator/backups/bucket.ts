@@ -6,14 +6,14 @@ import { join } from '../../backup/bytes.ts';
 import type { Codec } from '../../backup/format/codec.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
-import { collect } from '../../backup/waiting.ts';
+import { collect } from '../../backup/async-helpers.ts';
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import type { Timers } from '../../platform/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
-import type { Scene } from '../faults/contract.ts';
+import type { FaultContext } from '../faults/contract.ts';
 import type { Run } from '../run.ts';
 
 /** Maximum request latency, when healthy and when slow. */
@@ -69,13 +69,13 @@ export class Bucket {
     });
 
   /** A fault strand: periodically slows the bucket down, or fails its requests. */
-  async trouble(context: Scene): Promise<void> {
+  async injectFaults(context: FaultContext): Promise<void> {
     const { random } = context;
     while (!context.isOver) {
       this.#longestMs = random.pick([QUICK_MS, QUICK_MS, SLOW_MS]);
       this.#failing = random.pick([0, 0, 0, 0.3, 1]);
-      context.say(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
-      await context.linger();
+      context.log(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
+      await context.waitRandom();
     }
     this.#longestMs = QUICK_MS;
     this.#failing = 0;

@@ -10,7 +10,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
-import type { Invariants } from '../invariants/running.ts';
+import type { Invariants } from '../invariants/safety.ts';
 
 /** A state hash begins with the hash of its pages. */
 const PAGE_HASH_DIGITS = 16;
@@ -83,7 +83,7 @@ export class RestoreDrill {
     });
   }
 
-  judge(): void {
+  check(): void {
     const pagesAt = (index: LogIndex) => this.#invariants.hashAt(index)?.slice(0, PAGE_HASH_DIGITS);
     const pages = pagesAt(this.#cluster.leader!.node!.inside.replica.raft.lastIndex);
     const isRestored = pages === pagesAt(this.#target) && this.#outcome !== 'not-applied';

@@ -4,7 +4,7 @@
  * `ok`: the call took effect. `fail`: it never will. `unknown`: it may take effect at any time
  * after it began.
  */
-export type Ending = 'ok' | 'fail' | 'unknown';
+export type CallStatus = 'ok' | 'fail' | 'unknown';
 
 /** One call of a client. One call precedes another if it ended before the other began. */
 export interface Call<Input, Output> {
@@ -12,7 +12,7 @@ export interface Call<Input, Output> {
   readonly begunAt: number;
   /** Infinity while the call is `unknown`. */
   readonly endedAt: number;
-  readonly ending: Ending;
+  readonly ending: CallStatus;
   /** Set only if the call is `ok`. */
   readonly output?: Output | undefined;
 }
@@ -46,7 +46,7 @@ export class History<Input, Output> {
   begin(input: Input): OpenCall<Output> {
     const begunAt = ++this.#clock;
     const at = this.#calls.push({ input, begunAt, endedAt: Infinity, ending: 'unknown' }) - 1;
-    const end = (ending: Ending, output?: Output): void => {
+    const end = (ending: CallStatus, output?: Output): void => {
       this.#calls[at] = { input, begunAt, endedAt: ++this.#clock, ending, output };
     };
     return { ok: (output) => end('ok', output), fail: () => end('fail') };

@@ -6,7 +6,7 @@ import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
 import { Machine, type MachineDeps, type Release } from './machine.ts';
-import { Receivers } from './receivers.ts';
+import { Receivers } from './webhook-receivers.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
 
 /** Heartbeats per election timeout. */
@@ -25,7 +25,7 @@ export class Cluster implements MachineDeps {
   readonly swarm: Swarm;
   readonly machines: Machine[] = [];
   /** The initial machines, which are the ones that clients know. */
-  readonly founders: readonly Machine[];
+  readonly initialMachines: readonly Machine[];
   readonly receivers: Receivers;
   /** The release that new machines run. */
   release: Release;
@@ -39,11 +39,11 @@ export class Cluster implements MachineDeps {
     this.release = parts.release;
     this.#parts = parts;
     this.receivers = new Receivers(run);
-    this.founders = Array.from({ length: swarm.voters + swarm.learners }, (_, at) =>
+    this.initialMachines = Array.from({ length: swarm.voters + swarm.learners }, (_, at) =>
       this.add(at < swarm.voters ? 'voter' : 'learner'),
     );
     run.always(() => {
-      this.#isBootstrapped ||= this.isWhole;
+      this.#isBootstrapped ||= this.isHealthy;
       for (const machine of this.machines) machine.supervise();
     });
   }
@@ -88,7 +88,7 @@ export class Cluster implements MachineDeps {
    * All intended members are running and not recovering, and each has the others' current replicas
    * in the intended roles.
    */
-  get isWhole(): boolean {
+  get isHealthy(): boolean {
     if (!this.leader?.node?.inside.replica.raft.ready) return false;
     const { members } = this;
     return members.every(({ node }) => {

@@ -3,8 +3,8 @@
  * to start is restarted if an injected fault explains it. Otherwise the run fails.
  */
 import { engineOf } from '../../node/members/engine-name.ts';
-import { askExpendable } from '../../node/members/expendable.ts';
-import { DamagedStorage } from '../../node/recovery/remedy.ts';
+import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
+import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
@@ -150,7 +150,7 @@ export class Machine {
       platform: this.process.platform,
       transport: openVirtualTransport(process, id, silentLogger),
     };
-    askExpendable(question, (refusal) => {
+    checkQuorumWithout(question, (refusal) => {
       if (!process.alive) return;
       if (refusal === null) {
         this.#cluster.run.count('cluster damaged data set aside');

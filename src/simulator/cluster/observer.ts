@@ -14,8 +14,8 @@ import { openFileBacking } from '../../storage/page-backing/file.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { Violation } from '../contract.ts';
-import type { Scene } from '../faults/contract.ts';
-import type { Invariants } from '../invariants/running.ts';
+import type { FaultContext } from '../faults/contract.ts';
+import type { Invariants } from '../invariants/safety.ts';
 import { type Cluster, loggerOf } from './cluster.ts';
 import { clientRuntime, serveClients, servingWith } from './virtual-clients.ts';
 import { DATA_FOLDER, urlOf } from './virtual-node.ts';
@@ -90,17 +90,17 @@ export class ObserverMachine {
    * A fault strand: pause, kill, power loss or disk wipe. Network faults affect the observer as
    * they affect clients.
    */
-  async trouble(context: Scene): Promise<void> {
-    for (await context.linger(); !context.isOver; await context.linger()) {
+  async injectFaults(context: FaultContext): Promise<void> {
+    for (await context.waitRandom(); !context.isOver; await context.waitRandom()) {
       const fate = context.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
-      context.say(`${fate} of the observer`);
+      context.log(`${fate} of the observer`);
       if (fate === 'pause') this.#runtime.pause();
       else this.#stop(fate);
-      await context.linger();
+      await context.waitRandom();
       if (this.#runtime.paused) this.#runtime.resume();
       else this.#runtime.restart();
       this.#cluster.run.count('observer faults');
-      await context.linger();
+      await context.waitRandom();
     }
   }
 
@@ -114,7 +114,7 @@ export class ObserverMachine {
   #open(runtime: VirtualRuntime, engine: Engine): void {
     const { run, swarm, secret } = this.#cluster;
     const service = openVirtualObserver(runtime, {
-      urls: this.#cluster.founders.map(({ id }) => urlOf(id)),
+      urls: this.#cluster.initialMachines.map(({ id }) => urlOf(id)),
       engine,
       token: secret ?? null,
       limits: { ...DEFAULT_LIMITS, ...swarm.limits },

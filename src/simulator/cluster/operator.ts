@@ -16,30 +16,30 @@ const REQUEST_TIMEOUT = 3;
  * membership change survives power loss only with the entry after it (rule M15). Never resolves if
  * the cluster does not recover.
  */
-export async function makeWhole(cluster: Cluster, random: Random): Promise<void> {
+export async function reconcileMembers(cluster: Cluster, random: Random): Promise<void> {
   const timeoutMs = REQUEST_TIMEOUT * cluster.swarm.electionMs;
   do {
     for (const machine of random.shuffle(cluster.machines)) {
       const request = neededRequest(cluster, machine);
-      if (request !== null) ask(cluster, random, request, timeoutMs);
+      if (request !== null) sendAdminRequest(cluster, random, request, timeoutMs);
     }
   } while (!(await isSettled(cluster, timeoutMs)));
 }
 
 async function isSettled(cluster: Cluster, timeoutMs: number): Promise<boolean> {
   const { run } = cluster;
-  if (!(await run.until(() => cluster.isWhole, timeoutMs))) return false;
+  if (!(await run.until(() => cluster.isHealthy, timeoutMs))) return false;
   const last = cluster.leader?.node?.inside.replica.raft.lastIndex ?? Number.POSITIVE_INFINITY;
   const hasAll = ({ node }: Machine): boolean =>
     node !== null && node.inside.replica.stateMachine.applied.index >= last;
-  return run.until(() => cluster.isWhole && cluster.members.every(hasAll), timeoutMs);
+  return run.until(() => cluster.isHealthy && cluster.members.every(hasAll), timeoutMs);
 }
 
 /**
  * Sends `request` to a random running node. The response is only logged; callers check the
  * membership instead.
  */
-export function ask(
+export function sendAdminRequest(
   cluster: Cluster,
   random: Random,
   request: AdminRequest,

@@ -5,7 +5,7 @@ import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { TokenProofs } from '../../api/stream/token-proofs.ts';
 import type { Hashing } from '../../client/remote/hashing.ts';
-import { plainHashing } from '../../client/remote/plain-hashing.ts';
+import { plainHashing } from '../../client/remote/hashing.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';

@@ -5,8 +5,8 @@ import { EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { demand } from '../contract.ts';
 import type { Checkpoint } from './disk.ts';
 import { CoreNetwork, type Packet } from './network.ts';
-import { foundOn, type ReplicaEvents, VirtualReplica } from './replica.ts';
-import { Duties } from './rules/duties.ts';
+import { bootstrapDisk, type ReplicaEvents, VirtualReplica } from './replica.ts';
+import { PromptnessRules } from './rules/promptness.ts';
 import { MemberRules } from './rules/members.ts';
 import { SafetyRules } from './rules/safety.ts';
 import { StepRules } from './rules/steps.ts';
@@ -21,7 +21,7 @@ export interface OpenRead {
 
 /** The checkers of one boot of a replica. */
 interface Boot {
-  readonly duties: Duties;
+  readonly promptness: PromptnessRules;
   readonly members: MemberRules;
   /** The last committed index when the boot began. */
   readonly floor: LogIndex;
@@ -64,7 +64,7 @@ export class CoreCluster {
       message: (message, bytes) => {
         this.trace.add(this.step, 'message', message.from, '', '', bytes);
         this.safety.observeSend(message);
-        const { duties, members } = this.bootOf(message.from);
+        const { promptness: duties, members } = this.bootOf(message.from);
         duties.sent(message);
         members.sent(message);
         this.network.send(message);
@@ -85,16 +85,16 @@ export class CoreCluster {
       arriving: (replica, message) => this.rules.arriving(replica, message),
       arrived: (replica, message) => {
         this.rules.arrived(replica, message);
-        const { duties, members } = this.bootOf(replica.id);
+        const { promptness: duties, members } = this.bootOf(replica.id);
         duties.arrived(message);
         members.arrived(message);
       },
       ticked: (replica) => {
         this.rules.ticked(replica);
-        this.bootOf(replica.id).duties.ticked();
+        this.bootOf(replica.id).promptness.ticked();
       },
-      installed: ({ id }) => this.bootOf(id).duties.installed(),
-      proposed: ({ id }, result) => this.bootOf(id).duties.proposed(result),
+      installed: ({ id }) => this.bootOf(id).promptness.installed(),
+      proposed: ({ id }, result) => this.bootOf(id).promptness.proposed(result),
       recovered: (replica) => this.safety.observeRecovered(replica, this.bootOf(replica.id).floor),
       applied: (replica, entry) => {
         this.trace.add(this.step, 'io', replica.id, '', '', entry.bytes);
@@ -103,7 +103,7 @@ export class CoreCluster {
       },
       stepped: (replica) => {
         this.safety.observe(replica);
-        const { duties, members } = this.bootOf(replica.id);
+        const { promptness: duties, members } = this.bootOf(replica.id);
         duties.stepped();
         members.stepped();
       },
@@ -130,10 +130,10 @@ export class CoreCluster {
   }
 
   /** Starts the voters. The first has the bootstrap entry on its disk, and campaigns. */
-  found(): void {
+  bootstrap(): void {
     const voters = Array.from({ length: this.swarm.voters }, () => this.add());
     const first = voters[0]!;
-    foundOn(first.disk, [...this.replicas.keys()]);
+    bootstrapDisk(first.disk, [...this.replicas.keys()]);
     for (const replica of voters) this.boot(replica);
     first.apply();
     first.raft.campaign();
@@ -151,7 +151,7 @@ export class CoreCluster {
   boot(replica: VirtualReplica): void {
     const floor = this.safety.lastCommitted;
     this.#boots.set(replica.id, {
-      duties: new Duties(replica),
+      promptness: new PromptnessRules(replica),
       members: new MemberRules(replica),
       floor,
     });

@@ -20,7 +20,7 @@ export class CoreNemesis {
   }
 
   /** Called before each step. Usually does nothing. */
-  strike(): void {
+  inject(): void {
     const random = this.#random;
     const { swarm } = this.#cluster;
     if (random.chance(swarm.crash)) this.#crashOne();
@@ -41,7 +41,7 @@ export class CoreNemesis {
   heal(): void {
     const cluster = this.#cluster;
     cluster.network.reliable = true;
-    cluster.network.mend();
+    cluster.network.healAll();
     for (const replica of cluster.up) if (replica.stalled) replica.stall(false);
     for (const replica of cluster.replicas.values()) if (!replica.up) cluster.boot(replica);
   }
@@ -71,7 +71,7 @@ export class CoreNemesis {
 
   #partition(): void {
     const { network, replicas, leaders } = this.#cluster;
-    network.mend();
+    network.healAll();
     if (this.#random.chance(0.4)) return;
     const [leader] = leaders;
     if (leader !== undefined && this.#random.chance(0.4))
@@ -102,7 +102,7 @@ export class CoreNemesis {
       elected()?.apply();
       elected()?.checkpoint(0);
     }
-    cluster.network.mend();
+    cluster.network.healAll();
   }
 
   /** Runs two round trips. */
@@ -117,7 +117,7 @@ export class CoreNemesis {
     const to = this.#random.pick([...this.#cluster.replicas.keys()]);
     replica.drain();
     const begun = replica.raft.transferLeadership(to) === null && to !== replica.id;
-    if (begun) this.#cluster.bootOf(replica.id).duties.transferring(to);
+    if (begun) this.#cluster.bootOf(replica.id).promptness.transferring(to);
     replica.drain();
   }
 

@@ -80,7 +80,7 @@ export class CoreNetwork {
     return this.#cut.size > 0 && this.#cut.has(`${from}>${to}`);
   }
 
-  mend(): void {
+  healAll(): void {
     this.#cut.clear();
   }
 

@@ -12,7 +12,7 @@ import {
   type ReplicaId,
 } from '../../wire/entry.ts';
 import type { MemberInfo, Membership } from '../../wire/membership.ts';
-import { encodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
 import { type Checkpoint, type Remains, VirtualDisk } from './disk.ts';
 
@@ -50,7 +50,7 @@ export function memberOf(replica: ReplicaId): MemberInfo {
 }
 
 /** Writes the bootstrap membership to `disk`, committed at index 1. */
-export function foundOn(disk: VirtualDisk, voters: readonly ReplicaId[]): void {
+export function bootstrapDisk(disk: VirtualDisk, voters: readonly ReplicaId[]): void {
   const payload = encodeMembershipEntry({ type: 'found', members: voters.map(memberOf) });
   disk.hardState = { term: 1, vote: 0, commit: 1 };
   disk.entries = [makeEntry(1, 1, EntryKind.membership, payload)];

@@ -35,9 +35,9 @@ export function simulateCore(seed: number): CoreResult {
   let failure: CoreResult['failure'] = null;
   let phase: 'safety' | 'liveness' = 'safety';
   try {
-    cluster.found();
+    cluster.bootstrap();
     while (cluster.step < STEPS) {
-      nemesis.strike();
+      nemesis.inject();
       takeStep(cluster, schedule);
     }
     nemesis.heal();

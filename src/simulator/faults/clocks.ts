@@ -7,11 +7,11 @@ const JUMPS = [100, 10_000, 5 * 3_600_000];
 /** The jump is never undone. */
 export const clockJump: Fault = {
   name: 'clock-jump',
-  async strike(context) {
+  async inject(context) {
     const { random } = context;
-    const { name, process } = await context.victim();
+    const { name, process } = await context.pickVictim();
     const ms = random.pick([-1, 1]) * random.between(1, random.pick(JUMPS));
-    context.say(`the clock of ${name} jumps by ${ms} ms`);
+    context.log(`the clock of ${name} jumps by ${ms} ms`);
     process.clock.jumpWall(ms);
     return true;
   },
@@ -19,10 +19,10 @@ export const clockJump: Fault = {
 
 const drift: Fault = {
   name: 'clock-drift',
-  async strike(context) {
-    const { name, process } = await context.victim();
+  async inject(context) {
+    const { name, process } = await context.pickVictim();
     const ppm = context.random.pick([-1, 1]) * context.cluster.swarm.driftPpm;
-    context.say(`the clock of ${name} drifts by ${ppm} ppm`);
+    context.log(`the clock of ${name} drifts by ${ppm} ppm`);
     process.clock.setDrift(ppm);
     return ppm !== 0;
   },

@@ -10,11 +10,11 @@ export interface Fault {
   /** The fault may restart nodes. */
   readonly restarts?: boolean;
   /** Injects the fault, waits, and clears it. Returns false if it found no opportunity. */
-  strike(context: Scene): Promise<boolean>;
+  inject(context: FaultContext): Promise<boolean>;
 }
 
 /** The context of one strand: a sequence of faults that runs concurrently with other strands. */
-export interface Scene {
+export interface FaultContext {
   readonly cluster: Cluster;
   readonly network: VirtualNetwork;
   readonly random: Random;
@@ -23,21 +23,21 @@ export interface Scene {
   /**
    * Waits for a random time of up to several election timeouts, or until the fault phase is over.
    */
-  linger(): Promise<void>;
+  waitRandom(): Promise<void>;
   /** Waits until `holds`, for at most a few election timeouts or until the fault phase is over. */
-  awaits(holds: () => boolean): Promise<boolean>;
+  waitUntil(holds: () => boolean): Promise<boolean>;
   /**
    * Picks the leader, a random member, or the next machine that enters a critical stage such as an
    * election or a snapshot.
    */
-  victim(): Promise<Machine>;
+  pickVictim(): Promise<Machine>;
   /**
    * Runs a fault that destroys acknowledged data or changes the membership. Only one such fault
    * runs at a time, starting from a healthy cluster, so a majority always retains all acknowledged
    * writes. Other faults continue meanwhile.
    * Resolves when the cluster is healthy again. Returns false immediately if the budget is in use.
    */
-  spend(episode: () => Promise<boolean>): Promise<boolean>;
+  withDamageBudget(episode: () => Promise<boolean>): Promise<boolean>;
   /** Adds a line to the run's log. */
-  say(what: string): void;
+  log(what: string): void;
 }

@@ -5,12 +5,12 @@
 import { copyDisk } from '../cluster/copy-disk.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { DATA_FOLDER } from '../cluster/virtual-node.ts';
-import type { Fault, Scene } from './contract.ts';
+import type { Fault, FaultContext } from './contract.ts';
 
 const wipe: Fault = {
   name: 'wipe',
   restarts: true,
-  strike: (context) =>
+  inject: (context) =>
     damageVictim(context, async (victim) => {
       await replaceDisk(context, victim);
       return true;
@@ -25,30 +25,30 @@ const wipe: Fault = {
 const rollBack: Fault = {
   name: 'roll-back',
   restarts: true,
-  strike: (context) =>
+  inject: (context) =>
     damageVictim(context, async (victim) => {
       const { cluster, random } = context;
       victim.process.kill();
       const putBack = copyDisk(victim.process);
       victim.start();
-      await context.linger();
-      if (!(await context.awaits(() => hasMetAll(context, victim)))) return false;
+      await context.waitRandom();
+      if (!(await context.waitUntil(() => hasMetAll(context, victim)))) return false;
       const leader = random.chance(0.5) ? cluster.leader : null;
-      context.say(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'no leader'}`);
+      context.log(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'no leader'}`);
       victim.wipe();
       putBack();
       leader?.process.kill();
       victim.start();
-      await context.linger();
+      await context.waitRandom();
       leader?.start();
-      await context.linger();
+      await context.waitRandom();
       await replaceDisk(context, victim);
       return true;
     }),
 };
 
 /** Whether all other members have stored the current boot of the machine. */
-function hasMetAll({ cluster }: Scene, { node }: Machine): boolean {
+function hasMetAll({ cluster }: FaultContext, { node }: Machine): boolean {
   if (node === null) return false;
   const { replica, boot } = node.inside.identity;
   return cluster.members.every(
@@ -65,13 +65,13 @@ function hasMetAll({ cluster }: Scene, { node }: Machine): boolean {
 const bitRot: Fault = {
   name: 'bit-rot',
   restarts: true,
-  strike: (context) =>
+  inject: (context) =>
     damageVictim(context, async (victim) => {
       const raft = victim.node?.inside.replica.raft;
       if (raft === undefined) return false;
       victim.held = true;
       victim.process.kill();
-      const isSpare = await context.awaits(() =>
+      const isSpare = await context.waitUntil(() =>
         context.cluster.members.every((other) => {
           const theirs = other.node?.inside.replica.raft;
           if (other === victim) return true;
@@ -93,7 +93,7 @@ const bitRot: Fault = {
 const liveRot: Fault = {
   name: 'live-rot',
   restarts: true,
-  strike: (context) =>
+  inject: (context) =>
     damageVictim(context, async (victim) => {
       if (!flipBits(context, victim, (file) => !/^(log|identity)/.test(file))) return false;
       await awaitRepair(context, victim);
@@ -101,7 +101,7 @@ const liveRot: Fault = {
     }),
 };
 
-function flipBits(context: Scene, victim: Machine, may: (file: string) => boolean): boolean {
+function flipBits(context: FaultContext, victim: Machine, may: (file: string) => boolean): boolean {
   const { random } = context;
   const folder = victim.process.disk.folder(DATA_FOLDER);
   const files = folder.list().filter((file) => may(file) && folder.contentOf(file).length > 0);
@@ -114,7 +114,7 @@ function flipBits(context: Scene, victim: Machine, may: (file: string) => boolea
     let at = random.below(content.length);
     for (let tries = 0; tries < 20 && content[at] === 0; tries++) at = random.below(content.length);
     const bit = 1 << random.below(8);
-    context.say(`flip a bit of byte ${at} of ${file} on ${victim.name}`);
+    context.log(`flip a bit of byte ${at} of ${file} on ${victim.name}`);
     // Only synced data can be corrupted.
     const handle = folder.open(file, { create: false });
     handle.sync();
@@ -130,25 +130,25 @@ function flipBits(context: Scene, victim: Machine, may: (file: string) => boolea
  * Gives a corrupt node time to heal itself, and otherwise wipes it. The budget is released only
  * when the corruption is gone.
  */
-async function awaitRepair(context: Scene, victim: Machine): Promise<void> {
-  await context.awaits(() => !victim.damaged);
-  await context.linger();
+async function awaitRepair(context: FaultContext, victim: Machine): Promise<void> {
+  await context.waitUntil(() => !victim.damaged);
+  await context.waitRandom();
   if (victim.damaged) await replaceDisk(context, victim);
 }
 
-async function replaceDisk(context: Scene, victim: Machine): Promise<void> {
-  context.say(`wipe ${victim.name}`);
+async function replaceDisk(context: FaultContext, victim: Machine): Promise<void> {
+  context.log(`wipe ${victim.name}`);
   victim.wipe();
-  await context.linger();
+  await context.waitRandom();
   victim.start();
 }
 
 async function damageVictim(
-  context: Scene,
+  context: FaultContext,
   episode: (victim: Machine) => Promise<boolean>,
 ): Promise<boolean> {
-  const victim = await context.victim();
-  return context.spend(async () => {
+  const victim = await context.pickVictim();
+  return context.withDamageBudget(async () => {
     const isSpare = victim.wanted === 'learner' || context.cluster.canSpareOne;
     return victim.wanted !== 'out' && isSpare && episode(victim);
   });

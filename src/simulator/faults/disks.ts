@@ -4,7 +4,7 @@
  */
 import type { FaultPlan } from '../../storage/faulty-folder.ts';
 import type { Machine } from '../cluster/machine.ts';
-import type { Fault, Scene } from './contract.ts';
+import type { Fault, FaultContext } from './contract.ts';
 
 /** Installs `plan` on a disk until `time` resolves. Returns false if another plan is active. */
 export async function withPlan(
@@ -23,7 +23,7 @@ export async function withPlan(
 const ioError: Fault = {
   name: 'eio',
   restarts: true,
-  strike(context) {
+  inject(context) {
     const { random } = context;
     const chance = random.pick([0, 0.1, 1]);
     let left = random.between(1, 30);
@@ -40,7 +40,7 @@ const ioError: Fault = {
 const noSpace: Fault = {
   name: 'enospc',
   restarts: true,
-  strike(context) {
+  inject(context) {
     const { random } = context;
     const sparesLog = random.chance(0.5);
     let freeBytes = random.below(random.pick([500, 50_000]));
@@ -54,18 +54,18 @@ const noSpace: Fault = {
   },
 };
 
-async function failing(context: Scene, what: string, plan: FaultPlan): Promise<boolean> {
-  const victim = await context.victim();
+async function failing(context: FaultContext, what: string, plan: FaultPlan): Promise<boolean> {
+  const victim = await context.pickVictim();
   let struck = false;
   const noting: FaultPlan = (operation) => {
     const fault = plan(operation);
     if (fault?.type !== 'error') return fault;
-    context.say(`${what} on ${victim.name}: ${operation.kind} of ${operation.file}`);
+    context.log(`${what} on ${victim.name}: ${operation.kind} of ${operation.file}`);
     victim.diskFailed = struck = true;
     return fault;
   };
   await withPlan(victim, noting, async () => {
-    if (await context.awaits(() => struck)) await context.linger();
+    if (await context.waitUntil(() => struck)) await context.waitRandom();
   });
   return struck;
 }
@@ -73,24 +73,24 @@ async function failing(context: Scene, what: string, plan: FaultPlan): Promise<b
 /** Short reads and writes are legal, so the node must not stop. */
 const shortIo: Fault = {
   name: 'short-io',
-  async strike(context) {
+  async inject(context) {
     const { random } = context;
-    const victim = await context.victim();
-    context.say(`short reads and writes on ${victim.name}`);
+    const victim = await context.pickVictim();
+    context.log(`short reads and writes on ${victim.name}`);
     const plan: FaultPlan = ({ length }) =>
       length > 1 && random.chance(0.5) ? { type: 'short', bytes: random.between(1, length) } : null;
-    return withPlan(victim, plan, () => context.linger());
+    return withPlan(victim, plan, () => context.waitRandom());
   },
 };
 
 const hang: Fault = {
   name: 'disk-hang',
-  async strike(context) {
-    const { name, process } = await context.victim();
+  async inject(context) {
+    const { name, process } = await context.pickVictim();
     const ms = context.random.between(10, 5 * context.cluster.swarm.electionMs);
-    context.say(`the disk of ${name} hangs for ${ms} ms`);
+    context.log(`the disk of ${name} hangs for ${ms} ms`);
     process.disk.hang(ms);
-    await context.linger();
+    await context.waitRandom();
     return true;
   },
 };

@@ -1,9 +1,9 @@
 /** Membership faults: joins, promotions, removals, rejoins and leadership transfers. */
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
-import { ask, makeWhole } from '../cluster/operator.ts';
-import type { Fault, Scene } from './contract.ts';
-import { blackout, comeBack, cutAll } from './processes.ts';
+import { sendAdminRequest, reconcileMembers } from '../cluster/operator.ts';
+import type { Fault, FaultContext } from './contract.ts';
+import { blackout, restartAfterDelay, cutAll } from './processes.ts';
 
 const MAX_VOTERS = 5;
 const MAX_MACHINES = 6;
@@ -12,8 +12,8 @@ const MAX_MACHINES = 6;
 export const churn: Fault = {
   name: 'churn',
   restarts: true,
-  strike: (context) =>
-    context.spend(async () => {
+  inject: (context) =>
+    context.withDamageBudget(async () => {
       const { cluster, random } = context;
       const candidates = [
         ...cluster.machines,
@@ -23,7 +23,7 @@ export const churn: Fault = {
       const staying = cluster.voters.filter((voter) => !chosen.includes(voter));
       if (staying.length === 0) return false;
       for (const machine of chosen) change(context, machine);
-      await makeWhole(cluster, random);
+      await reconcileMembers(cluster, random);
       // A removed node may keep running and request votes.
       for (const machine of chosen) {
         if (machine?.wanted !== 'out') continue;
@@ -32,14 +32,14 @@ export const churn: Fault = {
       }
       if (cluster.swarm.faults.includes(blackout.name) && random.chance(0.5)) {
         cutAll(context);
-        await comeBack(context, cluster.machines);
+        await restartAfterDelay(context, cluster.machines);
       }
       return true;
     }),
 };
 
 /** `machine` is null to add a new one. */
-function change(context: Scene, machine: Machine | null): void {
+function change(context: FaultContext, machine: Machine | null): void {
   const { cluster, random } = context;
   const canAddVoter = cluster.voters.length < MAX_VOTERS;
   const role = canAddVoter && random.chance(0.7) ? 'voter' : 'learner';
@@ -47,7 +47,7 @@ function change(context: Scene, machine: Machine | null): void {
   if (machine?.wanted === 'voter') machine.wanted = 'out';
   else if (machine?.wanted === 'learner') machine.wanted = role === 'voter' ? role : 'out';
   else if (machine !== null) rejoin(machine, role);
-  context.say(`change the membership of ${changed.name} to ${changed.wanted}`);
+  context.log(`change the membership of ${changed.name} to ${changed.wanted}`);
 }
 
 /** Rejoins with the data that it had at its removal, if any. */
@@ -59,19 +59,19 @@ function rejoin(machine: Machine, role: 'voter' | 'learner'): void {
 }
 
 /** Re-adds the initial machines that churn removed, because clients know no others. */
-export function recallFounders(cluster: Cluster): void {
-  for (const machine of cluster.founders) {
+export function rejoinInitialMachines(cluster: Cluster): void {
+  for (const machine of cluster.initialMachines) {
     if (machine.wanted === 'out') rejoin(machine, 'learner');
   }
 }
 
 const transfer: Fault = {
   name: 'transfer',
-  async strike(context) {
+  async inject(context) {
     const { cluster, random } = context;
     const to = random.chance(0.8) ? random.pick(cluster.machines).id : undefined;
     const { leader } = cluster;
-    ask(cluster, random, { op: 'transfer', to }, 2 * cluster.swarm.electionMs);
+    sendAdminRequest(cluster, random, { op: 'transfer', to }, 2 * cluster.swarm.electionMs);
     return cluster.run.until(() => cluster.leader !== leader, cluster.swarm.electionMs);
   },
 };

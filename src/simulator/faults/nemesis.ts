@@ -5,8 +5,8 @@ import type { VirtualNetwork } from '../../runtime/virtual/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
-import { makeWhole } from '../cluster/operator.ts';
-import type { Fault, Scene } from './contract.ts';
+import { reconcileMembers } from '../cluster/operator.ts';
+import type { Fault, FaultContext } from './contract.ts';
 
 /** The longest wait for a condition, in election timeouts. */
 const WAITS = 5;
@@ -17,7 +17,7 @@ const LENGTHS = [0.05, 0.5, 2, 2, 4, 8];
 export class Nemesis {
   isOver = false;
   /** The damage budget is in use. */
-  isSpent: boolean;
+  isBudgetInUse: boolean;
   readonly cluster: Cluster;
   readonly #random: Random;
   readonly #strands: Promise<void>[] = [];
@@ -26,14 +26,14 @@ export class Nemesis {
   constructor(cluster: Cluster, random: Random, faults: readonly Fault[]) {
     this.cluster = cluster;
     this.#random = random;
-    this.isSpent = !cluster.isWhole;
+    this.isBudgetInUse = !cluster.isHealthy;
     for (let strand = 0; faults.length > 0 && strand < cluster.swarm.strands; strand++) {
-      this.alongside((context) => this.#runStrand(context, faults));
+      this.addStrand((context) => this.#runStrand(context, faults));
     }
   }
 
   /** Runs `work` as an additional strand. `heal` waits for it. */
-  alongside(work: (context: Scene) => Promise<void>): void {
+  addStrand(work: (context: FaultContext) => Promise<void>): void {
     const context = new Strand(this, this.#random.split(`strand ${this.#strands.length}`));
     this.#strands.push(work(context).catch((error) => this.cluster.run.fail(error)));
   }
@@ -43,20 +43,20 @@ export class Nemesis {
     this.cluster.run.log?.('healing');
     this.isOver = true;
     await Promise.all(this.#strands);
-    await makeWhole(this.cluster, this.#random.split('healing'));
+    await reconcileMembers(this.cluster, this.#random.split('healing'));
   }
 
-  async #runStrand(context: Scene, faults: readonly Fault[]): Promise<void> {
+  async #runStrand(context: FaultContext, faults: readonly Fault[]): Promise<void> {
     const { run, swarm } = this.cluster;
     const { random } = context;
     while (!(await run.until(() => this.isOver, random.between(1, swarm.restMs)))) {
       const fault = random.pick(faults);
-      if (await fault.strike(context)) run.count(`fault ${fault.name}`);
+      if (await fault.inject(context)) run.count(`fault ${fault.name}`);
     }
   }
 }
 
-class Strand implements Scene {
+class Strand implements FaultContext {
   readonly cluster: Cluster;
   readonly network: VirtualNetwork;
   readonly random: Random;
@@ -73,18 +73,18 @@ class Strand implements Scene {
     return this.#nemesis.isOver;
   }
 
-  async linger(): Promise<void> {
+  async waitRandom(): Promise<void> {
     const { run, swarm } = this.cluster;
     const longest = Math.ceil(this.random.pick(LENGTHS) * swarm.electionMs);
     await run.until(() => this.isOver, this.random.between(1, longest));
   }
 
-  async awaits(holds: () => boolean): Promise<boolean> {
+  async waitUntil(holds: () => boolean): Promise<boolean> {
     const { run, swarm } = this.cluster;
     return (await run.until(() => this.isOver || holds(), WAITS * swarm.electionMs)) && holds();
   }
 
-  async victim(): Promise<Machine> {
+  async pickVictim(): Promise<Machine> {
     const { cluster, random } = this;
     const way = random.pick(['leader', 'anybody', 'delicate']);
     const found = way === 'delicate' ? await this.#nextInCriticalStage() : null;
@@ -96,7 +96,7 @@ class Strand implements Scene {
     const before = machines.map(stageOf);
     const moved = (): Machine | undefined =>
       machines.find((machine, at) => stageOf(machine) !== before[at]);
-    if (!(await this.awaits(() => moved() !== undefined))) return null;
+    if (!(await this.waitUntil(() => moved() !== undefined))) return null;
     const found = moved() ?? null;
     // Strikes immediately, or a few round trips later.
     if (this.random.chance(0.5)) {
@@ -106,17 +106,17 @@ class Strand implements Scene {
     return found;
   }
 
-  async spend(episode: () => Promise<boolean>): Promise<boolean> {
+  async withDamageBudget(episode: () => Promise<boolean>): Promise<boolean> {
     const nemesis = this.#nemesis;
-    if (nemesis.isSpent || this.isOver) return false;
-    nemesis.isSpent = true;
+    if (nemesis.isBudgetInUse || this.isOver) return false;
+    nemesis.isBudgetInUse = true;
     const happened = await episode();
-    if (happened) await makeWhole(this.cluster, this.random);
-    nemesis.isSpent = false;
+    if (happened) await reconcileMembers(this.cluster, this.random);
+    nemesis.isBudgetInUse = false;
     return happened;
   }
 
-  say(what: string): void {
+  log(what: string): void {
     this.cluster.run.log?.(`FAULT ${what}`);
   }
 }

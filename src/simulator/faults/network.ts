@@ -1,21 +1,21 @@
 /** Network faults: loss, duplication, reordering, partitions, clogs, resets and slow links. */
 import type { Machine } from '../cluster/machine.ts';
-import type { Fault, Scene } from './contract.ts';
+import type { Fault, FaultContext } from './contract.ts';
 
 type Direction = readonly [from: string, to: string];
 
 /** Affects only frames between nodes. The client protocol relies on TCP's ordering. */
 const lossy: Fault = {
   name: 'lossy',
-  async strike(context) {
+  async inject(context) {
     const { network, random, cluster } = context;
     const rate = (most: number): number => (random.chance(0.7) ? random.between(1, most) / 100 : 0);
     const rates = { loss: rate(30), duplicate: rate(40), reorder: rate(40) };
     const ways = between(cluster.machines, cluster.machines);
-    context.say(`lossy ${JSON.stringify(rates)}`);
+    context.log(`lossy ${JSON.stringify(rates)}`);
     for (const way of ways) network.setPath(...way, { lossy: true, ...rates });
-    await context.linger();
-    await context.linger();
+    await context.waitRandom();
+    await context.waitRandom();
     for (const way of ways) network.setPath(...way, { lossy: false });
     return true;
   },
@@ -24,9 +24,9 @@ const lossy: Fault = {
 /** In half of the cases, clients can still reach the isolated node. */
 const isolate: Fault = {
   name: 'isolate',
-  async strike(context) {
+  async inject(context) {
     const { cluster, random } = context;
-    const victim = await context.victim();
+    const victim = await context.pickVictim();
     const others = random.chance(0.5) ? cluster.machines : cluster.run.world.processes;
     return cut(context, bothWays(between([victim], others)));
   },
@@ -34,9 +34,9 @@ const isolate: Fault = {
 
 const oneWay: Fault = {
   name: 'one-way',
-  async strike(context) {
+  async inject(context) {
     const { cluster, random } = context;
-    const victim = await context.victim();
+    const victim = await context.pickVictim();
     const all = random.pick([cluster.machines, cluster.run.world.processes]);
     const others = random.chance(0.5) ? all : all.filter(() => random.chance(0.5));
     return cut(context, random.chance(0.5) ? between([victim], others) : between(others, [victim]));
@@ -45,16 +45,16 @@ const oneWay: Fault = {
 
 const partition: Fault = {
   name: 'partition',
-  async strike(context) {
+  async inject(context) {
     const { cluster, random } = context;
-    const victim = await context.victim();
+    const victim = await context.pickVictim();
     const order = [victim, ...random.shuffle(cluster.machines.filter((one) => one !== victim))];
     return cut(context, bothWays(random.pick(SHAPES)(order, context)));
   },
 };
 
 /** Partition shapes, as the directions that they cut. The victim is first in `order`. */
-const SHAPES: readonly ((order: readonly Machine[], context: Scene) => Direction[])[] = [
+const SHAPES: readonly ((order: readonly Machine[], context: FaultContext) => Direction[])[] = [
   function halves(order) {
     const half = order.length >> 1;
     return between(order.slice(0, half), order.slice(half));
@@ -77,17 +77,17 @@ const SHAPES: readonly ((order: readonly Machine[], context: Scene) => Direction
  */
 const deposed: Fault = {
   name: 'deposed',
-  async strike(context) {
+  async inject(context) {
     const { cluster } = context;
     const old = cluster.leader;
     if (old === null || old.process.paused) return false;
     return cut(context, bothWays(between([old], cluster.machines)), async () => {
-      context.say(`pause ${old.name}`);
+      context.log(`pause ${old.name}`);
       old.process.pause();
-      if (await context.awaits(() => cluster.leader !== old)) await context.linger();
-      context.say(`resume ${old.name}`);
+      if (await context.waitUntil(() => cluster.leader !== old)) await context.waitRandom();
+      context.log(`resume ${old.name}`);
       if (old.process.paused) old.process.resume();
-      await context.linger();
+      await context.waitRandom();
     });
   },
 };
@@ -95,18 +95,18 @@ const deposed: Fault = {
 /** Clogs paths one by one and unclogs them in another order, so that old messages arrive late. */
 const clog: Fault = {
   name: 'clog',
-  async strike(context) {
+  async inject(context) {
     const { cluster, network, random } = context;
     const { run, swarm } = cluster;
-    const all = bothWays(between([await context.victim()], run.world.processes));
+    const all = bothWays(between([await context.pickVictim()], run.world.processes));
     const ways = random.shuffle(all).slice(0, random.between(1, 8));
     const pause = (): Promise<void> => run.sleep(random.below(swarm.electionMs / 4));
-    context.say(`clog ${ways.join(' ')}`);
+    context.log(`clog ${ways.join(' ')}`);
     for (const way of ways) {
       network.clog(...way);
       await pause();
     }
-    await context.linger();
+    await context.waitRandom();
     for (const way of random.shuffle(ways)) {
       network.unclog(...way);
       await pause();
@@ -118,16 +118,16 @@ const clog: Fault = {
 /** Resets connections right after a send, so that data is in flight. */
 const reset: Fault = {
   name: 'reset',
-  async strike(context) {
+  async inject(context) {
     const { cluster, network, random } = context;
-    const victim = await context.victim();
+    const victim = await context.pickVictim();
     for (let times = random.between(1, 6); times > 0; times--) {
       let sends = random.between(1, 20);
       victim.process.onSend = () => sends--;
-      await context.awaits(() => sends <= 0);
+      await context.waitUntil(() => sends <= 0);
       victim.process.onSend = null;
       const ways = between([victim], cluster.run.world.processes).filter(() => random.chance(0.6));
-      context.say(`reset ${ways.join(' ')}`);
+      context.log(`reset ${ways.join(' ')}`);
       for (const way of ways) network.reset(...way);
     }
     return true;
@@ -137,14 +137,14 @@ const reset: Fault = {
 /** Gives a node high latency and low bandwidth. */
 const slow: Fault = {
   name: 'slow',
-  async strike(context) {
+  async inject(context) {
     const { cluster, network, random } = context;
     const { latencyMs, electionMs } = cluster.swarm;
-    const ways = bothWays(between([await context.victim()], cluster.machines));
+    const ways = bothWays(between([await context.pickVictim()], cluster.machines));
     const line = { latencyMs: [1, random.between(1, electionMs)], bytesPerMs: 50 } as const;
-    context.say(`slow ${ways.join(' ')} ${JSON.stringify(line)}`);
+    context.log(`slow ${ways.join(' ')} ${JSON.stringify(line)}`);
     for (const way of ways) network.setPath(...way, line);
-    await context.linger();
+    await context.waitRandom();
     const bytesPerMs = Number.POSITIVE_INFINITY;
     for (const way of ways) network.setPath(...way, { latencyMs, bytesPerMs });
     return ways.length > 0;
@@ -152,15 +152,15 @@ const slow: Fault = {
 };
 
 async function cut(
-  context: Scene,
+  context: FaultContext,
   ways: readonly Direction[],
-  meanwhile: () => Promise<void> = () => context.linger(),
+  meanwhile: () => Promise<void> = () => context.waitRandom(),
 ): Promise<boolean> {
   if (ways.length === 0) return false;
-  context.say(`cut ${ways.join(' ')}`);
+  context.log(`cut ${ways.join(' ')}`);
   for (const way of ways) context.network.cut(...way);
   await meanwhile();
-  context.say(`heal ${ways.join(' ')}`);
+  context.log(`heal ${ways.join(' ')}`);
   for (const way of ways) context.network.heal(...way);
   return true;
 }

@@ -3,8 +3,8 @@
  */
 import type { FileOperation } from '../../storage/faulty-folder.ts';
 import type { Machine } from '../cluster/machine.ts';
-import { Standstill } from '../result.ts';
-import type { Fault, Scene } from './contract.ts';
+import { LivenessFailure } from '../result.ts';
+import type { Fault, FaultContext } from './contract.ts';
 import { withPlan } from './disks.ts';
 
 /** The bound for a shutdown under any faults: twice `shutdownMs`, plus pauses. */
@@ -13,40 +13,40 @@ const SHUTDOWN_MS = 60_000;
 const kill: Fault = {
   name: 'kill',
   restarts: true,
-  async strike(context) {
-    const victim = await context.victim();
-    context.say(`kill ${victim.name}`);
+  async inject(context) {
+    const victim = await context.pickVictim();
+    context.log(`kill ${victim.name}`);
     victim.process.kill();
-    return comeBack(context, [victim]);
+    return restartAfterDelay(context, [victim]);
   },
 };
 
 const shutdown: Fault = {
   name: 'shutdown',
   restarts: true,
-  async strike(context) {
-    const victim = await context.victim();
+  async inject(context) {
+    const victim = await context.pickVictim();
     await shutDown(context, victim);
-    return comeBack(context, [victim]);
+    return restartAfterDelay(context, [victim]);
   },
 };
 
 /** Shuts a node down gracefully. */
-export async function shutDown(context: Scene, machine: Machine): Promise<void> {
-  context.say(`shut ${machine.name} down`);
+export async function shutDown(context: FaultContext, machine: Machine): Promise<void> {
+  context.log(`shut ${machine.name} down`);
   if (await machine.shutDown(SHUTDOWN_MS)) return;
-  throw new Standstill(`node ${machine.id} does not shut down${context.cluster.describe()}`);
+  throw new LivenessFailure(`node ${machine.id} does not shut down${context.cluster.describe()}`);
 }
 
 const pause: Fault = {
   name: 'pause',
-  async strike(context) {
-    const { process } = await context.victim();
+  async inject(context) {
+    const { process } = await context.pickVictim();
     if (!process.alive) return false;
-    context.say(`pause ${process.name}`);
+    context.log(`pause ${process.name}`);
     process.pause();
-    await context.linger();
-    context.say(`resume ${process.name}`);
+    await context.waitRandom();
+    context.log(`resume ${process.name}`);
     if (process.paused) process.resume();
     return true;
   },
@@ -55,11 +55,11 @@ const pause: Fault = {
 const powerCut: Fault = {
   name: 'power-cut',
   restarts: true,
-  async strike(context) {
-    const victim = await context.victim();
+  async inject(context) {
+    const victim = await context.pickVictim();
     return withoutPower(context, async () => {
       cutPower(context, victim);
-      return comeBack(context, [victim]);
+      return restartAfterDelay(context, [victim]);
     });
   },
 };
@@ -68,9 +68,9 @@ const powerCut: Fault = {
 export const blackout: Fault = {
   name: 'blackout',
   restarts: true,
-  async strike(context) {
-    const struck = await atEffect(context, await context.victim(), () => cutAll(context));
-    return struck && comeBack(context, context.cluster.machines);
+  async inject(context) {
+    const struck = await atEffect(context, await context.pickVictim(), () => cutAll(context));
+    return struck && restartAfterDelay(context, context.cluster.machines);
   },
 };
 
@@ -78,7 +78,7 @@ export const blackout: Fault = {
  * With relaxed syncs, a power loss on all machines may lose writes, so only the processes are
  * killed.
  */
-export function cutAll(context: Scene): void {
+export function cutAll(context: FaultContext): void {
   for (const machine of context.cluster.machines) {
     if (context.cluster.swarm.sync.mode === 'durable') cutPower(context, machine);
     else machine.process.kill();
@@ -89,12 +89,12 @@ export function cutAll(context: Scene): void {
 const crash: Fault = {
   name: 'crash',
   restarts: true,
-  async strike(context) {
+  async inject(context) {
     const { random } = context;
-    const victim = await context.victim();
+    const victim = await context.pickVictim();
     const crashes = async (die: () => void): Promise<boolean> => {
       if (!(await atEffect(context, victim, die))) return false;
-      await context.linger();
+      await context.waitRandom();
       for (let again = random.below(4); again > 0; again--) {
         victim.start();
         await atDiskOperation(context, victim, die, () => true, random.between(1, 40));
@@ -105,7 +105,7 @@ const crash: Fault = {
     if (random.chance(0.7))
       return withoutPower(context, () => crashes(() => cutPower(context, victim)));
     return crashes(() => {
-      context.say(`kill ${victim.name}`);
+      context.log(`kill ${victim.name}`);
       victim.process.kill();
     });
   },
@@ -115,38 +115,38 @@ const crash: Fault = {
 const crashInSnapshot: Fault = {
   name: 'crash-in-snapshot',
   restarts: true,
-  async strike(context) {
+  async inject(context) {
     const { cluster, random } = context;
     const victim = random.pick(cluster.members);
     const last = victim.node?.inside.replica.raft.lastIndex;
     if (last === undefined) return false;
     return withoutPower(context, async () => {
-      context.say(`kill ${victim.name}`);
+      context.log(`kill ${victim.name}`);
       victim.process.kill();
       const first = (): number => cluster.leader?.node?.inside.replica.raft.firstIndex ?? 0;
-      const isBehind = await context.awaits(() => first() > last + 1);
+      const isBehind = await context.waitUntil(() => first() > last + 1);
       victim.start();
       if (!isBehind) return false;
       const die = (): void => cutPower(context, victim);
       const counts = ({ kind }: FileOperation): boolean =>
         victim.node?.inside.replica.installing === true && kind !== 'read' && kind !== 'open';
       const struck = await atDiskOperation(context, victim, die, counts, random.between(1, 16));
-      return struck && comeBack(context, [victim]);
+      return struck && restartAfterDelay(context, [victim]);
     });
   },
 };
 
 /** With relaxed syncs, a power loss drops acknowledged entries, so it needs the damage budget. */
-function withoutPower(context: Scene, episode: () => Promise<boolean>): Promise<boolean> {
+function withoutPower(context: FaultContext, episode: () => Promise<boolean>): Promise<boolean> {
   const { cluster } = context;
   if (cluster.swarm.sync.mode === 'durable') return episode();
-  return context.spend(async () => cluster.canSpareOne && episode());
+  return context.withDamageBudget(async () => cluster.canSpareOne && episode());
 }
 
 /** Unsynced writes are all kept, all dropped, or individually kept, dropped or torn. */
-function cutPower(context: Scene, { name, process }: Machine): void {
+function cutPower(context: FaultContext, { name, process }: Machine): void {
   const fate = context.random.pick(['kept', 'dropped', 'dropped', 'torn', 'torn']);
-  context.say(`power cut of ${name}, unsynced writes ${fate}`);
+  context.log(`power cut of ${name}, unsynced writes ${fate}`);
   const survives = fate === 'torn' ? undefined : () => fate === 'kept';
   process.crash({ survives, silent: context.random.chance(0.7) });
 }
@@ -165,7 +165,7 @@ const OPERATIONS: readonly ((operation: FileOperation) => boolean)[] = [
  * Calls `die` after a random send or before a random disk operation. Returns false if that point
  * was not reached.
  */
-async function atEffect(context: Scene, victim: Machine, die: () => void): Promise<boolean> {
+async function atEffect(context: FaultContext, victim: Machine, die: () => void): Promise<boolean> {
   const { random } = context;
   const { process } = victim;
   let left = random.between(1, random.pick([3, 20]));
@@ -174,13 +174,13 @@ async function atEffect(context: Scene, victim: Machine, die: () => void): Promi
   process.onSend = () => {
     if (--left === 0) die();
   };
-  await context.awaits(() => left <= 0 || !process.alive);
+  await context.waitUntil(() => left <= 0 || !process.alive);
   process.onSend = null;
   return left <= 0;
 }
 
 async function atDiskOperation(
-  context: Scene,
+  context: FaultContext,
   victim: Machine,
   die: () => void,
   counts: (operation: FileOperation) => boolean,
@@ -191,20 +191,20 @@ async function atDiskOperation(
     victim,
     (operation) => {
       if (!counts(operation) || --left !== 0) return null;
-      context.say(`${victim.name} dies before ${operation.kind} of ${operation.file}`);
+      context.log(`${victim.name} dies before ${operation.kind} of ${operation.file}`);
       die();
       return { type: 'crash' };
     },
-    () => context.awaits(() => left <= 0),
+    () => context.waitUntil(() => left <= 0),
   );
   return left <= 0;
 }
 
 /** Restarts each machine after its own random delay. */
-export async function comeBack(context: Scene, machines: readonly Machine[]): Promise<boolean> {
+export async function restartAfterDelay(context: FaultContext, machines: readonly Machine[]): Promise<boolean> {
   await Promise.all(
     machines.map(async (machine) => {
-      await context.linger();
+      await context.waitRandom();
       machine.start();
     }),
   );

@@ -1,6 +1,6 @@
 /** A rolling upgrade: the nodes of an earlier release are replaced one by one, while other faults continue. */
 import { type Release, thisRelease } from '../cluster/machine.ts';
-import type { Scene } from './contract.ts';
+import type { FaultContext } from './contract.ts';
 import { shutDown } from './processes.ts';
 
 /** This release, limited to the feature level of an earlier one. */
@@ -10,10 +10,10 @@ export function heldAt(featureLevel: number): Release {
 }
 
 /** Resolves when every machine has this release. */
-export async function upgrade(context: Scene): Promise<void> {
+export async function upgrade(context: FaultContext): Promise<void> {
   const { cluster, random } = context;
   for (;;) {
-    await context.linger();
+    await context.waitRandom();
     const old = cluster.machines.filter(({ release }) => release !== thisRelease);
     // A machine created after the last upgrade would not be admitted with the old release.
     if (old.length <= 1) cluster.release = thisRelease;
@@ -22,7 +22,7 @@ export async function upgrade(context: Scene): Promise<void> {
     if (old.length === 1) await cluster.run.sleep(2 * cluster.swarm.electionMs);
     const machine = random.pick(old);
     if (random.chance(0.7)) await shutDown(context, machine);
-    context.say(`upgrade ${machine.name}`);
+    context.log(`upgrade ${machine.name}`);
     machine.process.kill();
     machine.release = thisRelease;
     machine.start();

@@ -5,7 +5,7 @@
  */
 import type { Client } from '../../client/contract.ts';
 import type { CacheEntry } from '../../modules/cache/client.ts';
-import type { Ending } from '../checkers/history.ts';
+import type { CallStatus } from '../checkers/history.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
@@ -22,7 +22,7 @@ const HOT_KEYS = KEYS.slice(0, CAPACITY / 4);
 interface Write {
   readonly key: string;
   readonly begunAt: number;
-  ending: Ending;
+  ending: CallStatus;
   endedAt: number;
   version?: number;
 }

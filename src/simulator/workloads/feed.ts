@@ -12,8 +12,8 @@ import type { ErrorCode } from '../../wire/error.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
-import { Hook } from './kit/hook.ts';
-import { endsOfSteps, inSteps } from './kit/in-steps.ts';
+import { WebhookReceiver } from './kit/webhook-receiver.ts';
+import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
 
@@ -58,7 +58,7 @@ function anyChange(random: Random): string {
 function create(context: WorkloadContext): WorkloadRun {
   const sequence = new Sequence<ChangeEvent<Good>>();
   const readings: Reading[] = [];
-  const hook = new Hook(context);
+  const hook = new WebhookReceiver(context);
   const url = context.serve?.(hook.receive);
   /** The feed is followed from this index on. */
   let start = 0;
@@ -72,8 +72,8 @@ function create(context: WorkloadContext): WorkloadRun {
 
   /** Statements that fail or are rolled back to a savepoint must not appear in the feed. */
   function writeInteractively(actor: Actor): Promise<unknown> {
-    const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...endsOfSteps(context)];
-    const call = inSteps(actor.db, async (tx) => {
+    const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...transactionErrors(context)];
+    const call = inTransaction(actor.db, async (tx) => {
       for (const undoes of [false, true, false]) {
         if (undoes) await tx.savepoint('before');
         await attempt(context, tx.batch(anyChange(actor.random)), ends);
@@ -90,7 +90,7 @@ function create(context: WorkloadContext): WorkloadRun {
   }
 
   async function listen(actor: Actor): Promise<void> {
-    const { after, hear } = sequence.resume(actor.random);
+    const { after, receive: hear } = sequence.resume(actor.random);
     const signal = actor.signalAfter(actor.random.between(500, 6000));
     const options = { tables: TABLES, after: after || start, signal };
     for await (const event of actor.db.changes<Good>(options)) {
@@ -102,7 +102,7 @@ function create(context: WorkloadContext): WorkloadRun {
   async function replay(db: Client): Promise<void> {
     const copy = new Map<number, Good>();
     const due = readings.sort((a, b) => b.index - a.index);
-    const { hear } = sequence.resume();
+    const { receive: hear } = sequence.resume();
     for await (const event of db.changes<Good>({ tables: TABLES, after: start })) {
       hear(event);
       while (due.length > 0 && due.at(-1)!.index < event.index) compare(copy, due.pop()!);

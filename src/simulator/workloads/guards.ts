@@ -7,7 +7,7 @@ import type { Transaction } from '../../client/contract.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { endsOfSteps, inSteps } from './kit/in-steps.ts';
+import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { Lists, stepWith } from './kit/lists.ts';
 
 export const guards: Workload = { name: 'guards', level: 1, create };
@@ -36,10 +36,10 @@ function create(context: WorkloadContext): WorkloadRun {
   function appendInSteps(actor: Actor): Promise<unknown> {
     const steps = lists.plan(actor.random, 1);
     async function call(): Promise<ListStep[]> {
-      await inSteps(actor.db, (tx) => tx.batch(steps.map((step) => lists.sqlOf(step)).join(';')));
+      await inTransaction(actor.db, (tx) => tx.batch(steps.map((step) => lists.sqlOf(step)).join(';')));
       return steps;
     }
-    return lists.record(actor, 'in steps', steps, call, endsOfSteps(context));
+    return lists.record(actor, 'in steps', steps, call, transactionErrors(context));
   }
 
   return {

@@ -9,7 +9,7 @@ import { ref } from '../../client/ref.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
-import { endsOfSteps, inSteps } from './kit/in-steps.ts';
+import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { Ascending, demandEqual, Ledger } from './kit/oracles.ts';
 
 const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
@@ -32,7 +32,7 @@ function inOneTxn(db: Client, write: number): Promise<ExecuteResult[]> {
  * The leader responds before the entry exists, and every replica must reproduce the same results.
  */
 async function interactively(db: Client, write: number): Promise<ExecuteResult[]> {
-  const { value } = await inSteps(db, async (tx) => {
+  const { value } = await inTransaction(db, async (tx) => {
     const ticket = await tx.execute(TICKET);
     return [
       ticket,
@@ -51,7 +51,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const write = ledger.next();
     const given = ascending.ask();
     const result = actor.random.chance(0.2)
-      ? await actor.attempt('ids in steps', interactively(actor.db, write), endsOfSteps(context))
+      ? await actor.attempt('ids in steps', interactively(actor.db, write), transactionErrors(context))
       : await actor.attempt('ids', inOneTxn(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;

@@ -8,7 +8,7 @@ import type { LiveQuery, LiveRows } from '../../client/live/contract.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
-import { endsOfSteps, inSteps } from './kit/in-steps.ts';
+import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const IDS = [0, 1, 2, 3, 4, 5, 6];
@@ -67,9 +67,9 @@ function create(context: WorkloadContext): WorkloadRun {
       `INSERT INTO cell_writes VALUES (${id})`,
     ].join(';');
     const call: Promise<{ readonly index: number }> = actor.random.chance(0.2)
-      ? inSteps(actor.db, (tx) => tx.batch(script))
+      ? inTransaction(actor.db, (tx) => tx.batch(script))
       : actor.db.batch(script);
-    const result = await actor.attempt('writes', call, endsOfSteps(context));
+    const result = await actor.attempt('writes', call, transactionErrors(context));
     ledger.note(id, result);
     if (result.ending === 'ok') acknowledged.push([result.value.index, id]);
   }

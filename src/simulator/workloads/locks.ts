@@ -7,7 +7,7 @@
 import type { Lock } from '../../modules/locks/client.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { columnOf, eventually, keepsTime, slackMs } from './kit/attempt.ts';
+import { columnOf, eventually, neverExpiresEarly, slackMs } from './kit/attempt.ts';
 import { Ascending, Ledger } from './kit/oracles.ts';
 
 const PERMITS = { mutex: 1, semaphore: 2 };
@@ -114,7 +114,7 @@ function create(context: WorkloadContext): WorkloadRun {
         () => db.locks(),
         (held) => !held.some(({ key }) => key in PERMITS),
       );
-      if (keepsTime(context)) checkTenures();
+      if (neverExpiresEarly(context)) checkTenures();
       const writers = await columnOf(context, "SELECT token FROM fenced WHERE key = 'mutex'");
       for (const [at, token] of writers.entries())
         demand(

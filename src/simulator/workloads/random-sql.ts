@@ -8,7 +8,7 @@ import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { attempt, columnOf, eventually } from './kit/attempt.ts';
-import { endsOfSteps, inSteps } from './kit/in-steps.ts';
+import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 import { RANDOM_TABLES, randomStatement, randomTable } from './kit/random-statements.ts';
 
@@ -22,7 +22,7 @@ export const randomSql: Workload = { name: 'random-sql', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
-  const ends = [...REFUSALS, ...endsOfSteps(context)];
+  const ends = [...REFUSALS, ...transactionErrors(context)];
 
   async function batch(actor: Actor): Promise<void> {
     const { db, random } = actor;
@@ -44,7 +44,7 @@ function create(context: WorkloadContext): WorkloadRun {
    */
   async function transact(actor: Actor): Promise<void> {
     const id = ledger.next();
-    const call = inSteps(actor.db, async (tx) => {
+    const call = inTransaction(actor.db, async (tx) => {
       await tx.execute(`INSERT INTO marks VALUES (${id}, 'first')`);
       for (const undoes of [false, true, false]) {
         if (undoes) await tx.savepoint('before');

@@ -14,7 +14,7 @@ import {
   type WorkloadRun,
 } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { type Attempt, columnOf, keepsTime } from './kit/attempt.ts';
+import { type Attempt, columnOf, neverExpiresEarly } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const PAY = 'INSERT INTO payments (write) VALUES (?) RETURNING token';
@@ -85,7 +85,7 @@ function create(context: WorkloadContext): WorkloadRun {
   }
 
   async function postAgain(actor: Actor): Promise<void> {
-    if (decided.length === 0 || !keepsTime(context)) return;
+    if (decided.length === 0 || !neverExpiresEarly(context)) return;
     const id = actor.random.pick(decided);
     if (actor.random.chance(0.8)) return postKeyed(actor, id);
     const call = post(actor, { params: [-id], key: `pay ${id}` });

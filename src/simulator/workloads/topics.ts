@@ -42,7 +42,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function listen(actor: Actor): Promise<void> {
     const { db, random } = actor;
-    const { after, hear } = sequence.resume(random);
+    const { after, receive: hear } = sequence.resume(random);
     const signal = actor.signalAfter(random.between(500, 6000));
     for await (const event of db.listen<number>(TOPIC, { after, signal })) {
       hear(event);
@@ -83,7 +83,7 @@ function create(context: WorkloadContext): WorkloadRun {
   /** Reads all events up to a final marker with the value 0. */
   async function readAll(db: Client): Promise<readonly TopicEvent<number>[]> {
     await eventually(context, 'a last event', () => db.notify(TOPIC, 0));
-    const { hear } = sequence.resume();
+    const { receive: hear } = sequence.resume();
     const events: TopicEvent<number>[] = [];
     for await (const event of db.listen<number>(TOPIC, { after: 0 })) {
       hear(event);

@@ -37,7 +37,7 @@ const SCHEMA_HAS_FAIL = "SELECT 1 FROM sqlite_schema WHERE lower(sql) GLOB '*fai
 /** The fields of `CommandContext` that capture uses. */
 interface Command {
   readonly schema: number;
-  readonly mayLeave: boolean;
+  readonly mayOffload: boolean;
   readonly canonical: boolean;
 }
 
@@ -68,7 +68,7 @@ export class Capture extends Items {
   before(
     { sql, from, readonly }: Statement,
     effect: Effect,
-    { schema, mayLeave, canonical }: Command,
+    { schema, mayOffload: mayLeave, canonical }: Command,
   ): void {
     this.#rowsLeft = mayLeave && !canonical ? LOOP_ROWS : Infinity;
     if (schema !== this.#schema) {

@@ -14,19 +14,19 @@ import { Op, operationIsSlow } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Capture } from '../capture/capture.ts';
-import { atOnce, type Pace, type Sliced } from '../pace.ts';
+import { runToCompletion, type Pace, type Sliced } from '../time-slicing.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { Maintenance } from '../sql-text.ts';
 import { runBatch } from './batch.ts';
-import { startCalls } from './calls.ts';
-import { CommandContext, type CommandModules, runExecute, runLongExecute } from './context.ts';
+import { startCalls } from './module-calls.ts';
+import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
-import type { EntryThread } from './entry-work.ts';
+import type { EntryThread } from './offload.ts';
 import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
 import { runMigrate } from './migrations.ts';
 import { PartialFailures } from './partial-failure.ts';
 import { slicedSavepoint } from './savepoint.ts';
-import type { TableMarks } from './tables.ts';
+import type { TableMarks } from './table-marks.ts';
 import { runTxn } from './txn.ts';
 import { vacuum } from './vacuum.ts';
 
@@ -120,13 +120,13 @@ export class Database {
     context.index = index;
     context.wall = context.host.wall = admission.header.wall;
     context.host.entropy.seed(admission.header.seed);
-    context.mayLeave = mode === 'auto' && this.#thread?.isUsable === true;
+    context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
     this.#transaction.start();
     this.tables.begin();
     try {
       if (admission.runs === 0) {
         if (admission.calls > 0) yield* this.#runCommands(admission);
-      } else if (context.mayLeave && admission.input.bytes.length >= LONG_ENTRY_BYTES) {
+      } else if (context.mayOffload && admission.input.bytes.length >= LONG_ENTRY_BYTES) {
         throw new OffloadRequired();
       } else {
         const maintenance = this.#loneMaintenance(admission);
@@ -205,7 +205,7 @@ export class Database {
         transaction.crashed(error);
         yield* transaction.renew();
       } else if (isLimit(error) && !canonical) {
-        if (this.context.mayLeave) throw new OffloadRequired();
+        if (this.context.mayOffload) throw new OffloadRequired();
         transaction.stats.canonicalRuns++;
         if (this.context.pace.due()) yield;
         yield* transaction.renew();
@@ -368,7 +368,7 @@ export class Database {
     else budget.steps = canonical ? hardSteps : softSteps;
     budget.memoryBytes = this.#transaction.memoryLeft(canonical);
     budget.prepareBytes = canonical ? PREPARE_BYTES.hard : PREPARE_BYTES.soft;
-    const mayLeave = this.context.mayLeave && !canonical;
+    const mayLeave = this.context.mayOffload && !canonical;
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
     budget.watch = mayLeave ? this.context.pace : undefined;
     return budget;
@@ -501,7 +501,7 @@ export class Database {
   }
 
   #vacuum(admission: AdmittedEntry): void {
-    const { index, mayLeave } = this.context;
+    const { index, mayOffload: mayLeave } = this.context;
     if (mayLeave && this.store.pageCount > VACUUM_PAGES) throw new OffloadRequired();
     this.#schemaChanged = true;
     admission.outcomes[0] = vacuum({
@@ -518,7 +518,7 @@ export class Database {
     host.entropy.start(0);
     writer.beginCommand({ ...this.#budgetOf(0, canonical), memoryBytes: Infinity });
     try {
-      return atOnce(this.#run(0));
+      return runToCompletion(this.#run(0));
     } finally {
       writer.endCommand();
     }

@@ -11,7 +11,7 @@
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { Pace, Sliced } from '../pace.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import {
   emulateLonePragma,
   emulatePragma,

@@ -5,7 +5,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hexOf } from '../../wire/hex.ts';
-import type { Pace, Sliced } from '../pace.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import { endOfToken, skipBlank } from '../sql-text.ts';
 
 /** Characters or bytes processed between two clock checks. */

@@ -2,7 +2,7 @@
  * Finds statement boundaries in a script, in slices. Statements and the gaps between them may be
  * megabytes long.
  */
-import type { Pace, Sliced } from '../pace.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import { findEndOfStatement, skipBlank } from '../sql-text.ts';
 
 /** Characters scanned between two clock checks. */

@@ -5,7 +5,7 @@
  */
 
 import { SqlError } from '../../../wasm/engine.ts';
-import type { CommandContext } from './context.ts';
+import type { CommandContext } from './executor.ts';
 
 const FAIL = /\bFAIL\b/i;
 

@@ -2,7 +2,7 @@
 import type { Writer } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Capture } from '../capture/capture.ts';
-import type { Sliced } from '../pace.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit } from './errors.ts';
 
 /** The fields of `CommandContext` that savepoints use. */

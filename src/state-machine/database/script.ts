@@ -2,11 +2,11 @@
 import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { atOnce, type Sliced } from '../pace.ts';
+import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement, maintenanceOf } from '../sql-text.ts';
-import { type CommandContext, refuseOversized, refuseUnlessAlone } from './context.ts';
+import { type CommandContext, refuseOversized, refuseUnlessAlone } from './executor.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
@@ -30,7 +30,7 @@ export function* runScriptStep(
   const maintenance = maintenanceOf(sql, from);
   if (maintenance === null) return yield* step(context, sql, from);
   refuseUnlessAlone(context, maintenance);
-  return context.writer.privileged(() => atOnce(step(context, sql, from)));
+  return context.writer.privileged(() => runToCompletion(step(context, sql, from)));
 }
 
 function* step(context: CommandContext, sql: string, from: number): Sliced<ScriptStep> {

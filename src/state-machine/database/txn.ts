@@ -18,15 +18,15 @@ import {
 } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
-import { atOnce, type Sliced } from '../pace.ts';
+import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { RebuildFinder } from '../rebuilds.ts';
 import { selectAllOf } from '../sql-text.ts';
 import { endOfEncoded } from '../well-formed.ts';
-import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './context.ts';
+import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './executor.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import type { RefReader } from './params.ts';
 import { slicedSavepoint } from './savepoint.ts';
-import type { SqlText } from './texts.ts';
+import type { SqlText } from './sql-cache.ts';
 
 /** Runs of one statement between two clock checks. A run may take only a microsecond. */
 const RUNS_PER_CLOCK_CHECK = 4;
@@ -151,7 +151,7 @@ function runStatement(
   if (text.maintenance === null) return (many ? runMany : runOnce)(context, text, refs, expect);
   refuseUnlessAlone(context, text.maintenance);
   return context.writer.privileged(() =>
-    many ? atOnce(runMany(context, text, refs, expect)) : runOnce(context, text, refs, expect),
+    many ? runToCompletion(runMany(context, text, refs, expect)) : runOnce(context, text, refs, expect),
   );
 }
 

@@ -6,9 +6,9 @@
  * the statements that follow cannot see rows. When a statement overturns a decision, the view runs the transaction again.
  */
 import { ByteReader } from '../../wire/bytes.ts';
-import type { CommandContext } from '../database/context.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { beginOfNext, endOfNext } from '../database/next-statement.ts';
-import type { Sliced } from '../pace.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { firstTokens } from '../sql-text.ts';
 import { FLAG_SCRIPT, type StatementInputs } from './transcript.ts';

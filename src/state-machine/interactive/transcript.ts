@@ -11,7 +11,7 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Pace, Sliced } from '../pace.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 
 /** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
 export const FLAG_SCRIPT = 1;

@@ -6,7 +6,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { encodeOutcome } from '../../wire/result.ts';
-import { atOnce, Pace } from '../pace.ts';
+import { runToCompletion, Pace } from '../time-slicing.ts';
 import { View } from './view.ts';
 import type { ThreadResult, ViewWork } from './view-contract.ts';
 
@@ -23,7 +23,7 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
       pages = scratchOver(store);
     }
     if (pages === null) throw new Error('the thread running the transaction has exited');
-    const { answer = [], ...rest } = atOnce(view.run(work, pages));
+    const { answer = [], ...rest } = runToCompletion(view.run(work, pages));
     const outcomes = encodeOutcome(
       'code' in answer
         ? { ok: false, index: 0, error: answer }

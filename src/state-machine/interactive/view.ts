@@ -13,13 +13,13 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
-import { CommandContext, type CommandModules } from '../database/context.ts';
+import { CommandContext, type CommandModules } from '../database/executor.ts';
 import { LOOP_STEPS } from '../database/database.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import { TableMarks } from '../database/tables.ts';
-import type { Pace, Sliced } from '../pace.ts';
+import { TableMarks } from '../database/table-marks.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import { enforceScope } from '../scope/enforce.ts';
-import { engineLimits } from '../settings-module.ts';
+import { engineLimits } from '../settings-state.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf, type Recorded } from './transcript.ts';
@@ -105,7 +105,7 @@ export class View {
     // Invalidates cached scope checks.
     context.index++;
     context.level = opening.level;
-    context.mayLeave = mayLeave;
+    context.mayOffload = mayLeave;
     context.mayWrite = opening.mayWrite;
     context.hasWritten = false;
     context.host.entropy.seed(opening.seed);

@@ -3,7 +3,7 @@
  * with dots or commas, composite keys, and expression indexes. Anything that the schema leaves
  * uncertain is omitted.
  */
-import { brokenIndex, brokenNames, type Constraint } from '../../wire/constraint.ts';
+import { violatedIndex, violatedNames, type Constraint } from '../../wire/constraint.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -42,7 +42,7 @@ export class Constraints {
   /** The violated constraint, as far as it is certain; undefined for other errors. */
   of({ constraint, message }: QuorliteError): Constraint | undefined {
     if (constraint === undefined || constraint.table !== undefined) return constraint;
-    const names = constraint.kind === 'check' ? null : brokenNames(message);
+    const names = constraint.kind === 'check' ? null : violatedNames(message);
     if (names === null) return constraint;
     this.#forgetOldSchema();
     const key = `${constraint.kind} ${names}`;
@@ -75,7 +75,7 @@ export class Constraints {
     }
     if (isKey) {
       for (const key of this.#keys(names)) if (textOf(key) === names) add(key);
-      const name = brokenIndex(names);
+      const name = violatedIndex(names);
       if (name !== null)
         for (const [table] of this.#rows(INDEX, [name])) add({ table: table!, name });
     }

@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { IdleQueue } from '../idle-queue.ts';
-import type { RetainedResults } from '../kept.ts';
+import type { RetainedResults } from '../result-sizes.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 

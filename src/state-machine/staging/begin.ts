@@ -7,11 +7,11 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import { type CommandContext, refuseOversized } from '../database/context.ts';
+import { type CommandContext, refuseOversized } from '../database/executor.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import type { Sliced } from '../pace.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { firstTokens } from '../sql-text.ts';
-import { hiddenRow, type SchemaRow } from './aside.ts';
+import { hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import {
   ADD_TO_SCHEMA,
   createJournal,

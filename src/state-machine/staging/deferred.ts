@@ -6,13 +6,13 @@
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type Publish, type StatementStep, type Step, stepsIn } from '../../wire/import-steps.ts';
-import { folded } from '../../wire/sql-names.ts';
-import type { CommandContext } from '../database/context.ts';
+import { foldCase } from '../../wire/sql-names.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { isCrash } from '../database/errors.ts';
 import { checkForeignKeys } from '../database/foreign-keys.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { runScriptStep } from '../database/script.ts';
-import type { Sliced } from '../pace.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { foreignKeysPragma } from '../sql-text.ts';
 import { DEFERRED } from './journal.ts';
 import { atLine, type Inserter, insertRows } from './rows.ts';
@@ -53,7 +53,7 @@ function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<s
   for (const step of steps) {
     if (step.type === 'statement') yield* runStatement(context, step);
     else {
-      const table = folded(step.table);
+      const table = foldCase(step.table);
       counts.set(table, (counts.get(table) ?? 0) + (yield* insertRows(context, into, step)));
     }
     if (context.pace.due()) yield;

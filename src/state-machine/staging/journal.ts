@@ -13,7 +13,7 @@ import {
   STAGED_SCHEMA,
   SYSTEM_TABLES,
 } from '../../wire/import-steps.ts';
-import type { CommandContext } from '../database/context.ts';
+import type { CommandContext } from '../database/executor.ts';
 
 /** Steps that run when the import is published, in pieces of at most `valueBytes`. */
 export const DEFERRED = '"quorlite_import:deferred"';
@@ -67,7 +67,7 @@ export function createJournal(sql: Trusted, { id, name, checksum }: Begin): void
 const LOOP_OBJECTS = 100;
 
 /** Interrupts the command as if it had reached its step limit. */
-export function offloadIfLarge({ mayLeave, canonical }: CommandContext, objects: number): void {
+export function offloadIfLarge({ mayOffload: mayLeave, canonical }: CommandContext, objects: number): void {
   if (mayLeave && !canonical && objects > LOOP_OBJECTS)
     throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'editing the schema takes long');
 }

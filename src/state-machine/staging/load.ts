@@ -6,8 +6,8 @@ import type { Statement } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { JOURNAL, type Load, STAGED, stepsIn } from '../../wire/import-steps.ts';
-import type { CommandContext } from '../database/context.ts';
-import type { Sliced } from '../pace.ts';
+import type { CommandContext } from '../database/executor.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { DEFERRED, importConflict, journalOf } from './journal.ts';
 import { type Inserter, insertRows } from './rows.ts';
 

@@ -5,8 +5,8 @@
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { JOURNAL, type Sweep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import type { CommandContext } from '../database/context.ts';
-import type { Sliced } from '../pace.ts';
+import type { CommandContext } from '../database/executor.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { readJournal } from './journal.ts';
 import { rowidName } from './rowid-name.ts';
 

@@ -6,7 +6,7 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
 import { CREATE_MIGRATIONS } from '../database/migrations.ts';
-import { type SchemaRow, Tokens } from './aside.ts';
+import { type SchemaRow, Tokens } from './hidden-schema.ts';
 import { hasTable } from './journal.ts';
 
 /** Deletes the system rows that DROP TABLE would. */

@@ -8,7 +8,7 @@
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { decodeMembership, encodeMembership } from '../../wire/membership-bytes.ts';
+import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
 import type { CheckpointMeta } from '../contract.ts';
 import { CHECKPOINT_BLOCK_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';
 

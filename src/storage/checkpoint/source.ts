@@ -3,7 +3,7 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { must } from '../../wire/assert.ts';
 import { keyOfBytes } from '../byte-key.ts';
 import type { CheckpointCut, SectionDelta } from '../contract.ts';
-import { PartedMap } from '../parted-map.ts';
+import { ShardedMap } from '../sharded-map.ts';
 import type { GenerationReader, GenerationSource, IndexedPage, SourcePage } from './generation.ts';
 
 export function cutSource(cut: CheckpointCut): GenerationSource {
@@ -144,7 +144,7 @@ function* mergedEntries(
   layers: readonly GenerationReader[],
   whole: boolean,
 ): IterableIterator<readonly [Uint8Array, Uint8Array | null]> {
-  const seen = new PartedMap<string, true>();
+  const seen = new ShardedMap<string, true>();
   const oldest = layers.at(-1);
   for (const source of [delta, ...layers]) {
     if (source === undefined) continue;

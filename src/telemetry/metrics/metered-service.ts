@@ -4,7 +4,7 @@
  */
 import type { Callback, NodeService } from '../../node/contract.ts';
 import { failureOf } from '../../wire/result.ts';
-import { overriding } from '../overriding.ts';
+import { wrapService } from '../wrap-service.ts';
 import { type RequestMeter, readName, writeName } from './requests.ts';
 
 /** A row stream is timed until it opens. */
@@ -23,7 +23,7 @@ export function meteredService(
     };
   }
 
-  return overriding(service, {
+  return wrapService(service, {
     write(request, done) {
       const operation = writeName(request);
       const begun = now();

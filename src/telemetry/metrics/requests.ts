@@ -54,7 +54,7 @@ export class RequestMeter {
   #seriesOf(operation: string): Series {
     let series = this.#series.get(operation);
     if (series === undefined) {
-      const durations = operation === REFUSED || waitsForNews(operation) ? null : new Histogram();
+      const durations = operation === REFUSED || isLongPoll(operation) ? null : new Histogram();
       this.#series.set(operation, (series = { operation, ok: 0, failed: new Map(), durations }));
     }
     return series;
@@ -102,6 +102,6 @@ export function readName({ call, sql }: Pick<QueryRequest, 'call' | 'sql'>): str
 }
 
 /** Whether a read is a long poll, whose duration does not reflect the node's latency. */
-export function waitsForNews(name: string): boolean {
+export function isLongPoll(name: string): boolean {
   return name === 'live' || name === 'locks.turn' || moduleOperation(name)?.listens === true;
 }

@@ -2,7 +2,7 @@
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
+import { readName, isLongPoll, writeName } from '../metrics/requests.ts';
 import {
   readAttributes,
   responseAttributes,
@@ -42,7 +42,7 @@ export function tracedDriver(driver: Driver, tracer: Tracer): Driver {
     },
     query(query, limits, done) {
       const name = readName(query);
-      if (waitsForNews(name)) return driver.query(query, limits, done);
+      if (isLongPoll(name)) return driver.query(query, limits, done);
       const call = begin(name, limits, () => readAttributes(query));
       try {
         driver.query(query, call.limits, (error, result) => {

@@ -3,7 +3,7 @@ import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts
 import type { Clock } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, waitsForNews, writeName } from '../metrics/requests.ts';
+import { readName, isLongPoll, writeName } from '../metrics/requests.ts';
 import {
   readAttributes,
   responseAttributes,
@@ -54,7 +54,7 @@ export function nodeTracing(tracer: Tracer, clock: Clock): NodeTracing {
       request: QueryRequest,
       done: Callback<T>,
     ): Callback<T> {
-      if (waitsForNews(name)) return done;
+      if (isLongPoll(name)) return done;
       const end = begin(name, request.trace, false, () => readAttributes(request));
       return (error, response) => {
         end(error, response);

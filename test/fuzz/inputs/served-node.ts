@@ -1,7 +1,7 @@
 /** A node in virtual time with all its doors, for targets whose parsers lead on into a node. It has no socket. */
 import { NodeGate } from '../../../src/api/access/gate.ts';
 import { createApi } from '../../../src/api/app.ts';
-import type { HranaDoor } from '../../../src/api/hrana/door.ts';
+import type { HranaEndpoint } from '../../../src/api/hrana/endpoint.ts';
 import * as hrana from '../../../src/api/hrana/routes.ts';
 import { HRANA, provideProtocol, RQLITE } from '../../../src/api/protocols.ts';
 import * as rqlite from '../../../src/api/rqlite/routes.ts';
@@ -55,7 +55,7 @@ export class ServedNode {
     });
   }
 
-  get hrana(): HranaDoor {
+  get hrana(): HranaEndpoint {
     return this.#api.hrana;
   }
 

@@ -1,8 +1,8 @@
 /** What clients read as JSON: the answers of a node at `connectSql`, and the heads of live queries. */
 import assert from 'node:assert/strict';
-import { Differences } from '../../../src/client/live/differences.ts';
+import { Differences } from '../../../src/client/live/row-diff.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
-import { atOnce } from '../../../src/state-machine/pace.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { badRequest, ERROR_CODES, QuorliteError } from '../../../src/wire/error.ts';
 import { runsOf, withHead } from '../../../src/wire/live.ts';
 import { asJson, utf8 } from '../harness/mutate.ts';
@@ -81,11 +81,11 @@ const liveHeads: Target = {
     const all = any.some(random, 9, (_, at) => [at], 2);
     const known = random.between(1, all.length);
     const differences = new Differences(random.pick([[], ['id']]), badRequest);
-    atOnce(differences.take(withHead('{"version":"1"}', { columns, rows: all.slice(0, known) })));
+    runToCompletion(differences.take(withHead('{"version":"1"}', { columns, rows: all.slice(0, known) })));
     const positions = all.flatMap((_, at) => (at >= known || random.chance(0.7) ? [at] : []));
     const valid = JSON.stringify({ version: '2', runs: runsOf(positions) });
     const head = Buffer.from(trial.input(utf8(valid), asJson())).toString();
-    const taken = atOnce(differences.take(withHead(head, { columns, rows: all.slice(known) })));
+    const taken = runToCompletion(differences.take(withHead(head, { columns, rows: all.slice(known) })));
     const rows = taken?.rows ?? all.slice(0, known);
     assert(rows.every((row) => all.includes(row as number[])));
     assert.equal(typeof differences.version, 'string');

@@ -8,7 +8,7 @@ import { parseScrape } from '../../../src/cli/survey/scrape.ts';
 import { UsageError } from '../../../src/cli/usage.ts';
 import { parseAddress } from '../../../src/client/rqlite/address.ts';
 import { resolveBackup } from '../../../src/config/backup.ts';
-import { environmentName, flagName } from '../../../src/config/key-texts.ts';
+import { environmentName, flagName } from '../../../src/config/key-syntax.ts';
 import type { ConfigKey } from '../../../src/config/keys.ts';
 import {
   type ConfigLayer,

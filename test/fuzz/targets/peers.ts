@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import * as peers from '../../../src/node/peers/frames.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { atOnce } from '../../../src/state-machine/pace.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import {
   FrameKind,
   frameDefect,
@@ -136,7 +136,7 @@ const nodeFrame: Target = {
       return void peers.readFrame(bytes);
     const inSteps = (): peers.NodeFrame => {
       const frame = { kind: 'outcomes', outcomes: [] } as peers.NodeFrame & { kind: 'outcomes' };
-      atOnce(peers.readOutcomes(bytes, (id, outcome) => frame.outcomes.push({ id, outcome })));
+      runToCompletion(peers.readOutcomes(bytes, (id, outcome) => frame.outcomes.push({ id, outcome })));
       return frame;
     };
     agreed(() => peers.readFrame(bytes), inSteps);

@@ -1,7 +1,7 @@
 /** The protocols of others, at a node: Hrana over HTTP and over a WebSocket, and rqlite's API; and that API's answers at our client. */
 import assert from 'node:assert/strict';
 import { statementError } from '../../../src/client/rqlite/errors.ts';
-import { parseAnswer, resultOf } from '../../../src/client/rqlite/json.ts';
+import { parseResponse, resultOf } from '../../../src/client/rqlite/json.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { asJson, utf8 } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
@@ -225,7 +225,7 @@ const rqliteAnswer: Target = {
       results: any.some(trial.random, 2, () => trial.random.pick(RESULTS), 1),
       raft_index: 5,
     };
-    const answer = parseAnswer(
+    const answer = parseResponse(
       new TextDecoder().decode(trial.input(utf8(JSON.stringify(valid)), MUTATOR)),
     );
     if (answer === null) return REFUSED;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { routingOf } from '../../../src/proxy/http/routing.ts';
-import { AnswerParser } from '../../../src/proxy/upstream/answer-parser.ts';
+import { ResponseParser } from '../../../src/proxy/upstream/response-parser.ts';
 import { asJson, chunksOf, utf8, withWords } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
@@ -23,7 +23,7 @@ function isMalformed(error: unknown): boolean {
 }
 
 function read(chunks: readonly Uint8Array[]) {
-  const parser = new AnswerParser('GET');
+  const parser = new ResponseParser('GET');
   try {
     const body = Buffer.concat(
       chunks.flatMap((chunk) => parser.push(Buffer.from(chunk))),

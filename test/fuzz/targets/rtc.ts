@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { LinkEvents } from '../../../src/platform/links.ts';
 import { type Channel, RtcLink } from '../../../src/runtime/browser/links/rtc-link.ts';
-import { RtcRoom } from '../../../src/runtime/browser/links/rtc-room.ts';
+import { RtcTransport } from '../../../src/runtime/browser/links/rtc-transport.ts';
 import type {
   Connection,
   Description,
@@ -70,7 +70,7 @@ const signalling: Target = {
       },
     };
     const rooms = ['http://a.rtc', 'http://b.rtc'].map(
-      (self) => new RtcRoom({ self, signal, connections, configuration: {}, accept: () => DEAF }),
+      (self) => new RtcTransport({ self, signal, connections, configuration: {}, accept: () => DEAF }),
     );
     const changed = trial.random.below(5);
     try {

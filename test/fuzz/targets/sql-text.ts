@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { parametersOf } from '../../../src/api/hrana/sql/arguments.ts';
 import { kindOf } from '../../../src/api/hrana/sql/kind.ts';
 import { requoteValues } from '../../../src/api/rqlite/double-quotes.ts';
-import { JoiningSplitter } from '../../../src/cli/shell/joining-splitter.ts';
+import { BatchingSplitter } from '../../../src/cli/shell/batching-splitter.ts';
 import { type ScriptPart, ScriptSplitter } from '../../../src/cli/shell/script-splitter.ts';
 import { splitWords } from '../../../src/cli/shell/words.ts';
-import { meaningOf, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
-import { atOnce } from '../../../src/state-machine/pace.ts';
+import { classifyStatement, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { pragmaAt } from '../../../src/state-machine/pragmas.ts';
 import {
   endOfStatement,
@@ -59,7 +59,7 @@ const splitter: Target = {
       const ours: string[] = [];
       for (let from = skipBlank(script, 0, true); from < script.length; ) {
         const end = endOfStatement(script, from);
-        assert.equal(atOnce(findEndOfStatement(script, from, trial.random.between(1, 30))), end);
+        assert.equal(runToCompletion(findEndOfStatement(script, from, trial.random.between(1, 30))), end);
         ours.push(script.slice(from, end).trim());
         from = skipBlank(script, end, true);
       }
@@ -105,7 +105,7 @@ const script: Target = {
       .shuffle([anyScript(random), ...random.shuffle(SCRIPT_LINES).slice(2)])
       .join('');
     const text = trial.text(valid, SQL_WORDS);
-    const Splitter = random.pick([ScriptSplitter, JoiningSplitter]);
+    const Splitter = random.pick([ScriptSplitter, BatchingSplitter]);
     assert.deepEqual(
       partsOf(new Splitter(), chunksOf(text, random)),
       partsOf(new Splitter(), [text]),
@@ -125,8 +125,8 @@ const STATEMENTS = [
 
 /** Those that look at the words of any text. */
 const READERS: readonly ((sql: string) => unknown)[] = [
-  ...[kindOf, parametersOf, meaningOf, namesIn, patternBytes, pragmaAt, withoutRollback],
-  ...[shapeOf, unboundStatements, splitWords, (sql: string) => atOnce(requoteValues(sql))],
+  ...[kindOf, parametersOf, classifyStatement, namesIn, patternBytes, pragmaAt, withoutRollback],
+  ...[shapeOf, unboundStatements, splitWords, (sql: string) => runToCompletion(requoteValues(sql))],
 ];
 
 const tokens: Target = {

@@ -1,14 +1,14 @@
 /** What a state machine reads: the operations in an entry, the sections of a checkpoint; and what a client reads of its change feed. */
 import assert from 'node:assert/strict';
 import { decodePage } from '../../../src/modules/changes/decode.ts';
-import { narrowPage } from '../../../src/modules/changes/narrow.ts';
+import { filterPage } from '../../../src/modules/changes/table-filter.ts';
 import { moduleOperation } from '../../../src/modules/operations.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { StateMachine } from '../../../src/state-machine/contract.ts';
 import { encodeTranscript } from '../../../src/state-machine/interactive/transcript.ts';
 import type { SectionPair } from '../../../src/state-machine/state-module.ts';
 import { ENTRY_HEADER_BYTES, type Entry, EntryKind, stampEntry } from '../../../src/wire/entry.ts';
-import { executedEntry } from '../../../src/wire/executed-entry.ts';
+import { executedEntry } from '../../../src/wire/observer-entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
 import type { Operation } from '../../../src/wire/operation.ts';
 import { encodeStatement } from '../../../src/wire/transaction-steps.ts';
@@ -182,7 +182,7 @@ const changeBlocks: Target = {
       if (trial.isIntact) assert.equal(events.length, 1);
       assert.deepEqual(
         decodePage(
-          narrowPage(page, () => false),
+          filterPage(page, () => false),
           null,
         ).events,
         [],

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { OpfsIndex } from '../../../src/runtime/browser/storage/opfs-index.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { createVirtualWorld } from '../../../src/runtime/virtual/world.ts';
-import { atOnce } from '../../../src/state-machine/pace.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { GenerationReader, writeGeneration } from '../../../src/storage/checkpoint/generation.ts';
 import {
   blockCount,
@@ -149,7 +149,7 @@ const generation: Target = {
     }));
     const source = folderWith([]);
     const sections = [{ section: 'keys', entries: () => pairs }];
-    atOnce(
+    runToCompletion(
       writeGeneration(source.open('data', { create: true }), 'data', {
         pageCount: 2,
         pages: () => pages,

@@ -15,7 +15,7 @@ import {
   writeFeedPage,
   writeFeedSnapshot,
   writePosition,
-} from '../../../src/wire/feeding.ts';
+} from '../../../src/wire/observe-server.ts';
 import {
   readEntries,
   readFeedPages,
@@ -31,7 +31,7 @@ import {
   writeChallenge,
   writeLeader,
   writeWelcome,
-} from '../../../src/wire/stream-greeting.ts';
+} from '../../../src/wire/stream-handshake-server.ts';
 import {
   type LeaderHint,
   readChallenge,
@@ -52,7 +52,7 @@ import {
   readCall,
   readQuery,
   writeResult,
-} from '../../../src/wire/stream-service.ts';
+} from '../../../src/wire/stream-requests-server.ts';
 import { chunksOf, concat, mutateBytes } from '../harness/mutate.ts';
 import { roundTrip, written } from '../harness/oracles.ts';
 import type { Mutator, Target } from '../harness/target.ts';

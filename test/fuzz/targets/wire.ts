@@ -1,12 +1,12 @@
 /** What stands in the log: integers, operations, commands, entries, outcomes, memberships, steps. */
 import assert from 'node:assert/strict';
 import { needsOwnEntry } from '../../../src/state-machine/own-entry.ts';
-import { atOnce } from '../../../src/state-machine/pace.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { refuseMalformed } from '../../../src/state-machine/well-formed.ts';
 import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
 import { BatchBuilder, type Command, decodeCommand } from '../../../src/wire/command.ts';
-import { readConstraintNotes, writeConstraintNotes } from '../../../src/wire/constraint-notes.ts';
+import { readConstraintTrailer, writeConstraintTrailer } from '../../../src/wire/constraint-trailer.ts';
 import { readEntry, verifyEntry } from '../../../src/wire/entry.ts';
 import { amendError } from '../../../src/wire/error.ts';
 import { decodeLevelChange, encodeLevelChange } from '../../../src/wire/feature-level.ts';
@@ -25,7 +25,7 @@ import {
   decodeMembershipEntry,
   encodeMembership,
   encodeMembershipEntry,
-} from '../../../src/wire/membership-bytes.ts';
+} from '../../../src/wire/membership-encoding.ts';
 import {
   decodeOperation,
   type Operation,
@@ -137,7 +137,7 @@ const outcome = roundTrip('wire/outcome', {
   decode: (bytes) =>
     agreed(
       () => decodeOutcome(bytes),
-      () => atOnce(readLongOutcome(new ByteReader(bytes))),
+      () => runToCompletion(readLongOutcome(new ByteReader(bytes))),
     ),
   trials: 3000,
 });
@@ -150,8 +150,8 @@ const constraintNotes: Target = {
     const bare = { ok: false, index: 1, error: any.error(trial.random) } as const;
     const constraint = { kind: 'unique', table: any.text(trial.random), columns: ['a'] } as const;
     const noted = { ...bare, error: amendError(bare.error, { constraint }) };
-    const bytes = trial.input(written((out) => writeConstraintNotes(out, noted)));
-    const read = readConstraintNotes(new ByteReader(bytes), bytes.length, bare);
+    const bytes = trial.input(written((out) => writeConstraintTrailer(out, noted)));
+    const read = readConstraintTrailer(new ByteReader(bytes), bytes.length, bare);
     if (trial.isIntact) assert.deepEqual(read, noted);
   },
 };

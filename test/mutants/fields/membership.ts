@@ -89,7 +89,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     name: 'a cluster is founded without those who do not answer',
-    file: 'src/node/members/founding.ts',
+    file: 'src/node/members/bootstrap.ts',
     find: "if (!peer?.hello.pristine || peer.hello.role !== 'voter') return null;",
     put: "if (!peer?.hello.pristine || peer.hello.role !== 'voter') continue;",
     runs: nodes({ workloads: ['ids'], faults: ['wipe'] }),

@@ -33,14 +33,14 @@ export const MODULES: readonly Mutant[] = [
   },
   {
     name: 'a new leader shortens leases by its calendar',
-    file: 'src/node/writes/stamps.ts',
+    file: 'src/node/writes/timestamps.ts',
     find: 'isAlone && isRaised && ',
     put: 'isRaised && ',
     runs: nodes({ workloads: ['locks'], faults: ['clock-jump', 'transfer'] }),
   },
   {
     name: "times to live follow the leader's calendar",
-    file: 'src/node/writes/stamps.ts',
+    file: 'src/node/writes/timestamps.ts',
     find: 'elapsed: this.#last.elapsed + passed,',
     put: 'elapsed: this.#last.elapsed + Math.max(passed, this.#last.wall && Math.floor(this.#clock.wallMs()) - this.#last.wall),',
     runs: nodes({ workloads: ['cache'], faults: ['clock-jump'] }),
@@ -89,7 +89,7 @@ export const MODULES: readonly Mutant[] = [
   },
   {
     name: 'a listener that goes on within an entry misses the rest of it',
-    file: 'src/modules/topics/pages.ts',
+    file: 'src/modules/topics/reads.ts',
     find: 'next?.index === index ?',
     put: 'false ?',
     runs: nodes({ workloads: ['topics'] }),

@@ -54,7 +54,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     name: 'a client forgets its doubt when the next node refuses',
-    file: 'src/client/remote/failed-attempt.ts',
+    file: 'src/client/remote/retry-policy.ts',
     find: "if (passing && error.outcome === 'unknown') call.inDoubt = true;",
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['shutdown'], swarm: { strands: 3, voters: 2 } }),
@@ -68,7 +68,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     name: 'idempotency keys are not read from a checkpoint',
-    file: 'src/state-machine/keys.ts',
+    file: 'src/state-machine/idempotency-keys.ts',
     find: 'for (const record of records) {\n      this.#insert(record);',
     put: 'for (const record of records) {\n',
     runs: nodes({ workloads: ['retries'], faults: ['kill', 'crash'] }),

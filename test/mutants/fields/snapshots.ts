@@ -86,7 +86,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     name: 'a crash while a snapshot is put in place leaves the old log',
-    file: 'src/node/recovery/agree.ts',
+    file: 'src/node/recovery/reconcile.ts',
     find: 'if (entry && entry.term === term) return log;',
     put: 'if (!entry || entry.term === term) return log;',
     runs: nodes({

@@ -12,7 +12,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'changes of tables are not read from a checkpoint',
-    file: 'src/state-machine/database/tables.ts',
+    file: 'src/state-machine/database/table-marks.ts',
     find: 'this.#map.set(new ByteReader(key).wholeText(), input.uint());',
     put: '',
     runs: nodes({ workloads: ['guards'], faults: ['kill', 'crash'] }),

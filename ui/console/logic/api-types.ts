@@ -39,7 +39,7 @@ export interface Column {
 }
 
 /** `POST /v1/query`. */
-export interface QueryAnswer {
+export interface QueryResponse {
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly JsonValue[])[];
   readonly lagMs: number | null;
@@ -48,7 +48,7 @@ export interface QueryAnswer {
 }
 
 /** The result of one statement of a write. */
-export interface StatementAnswer {
+export interface StatementResponse {
   readonly rowsAffected: number;
   readonly lastInsertRowid: JsonValue;
   readonly columns?: readonly Column[];
@@ -56,14 +56,14 @@ export interface StatementAnswer {
 }
 
 /** `POST /v1/execute`. */
-export interface ExecuteAnswer extends StatementAnswer {
+export interface ExecuteResponse extends StatementResponse {
   readonly index: number;
   readonly history: string;
 }
 
 /** `POST /v1/txn`. */
-export interface TxnAnswer {
-  readonly results: readonly StatementAnswer[];
+export interface TxnResponse {
+  readonly results: readonly StatementResponse[];
   readonly index: number;
   readonly history: string;
 }
@@ -122,7 +122,7 @@ export interface LoggedEntry {
 }
 
 /** `GET /v1/log`. */
-export interface LogAnswer {
+export interface LogResponse {
   readonly entries: readonly LoggedEntry[];
   readonly first: number;
   readonly last: number;

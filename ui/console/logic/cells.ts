@@ -42,7 +42,7 @@ export function storedCell(kind: ValueKind, value: JsonValue): Cell {
 }
 
 /** Returns the validation error, or ''. */
-export function faultOf({ kind, text }: Cell): string {
+export function validationError({ kind, text }: Cell): string {
   const bare = text.trim();
   if (kind === 'integer') {
     if (!INTEGER.test(bare)) return 'Enter an integer, or choose another type.';

@@ -1,5 +1,5 @@
 /** Describes log entries for display. */
-import { operationWords } from '../../kit/operation-words.ts';
+import { describeOperation } from '../../kit/describe-operation.ts';
 import { fullText } from '../../kit/values.ts';
 import type { LoggedCommand, LoggedEntry, LoggedParams, LoggedStatement } from './api-types.ts';
 
@@ -37,7 +37,7 @@ function nodes(members: readonly { readonly id: number }[]): string {
 export function commandTitle(command: LoggedCommand): string {
   const { op, statementCount } = command;
   if (op === null) return 'undecodable command';
-  const words = operationWords({ ...command, op });
+  const words = describeOperation({ ...command, op });
   if (op === 'txn') return `transaction (${statementCount}): ${words}`;
   return op === 'batch' ? `batch: ${words}` : words;
 }

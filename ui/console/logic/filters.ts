@@ -1,6 +1,6 @@
 /** The table browser's filters and their SQL conditions. */
 import type { JsonValue } from '../../kit/values.ts';
-import { type Cell, faultOf, parameterOf, preferredKind } from './cells.ts';
+import { type Cell, validationError, parameterOf, preferredKind } from './cells.ts';
 import { quote } from './keyset.ts';
 import { joined, type Statement } from './statement.ts';
 
@@ -53,6 +53,6 @@ function guessed(text: string): JsonValue {
           { kind: 'real', text },
         ]
       : [{ kind: isBlob ? 'blob' : 'text', text: quoted }];
-  const reading = readings.find((cell) => faultOf(cell) === '');
+  const reading = readings.find((cell) => validationError(cell) === '');
   return reading ? parameterOf(reading) : text;
 }

@@ -2,7 +2,7 @@
 
 import { batch, type Signal, signal } from '@preact/signals';
 import type { JsonValue } from '../../kit/values.ts';
-import type { Problem, QueryAnswer, TxnAnswer } from '../logic/api-types.ts';
+import type { Problem, QueryResponse, TxnResponse } from '../logic/api-types.ts';
 import {
   type Order,
   type PagedTable,
@@ -34,7 +34,7 @@ export interface Page {
 
 export const page: Signal<Page | null> = signal(null);
 /** Whether a page is loading. */
-export const turning: Signal<boolean> = signal(false);
+export const isLoadingPage: Signal<boolean> = signal(false);
 export const pageProblem: Signal<Problem | null> = signal(null);
 
 let newest: AbortController | null = null;
@@ -56,7 +56,7 @@ export function sortBy(column: string): void {
 }
 
 /** `stay` reloads the current page. */
-export function turnTo(where: 'first' | 'back' | 'next' | 'stay'): void {
+export function goToPage(where: 'first' | 'back' | 'next' | 'stay'): void {
   const shown = page.peek();
   if (shown === null) return;
   const { table, order, begins, next } = shown;
@@ -67,7 +67,7 @@ export function turnTo(where: 'first' | 'back' | 'next' | 'stay'): void {
 }
 
 /** Reloads the page once this node has applied the write. */
-export function showWritten({ index, history }: TxnAnswer): void {
+export function showWritten({ index, history }: TxnResponse): void {
   const shown = page.peek();
   if (shown === null) return;
   void loadPage(shown.table, shown.order, shown.begins, {
@@ -86,13 +86,13 @@ async function loadPage(
   newest?.abort();
   const controller = new AbortController();
   newest = controller;
-  turning.value = true;
+  isLoadingPage.value = true;
   const size = pageRows();
   const offset = (begins.length - 1) * size;
   const { sql, params } = pageQuery(table, order, begins.at(-1) ?? null, offset, size);
   try {
     const body = { sql, params, ...freshness };
-    const result = await send<QueryAnswer>('v1/query', body, { signal: controller.signal });
+    const result = await send<QueryResponse>('v1/query', body, { signal: controller.signal });
     const positionLength = positionColumns(table, order).length;
     const rows = result.rows.slice(0, size);
     const last = rows.at(-1);
@@ -112,7 +112,7 @@ async function loadPage(
   } catch (error) {
     if (!controller.signal.aborted) pageProblem.value = problemIn(error);
   } finally {
-    if (newest === controller) turning.value = false;
+    if (newest === controller) isLoadingPage.value = false;
   }
 }
 

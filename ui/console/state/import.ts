@@ -4,7 +4,7 @@
 import { type Signal, signal } from '@preact/signals';
 import type { ImportProgress, ImportResult } from '../../../src/import/contract.ts';
 import type { Problem } from '../logic/api-types.ts';
-import { blocksIn } from '../logic/event-lines.ts';
+import { blocksIn } from '../logic/server-sent-events.ts';
 import { refreshSchema } from './schema.ts';
 import { call, problemIn, signedIn } from './session.ts';
 

@@ -1,7 +1,7 @@
 /** The log view's state: follows the newest entries, or shows a range from a given index. */
 
 import { effect, type Signal, signal } from '@preact/signals';
-import type { LogAnswer, Problem } from '../logic/api-types.ts';
+import type { LogResponse, Problem } from '../logic/api-types.ts';
 import { isOffered } from './rights.ts';
 import { route } from './route.ts';
 import { get, problemIn, signedIn } from './session.ts';
@@ -10,7 +10,7 @@ import { get, problemIn, signedIn } from './session.ts';
 export const SHOWN = 50;
 const FOLLOW_MS = 1000;
 
-export const entries: Signal<LogAnswer | null> = signal(null);
+export const entries: Signal<LogResponse | null> = signal(null);
 /** The first index shown, or null to follow the newest entries. */
 export const from: Signal<number | null> = signal(null);
 /** Whether parameter values are shown. */
@@ -28,7 +28,7 @@ async function read(): Promise<void> {
   if (from.peek() !== null) query.set('from', String(from.peek()));
   if (values.peek()) query.set('values', 'true');
   try {
-    const response = await get<LogAnswer>(`v1/log?${query}`);
+    const response = await get<LogResponse>(`v1/log?${query}`);
     if (request !== latestRequest) return;
     if (!same(entries.peek(), response)) entries.value = response;
     logProblem.value = null;
@@ -39,7 +39,7 @@ async function read(): Promise<void> {
 }
 
 /** Also compares the commit and applied indexes, which change without new entries. */
-function same(one: LogAnswer | null, other: LogAnswer): boolean {
+function same(one: LogResponse | null, other: LogResponse): boolean {
   return (
     one !== null &&
     one.last === other.last &&

@@ -6,7 +6,7 @@ import {
   coversAll,
   type Grant,
   hasRight,
-  isNarrowed,
+  isRestricted,
   type Right,
   type ScopeName,
 } from '../../../src/wire/grant.ts';
@@ -39,7 +39,7 @@ export function mayUse(table: string, right: 'read' | 'write'): boolean {
 
 /** The token's names and patterns in one scope. */
 export function granted(list: ScopeName): readonly string[] {
-  return isNarrowed(grant()) ? (grant()[list] ?? []) : ['*'];
+  return isRestricted(grant()) ? (grant()[list] ?? []) : ['*'];
 }
 
 /** Whether the token may list names with this prefix. */
@@ -77,7 +77,7 @@ export function isOffered(view: View): boolean {
     case 'locks':
       return prefixesOf(view).length > 0;
     case 'log':
-      return !isNarrowed(grant()) && !isBounded;
+      return !isRestricted(grant()) && !isBounded;
     case 'backup':
       return hasTables && !isBounded;
     case 'tokens':

@@ -1,7 +1,7 @@
 /** The database schema. It uses stale reads, so it is available without a quorum. */
 
 import { computed, effect, type ReadonlySignal, type Signal, signal } from '@preact/signals';
-import type { Problem, QueryAnswer } from '../logic/api-types.ts';
+import type { Problem, QueryResponse } from '../logic/api-types.ts';
 import { type PagedTable, rowidName } from '../logic/keyset.ts';
 import { isOffered, mayUse } from './rights.ts';
 import { route, type View } from './route.ts';
@@ -63,7 +63,7 @@ WHERE type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY name`;
 /** Aggregates the result into one row, because a token may have a low row limit. */
 async function queryRows(lines: string): Promise<Row[]> {
   const sql = `SELECT json_group_array(json(line)) FROM (${lines})`;
-  const { rows } = await send<QueryAnswer>('v1/query', { sql, consistency: 'stale' });
+  const { rows } = await send<QueryResponse>('v1/query', { sql, consistency: 'stale' });
   return JSON.parse(rows[0]![0] as string);
 }
 

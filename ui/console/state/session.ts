@@ -36,7 +36,7 @@ export const canSignOut: ReadonlySignal<boolean> = computed(
 );
 
 /** False if the last request failed at the network level. */
-export const answering: Signal<boolean> = signal(true);
+export const isNodeReachable: Signal<boolean> = signal(true);
 
 /** If storage is disabled, the token lasts only until the page is left. */
 function loadToken(): string | null {
@@ -69,7 +69,7 @@ export async function signIn(candidate: string, persist: boolean): Promise<void>
 }
 
 /** Loads the identity and rights of a stored token. */
-export async function learnHolder(): Promise<void> {
+export async function loadHolder(): Promise<void> {
   const used = token.peek();
   const found = await get<TokenHolder>('v1/whoami');
   if (used === token.peek()) holder.value = found;
@@ -129,10 +129,10 @@ async function request(path: string, init: RequestInit, bearer: string | null): 
     });
   } catch (error) {
     if (init.signal?.aborted) throw error;
-    answering.value = false;
+    isNodeReachable.value = false;
     throw new ApiError(NO_RESPONSE);
   }
-  answering.value = true;
+  isNodeReachable.value = true;
   if (response.ok) return response;
   throw new ApiError(await problemOf(response));
 }

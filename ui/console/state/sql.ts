@@ -6,13 +6,13 @@ import { Tokens } from '../../../src/wire/sql-tokenizer.ts';
 import type { JsonValue } from '../../kit/values.ts';
 import type {
   Column,
-  ExecuteAnswer,
+  ExecuteResponse,
   Problem,
-  QueryAnswer,
-  StatementAnswer,
-  TxnAnswer,
+  QueryResponse,
+  StatementResponse,
+  TxnResponse,
 } from '../logic/api-types.ts';
-import { needsOneCall } from '../logic/one-call.ts';
+import { needsTransaction } from '../logic/needs-transaction.ts';
 import { type PlanStep, planTree } from '../logic/plan.ts';
 import { refreshSchema } from './schema.ts';
 import { ApiError, problemIn, refusal, send, signedIn } from './session.ts';
@@ -37,7 +37,7 @@ export interface Outcome {
   readonly again: (() => void) | null;
 }
 
-export interface Past {
+export interface HistoryItem {
   readonly id: number;
   readonly sql: string;
   readonly at: number;
@@ -65,7 +65,7 @@ export const together: Signal<boolean> = signal(false);
 export const outcomes: Signal<readonly Outcome[]> = signal([]);
 export const running: Signal<AbortController | null> = signal(null);
 /** Newest first. */
-export const past: Signal<readonly Past[]> = signal([]);
+export const sqlHistory: Signal<readonly HistoryItem[]> = signal([]);
 
 const MAX_HISTORY = 100;
 const CHANGES_SCHEMA = /\b(?:create|drop|alter)\b/i;
@@ -79,7 +79,7 @@ signedIn.subscribe((yes) => {
   batch(() => {
     running.peek()?.abort();
     outcomes.value = [];
-    past.value = [];
+    sqlHistory.value = [];
     // Preserve the editor's content if the token expired, so that work continues after signing in.
     if (refusal.peek() === '') sqlText.value = FIRST_QUERY;
     written = null;
@@ -95,7 +95,7 @@ export function statementsIn(text: string): string[] {
 export async function run(text: string): Promise<void> {
   const statements = statementsIn(text);
   if (statements.length === 0 || running.peek() !== null) return;
-  const asTransaction = statements.length > 1 && (together.peek() || needsOneCall(statements));
+  const asTransaction = statements.length > 1 && (together.peek() || needsTransaction(statements));
   await track(text, async (signal) => {
     if (asTransaction) {
       await transaction(statements, signal);
@@ -119,7 +119,7 @@ export async function explain(text: string): Promise<void> {
       const begun = performance.now();
       try {
         const body = { sql: `EXPLAIN QUERY PLAN ${bare}`, consistency: 'stale' };
-        const { rows, index } = await send<QueryAnswer>('v1/query', body, { signal });
+        const { rows, index } = await send<QueryResponse>('v1/query', body, { signal });
         add({ sql: bare, begun, index, plan: planTree(rows) });
       } catch (error) {
         add({ sql: bare, begun, problem: problemIn(error) });
@@ -133,15 +133,15 @@ async function track(text: string, work: (signal: AbortSignal) => Promise<void>)
   const controller = new AbortController();
   running.value = controller;
   outcomes.value = [];
-  const id = (past.peek()[0]?.id ?? 0) + 1;
+  const id = (sqlHistory.peek()[0]?.id ?? 0) + 1;
   try {
     await work(controller.signal);
   } finally {
     batch(() => {
       running.value = null;
       const failed = outcomes.peek().some(({ problem }) => problem !== null);
-      const others = past.peek().filter(({ sql }) => sql !== text);
-      past.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(0, MAX_HISTORY);
+      const others = sqlHistory.peek().filter(({ sql }) => sql !== text);
+      sqlHistory.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(0, MAX_HISTORY);
     });
     if (CHANGES_SCHEMA.test(text)) void refreshSchema();
   }
@@ -173,7 +173,7 @@ async function single(sql: string, signal: AbortSignal): Promise<boolean> {
   if (!mayRead(sql)) return write(sql, signal, newKey());
   const begun = performance.now();
   try {
-    const response = await send<QueryAnswer>('v1/query', { sql, ...freshness() }, { signal });
+    const response = await send<QueryResponse>('v1/query', { sql, ...freshness() }, { signal });
     const { columns, rows, index, lagMs } = response;
     // A linearizable result is current, so the node's lag estimate is irrelevant.
     add({
@@ -204,7 +204,7 @@ function freshness(): object {
 async function write(sql: string, signal: AbortSignal, key: string): Promise<boolean> {
   const begun = performance.now();
   try {
-    const response = await send<ExecuteAnswer>('v1/execute', { sql }, { signal, key });
+    const response = await send<ExecuteResponse>('v1/execute', { sql }, { signal, key });
     written = response;
     add({ sql, begun, index: response.index, ...resultOf(response) });
     return true;
@@ -215,7 +215,7 @@ async function write(sql: string, signal: AbortSignal, key: string): Promise<boo
   }
 }
 
-function resultOf({ rowsAffected, columns = [], rows = [] }: StatementAnswer): Partial<Outcome> {
+function resultOf({ rowsAffected, columns = [], rows = [] }: StatementResponse): Partial<Outcome> {
   return { rowsAffected, columns, rows };
 }
 
@@ -227,7 +227,7 @@ async function transaction(
   const begun = performance.now();
   try {
     const body = { statements: statements.map((sql) => ({ sql })) };
-    const response = await send<TxnAnswer>('v1/txn', body, { signal, key });
+    const response = await send<TxnResponse>('v1/txn', body, { signal, key });
     written = response;
     response.results.forEach((result, i) => {
       add({ sql: statements[i]!, begun, index: response.index, ...resultOf(result) });
@@ -248,7 +248,7 @@ function retryOf(
   if (problem.outcome !== 'unknown') return null;
   return () => {
     if (running.peek() !== null) return;
-    const text = past.peek()[0]?.sql ?? '';
+    const text = sqlHistory.peek()[0]?.sql ?? '';
     void track(text, async (signal) => void (await work(signal)));
   };
 }

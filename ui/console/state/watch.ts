@@ -4,7 +4,7 @@
  */
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Problem } from '../logic/api-types.ts';
-import { eventsIn, type StreamEvent } from '../logic/event-lines.ts';
+import { eventsIn, type StreamEvent } from '../logic/server-sent-events.ts';
 import { ApiError, call, get, problemIn } from './session.ts';
 
 /** Delay before reconnecting a stream. */
@@ -21,7 +21,7 @@ export interface Watched<T> {
 const NOTHING: Watched<never> = { value: null, problem: null };
 
 /** Fetches JSON, and again every `everyMs` and whenever `version` changes. */
-export function useAnswer<T>(path: string, version: number, everyMs?: number): Watched<T> {
+export function useJson<T>(path: string, version: number, everyMs?: number): Watched<T> {
   const [known, setKnown] = useState<Watched<T> & { path?: string }>(NOTHING);
   useWhileShown(
     async (signal) => {

@@ -5,7 +5,7 @@ import { Dialog } from '../../kit/dialog.tsx';
 import { plural } from '../../kit/format.ts';
 import type { ClusterStatus, Problem } from '../logic/api-types.ts';
 import { type Change, type Forecast, forecast, type Quorum } from '../logic/quorum.ts';
-import { refreshCluster, self } from '../state/live.ts';
+import { refreshCluster, self } from '../state/node-status.ts';
 import { problemIn, send } from '../state/session.ts';
 import { ProblemNote } from './problem.tsx';
 

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { count } from '../../kit/format.ts';
 import type { ClusterStatus, MemberStatus } from '../logic/api-types.ts';
-import { termStyle } from '../logic/terms.ts';
+import { termStyle } from '../logic/term-colours.ts';
 
 /** In SVG units. */
 const WIDTH = 420;

@@ -7,7 +7,7 @@ import { Icon } from '../../icons.tsx';
 import { count, duration, plural } from '../../kit/format.ts';
 import type { ClusterStatus, MemberStatus } from '../logic/api-types.ts';
 import { type Change, type Quorum, quorumOf } from '../logic/quorum.ts';
-import { cluster, self } from '../state/live.ts';
+import { cluster, self } from '../state/node-status.ts';
 import { may } from '../state/rights.ts';
 import { AddMember, ChangeMember } from './change-member.tsx';
 import { ClusterMap } from './cluster-map.tsx';

@@ -8,7 +8,7 @@ import { count } from '../../kit/format.ts';
 import { fullText, type JsonValue } from '../../kit/values.ts';
 import type { Problem } from '../logic/api-types.ts';
 import { sampleOf } from '../logic/prometheus.ts';
-import { reading } from '../state/live.ts';
+import { reading } from '../state/node-status.ts';
 import { granted, may, mayList } from '../state/rights.ts';
 import { go, route } from '../state/route.ts';
 import { get, problemIn, send } from '../state/session.ts';

@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
 import { bytes, count, timeOfDay } from '../../kit/format.ts';
-import type { LogAnswer, LoggedCommand, LoggedEntry } from '../logic/api-types.ts';
+import type { LogResponse, LoggedCommand, LoggedEntry } from '../logic/api-types.ts';
 import { commandTitle, entryTitle, paramsText, statementsOf } from '../logic/entry-text.ts';
-import { termStyle } from '../logic/terms.ts';
+import { termStyle } from '../logic/term-colours.ts';
 import { entries, from, logProblem, SHOWN, values } from '../state/log.ts';
 import { ProblemNote } from './problem.tsx';
 
@@ -29,7 +29,7 @@ export function LogView(): JSX.Element {
   );
 }
 
-function Controls({ log }: { readonly log: LogAnswer | null }): JSX.Element {
+function Controls({ log }: { readonly log: LogResponse | null }): JSX.Element {
   const wanted = useSignal('');
   const first = log?.entries[0]?.index ?? 0;
   const newest = log?.entries.at(-1)?.index ?? 0;
@@ -104,7 +104,7 @@ function Controls({ log }: { readonly log: LogAnswer | null }): JSX.Element {
   );
 }
 
-function Range({ log }: { readonly log: LogAnswer }): JSX.Element {
+function Range({ log }: { readonly log: LogResponse }): JSX.Element {
   const { first, last, commit, applied } = log;
   return (
     <p class="soft log-range">
@@ -121,7 +121,7 @@ function Range({ log }: { readonly log: LogAnswer }): JSX.Element {
   );
 }
 
-function Entry(props: { readonly entry: LoggedEntry; readonly log: LogAnswer }): JSX.Element {
+function Entry(props: { readonly entry: LoggedEntry; readonly log: LogResponse }): JSX.Element {
   const { entry, log } = props;
   const { index, term, wallMs, slow, commands = [], commandCount = 0 } = entry;
   const state = index > log.commit ? 'open' : index > log.applied ? 'full' : 'dot';

@@ -2,7 +2,7 @@
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { CHARTS, type Sample } from '../logic/prometheus.ts';
-import { moments, reading, self } from '../state/live.ts';
+import { moments, reading, self } from '../state/node-status.ts';
 import { Chart } from './chart.tsx';
 
 const filter: Signal<string> = signal('');

@@ -6,7 +6,7 @@ import { count, duration, plural } from '../../kit/format.ts';
 import { RowsTable } from '../../kit/rows-table.tsx';
 import { toCsv } from '../../kit/values.ts';
 import type { PlanStep } from '../logic/plan.ts';
-import { saveText } from '../state/save.ts';
+import { saveText } from '../state/downloads.ts';
 import { type Outcome, outcomes, running } from '../state/sql.ts';
 import { ProblemNote } from './problem.tsx';
 import { RowDialog } from './row-dialog.tsx';

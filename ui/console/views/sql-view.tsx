@@ -10,7 +10,7 @@ import {
   type Level,
   level,
   maxLagMs,
-  past,
+  sqlHistory,
   run,
   running,
   sqlText,
@@ -145,7 +145,7 @@ function Controls(): JSX.Element {
 }
 
 function History(): JSX.Element {
-  if (past.value.length === 0) {
+  if (sqlHistory.value.length === 0) {
     return (
       <p class="soft side-empty">
         Statements that you run are listed here until you leave the page.
@@ -154,7 +154,7 @@ function History(): JSX.Element {
   }
   return (
     <ul class="history">
-      {past.value.map(({ id, sql, at, failed }) => (
+      {sqlHistory.value.map(({ id, sql, at, failed }) => (
         <li key={id}>
           <button
             type="button"

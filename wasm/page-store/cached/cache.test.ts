@@ -1,7 +1,7 @@
 /** The parts of the cache: frames, places. */
 import { describe, expect, test } from 'vitest';
 import { Frames } from './frames.ts';
-import { Places } from './places.ts';
+import { Places } from './place-allocator.ts';
 
 describe('frames', () => {
   test('free frames are used first, then those that the clock finds unused', () => {

@@ -19,7 +19,7 @@ import {
 import { grown, SlotTable } from '../slots.ts';
 import { Frames } from './frames.ts';
 import { ImageFiles } from './image-files.ts';
-import { Places } from './places.ts';
+import { Places } from './place-allocator.ts';
 
 export interface CachedSlotsOptions {
   /** Limit on all pages, in memory or on disk. */

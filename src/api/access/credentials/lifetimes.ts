@@ -19,7 +19,7 @@ interface Subscription {
 /** The lifetime of the API secret. */
 export const FOREVER: Lifetime = {
   hasEnded: () => false,
-  whenSure: (done) => done(null),
+  whenCurrent: (done) => done(null),
   onEnd: () => () => {},
 };
 
@@ -42,7 +42,7 @@ export class Lifetimes {
       hasEnded: () =>
         (table !== undefined && table.get(id) === undefined) ||
         (expiresAt !== null && clock.wallMs() >= expiresAt),
-      whenSure: (done) =>
+      whenCurrent: (done) =>
         table === undefined || table.isTrusted ? done(null) : table.catchUp(done),
       onEnd: (listener) => this.#subscribe({ lifetime, listener }),
     };

@@ -9,7 +9,7 @@ import { decodeBase64, encodeBase64 } from '../../../wire/base64.ts';
 import { hexOf } from '../../../wire/hex.ts';
 import { createTokenVerifier, type Stretch } from '../../../wire/token-proof.ts';
 import type { Holder } from '../contract.ts';
-import { isSecret } from './texts.ts';
+import { equalsSecret } from './bearer.ts';
 
 export const TICKET_MS = 60_000;
 
@@ -40,7 +40,7 @@ export class Tickets {
   read(ticket: string, now: number): TicketHolder | null {
     const [, signed = '', expiresAt, holder = '', signature = ''] = FORM.exec(ticket) ?? [];
     const leftMs = Number(expiresAt) - now;
-    if (!(leftMs > 0 && leftMs <= 2 * TICKET_MS && isSecret(signature, this.#sign(signed))))
+    if (!(leftMs > 0 && leftMs <= 2 * TICKET_MS && equalsSecret(signature, this.#sign(signed))))
       return null;
     return JSON.parse(new TextDecoder().decode(decodeBase64(translated(holder, '-_~', '+/='))!));
   }

@@ -36,19 +36,19 @@ test('withoutValues removes all literals and comments, even from truncated SQL',
 test('values are logged only on request, secrets never, and reads only at their level', () => {
   const lines: LogFields[] = [];
   const audit = auditInto(lines);
-  audit.note(
+  audit.record(
     WHO,
     'writes',
     operationBytes({ op: 'execute', sql: 'SELECT 7, ?', params: ['a'] }),
     null,
   );
-  audit.note(
+  audit.record(
     WHO,
     'admin',
     operationBytes({ op: 'call', code: SET.code, params: ['hook', 'url', 'secret'] }),
     null,
   );
-  audit.note(WHO, 'all', { sql: 'SELECT 1' }, null);
+  audit.record(WHO, 'all', { sql: 'SELECT 1' }, null);
   expect(lines).toMatchObject([
     { sql: 'SELECT 7, ?', params: '["a"]' },
     { on: 'hook', params: undefined },
@@ -59,17 +59,17 @@ test('dropped refusals are counted, and a logging failure does not throw', () =>
   const lines: LogFields[] = [];
   const audit = auditInto(lines);
   const refusal = new QuorliteError('FORBIDDEN', 'no');
-  for (let n = 0; n < 1000; n++) audit.note(WHO, null, { op: 'x' }, refusal);
-  audit.note(WHO, 'admin', { op: 'x' }, null);
+  for (let n = 0; n < 1000; n++) audit.record(WHO, null, { op: 'x' }, refusal);
+  audit.record(WHO, 'admin', { op: 'x' }, null);
   expect([lines.length, lines.at(-1)!['missed']]).toEqual([101, 900]);
   Object.freeze(lines);
-  expect(() => audit.note(WHO, 'admin', { op: 'x' }, null)).not.toThrow();
+  expect(() => audit.record(WHO, 'admin', { op: 'x' }, null)).not.toThrow();
 });
 
 test('a comment at the end of a statement neither hides the next one nor shows its values', () => {
   const lines: LogFields[] = [];
   const statements = [{ sql: 'SELECT 1 -- first' }, { sql: "UPDATE t SET a = 'Dear\nAda'" }];
-  auditInto(lines, false).note(WHO, 'writes', operationBytes({ op: 'txn', statements }), null);
+  auditInto(lines, false).record(WHO, 'writes', operationBytes({ op: 'txn', statements }), null);
   expect(lines).toMatchObject([{ sql: 'SELECT ?; UPDATE t SET a = ?' }]);
 });
 
@@ -86,9 +86,9 @@ test.each([false, true])(
       { op: 'txn', statements: [{ sql: 'SELECT ?', params: [long] }, drop] },
       { op: 'txn', statements: [...Array(3000).fill({ sql: '-- nothing' }), drop] },
     ] as const) {
-      audit.note(WHO, 'writes', operationBytes(operation), null);
+      audit.record(WHO, 'writes', operationBytes(operation), null);
     }
-    audit.note(WHO, 'writes', { sql: `-- ${long}\nSELECT a FROM t` }, null);
+    audit.record(WHO, 'writes', { sql: `-- ${long}\nSELECT a FROM t` }, null);
     expect(lines.map((line) => line['shape'] ?? line['sql'])).toEqual([
       'DROP TABLE t',
       'SELECT ?; DROP TABLE t',

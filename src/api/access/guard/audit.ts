@@ -23,7 +23,7 @@ import {
 import { decodeStep, type Step } from '../../../wire/transaction-steps.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { Holder } from '../contract.ts';
-import { Rate } from '../rate.ts';
+import { RateLimiter } from '../rate-limiter.ts';
 import { callsIn } from './rights.ts';
 
 /** Each level includes the earlier ones. */
@@ -36,7 +36,7 @@ const VALUES_BYTES = 64 * 1024;
 export type AuditLevel = (typeof LEVELS)[number];
 
 /** An encoded write, a read, or a named operation. */
-export type Deed =
+export type AuditAction =
   | Uint8Array
   | Pick<QueryRequest, 'sql' | 'params' | 'call'>
   | { readonly op: string; readonly on?: string | undefined };
@@ -58,7 +58,7 @@ export interface AuditOptions {
 
 export class Audit {
   readonly #options: AuditOptions;
-  readonly #refusals = new Rate(REFUSALS_PER_SECOND, 5 * REFUSALS_PER_SECOND);
+  readonly #refusals = new RateLimiter(REFUSALS_PER_SECOND, 5 * REFUSALS_PER_SECOND);
   /** Number of lines dropped since the last one that was written. */
   #missed = 0;
 
@@ -74,10 +74,10 @@ export class Audit {
    * Never throws, so that a logging failure fails no request. With a `level` of null, only a
    * refusal is logged.
    */
-  note(
+  record(
     who: Holder,
     level: AuditLevel | null,
-    action: Deed,
+    action: AuditAction,
     error: QuorliteError | null,
     { index, ran, errors }: WriteDetails = { index: 0 },
   ): void {
@@ -115,7 +115,7 @@ function failedStatements(errors: readonly (QuorliteError | null)[]): string {
   return shorten(errors.flatMap((error, at) => (error ? `${at}:${error.code}` : [])).join());
 }
 
-function fieldsOf(action: Deed, values: boolean): LogFields {
+function fieldsOf(action: AuditAction, values: boolean): LogFields {
   try {
     if (action instanceof Uint8Array) return writeFields(action, values);
     return 'op' in action

@@ -4,18 +4,18 @@
  */
 import { tokenEnded } from '../../../modules/tokens/state.ts';
 import type { Callback } from '../../../node/contract.ts';
-import { rowBytes } from '../../../state-machine/kept.ts';
+import { rowBytes } from '../../../state-machine/result-sizes.ts';
 import { reword } from '../../../state-machine/rewording.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../wire/error.ts';
-import { type Grant, isNarrowed, type Right, type TokenLimits } from '../../../wire/grant.ts';
+import { type Grant, isRestricted, type Right, type TokenLimits } from '../../../wire/grant.ts';
 import type { Rows } from '../../../wire/live.ts';
 import { type TableScope, tableScopeOf } from '../../../wire/scope.ts';
 import type { Holder, Lifetime } from '../contract.ts';
-import type { Audit, AuditLevel, Deed, WriteDetails } from './audit.ts';
+import type { Audit, AuditLevel, AuditAction, WriteDetails } from './audit.ts';
 import type { Job, Queue } from './queue.ts';
 import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
-import type { Share } from './share.ts';
+import type { TokenShare } from './token-share.ts';
 
 export interface GuardContext extends SharedNode {
   readonly audit?: Audit | undefined;
@@ -26,7 +26,7 @@ export class Guard {
   readonly holder: Holder;
   readonly lifetime: Lifetime;
   /** Null for the API secret, which is only audited. */
-  readonly share: Share | null;
+  readonly share: TokenShare | null;
   readonly grant: Grant;
   readonly limits: TokenLimits;
   readonly isNarrowed: boolean;
@@ -36,14 +36,14 @@ export class Guard {
   readonly readScope: string | undefined;
   readonly writeScope: string | undefined;
 
-  constructor(context: GuardContext, holder: Holder, lifetime: Lifetime, share: Share | null) {
+  constructor(context: GuardContext, holder: Holder, lifetime: Lifetime, share: TokenShare | null) {
     this.context = context;
     this.holder = holder;
     this.lifetime = lifetime;
     this.share = share;
     this.grant = holder.grant;
     this.limits = holder.grant.limits ?? {};
-    this.isNarrowed = isNarrowed(holder.grant);
+    this.isNarrowed = isRestricted(holder.grant);
     this.tables = tableScopeOf(holder.grant);
     this.readScope = this.tables ? JSON.stringify(this.tables) : undefined;
     this.writeScope = holder.kind === 'token' ? holder.id + (this.readScope ?? '') : this.readScope;
@@ -55,24 +55,24 @@ export class Guard {
     checkRight(this.grant, right);
   }
 
-  note(
+  audit(
     level: AuditLevel | null,
-    action: Deed,
+    action: AuditAction,
     error: QuorliteError | null,
     details?: WriteDetails,
   ): void {
-    this.context.audit?.note(this.holder, level, action, error, details);
+    this.context.audit?.record(this.holder, level, action, error, details);
   }
 
   /** Checks `right`, runs a synchronous operation and audits it. */
-  act<T>(right: Right, level: AuditLevel | null, action: Deed, run: () => T): T {
+  runChecked<T>(right: Right, level: AuditLevel | null, action: AuditAction, run: () => T): T {
     try {
       this.needs(right);
       const value = run();
-      this.note(level, action, null);
+      this.audit(level, action, null);
       return value;
     } catch (error) {
-      this.note(level, action, asQuorliteError(error, 'not-applied'));
+      this.audit(level, action, asQuorliteError(error, 'not-applied'));
       throw error;
     }
   }
@@ -82,7 +82,7 @@ export class Guard {
    * the error.
    */
   whenAllowed(right: Right, done: (error: QuorliteError | null) => void): void {
-    this.lifetime.whenSure((error) => done(error ?? thrownBy(() => this.needs(right))));
+    this.lifetime.whenCurrent((error) => done(error ?? thrownBy(() => this.needs(right))));
   }
 
   /**
@@ -143,7 +143,7 @@ export function thrownBy(run: () => void): QuorliteError | null {
  * Runs a request when `queue` has a free slot. Returns a cancel function, which reports whether the
  * request had started.
  */
-export function inTurn<T>(
+export function runQueued<T>(
   queue: Queue | undefined,
   { client, bytes, timeoutMs }: Pick<Job, 'client' | 'bytes' | 'timeoutMs'>,
   run: (timeoutMs: number, done: Callback<T>) => () => void,

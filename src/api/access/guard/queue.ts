@@ -5,7 +5,7 @@
 import { ClientQueues } from '../../../node/reads/client-queues.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
-import type { Company } from './company.ts';
+import type { TokenContention } from './token-contention.ts';
 
 const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
@@ -33,7 +33,7 @@ export class Queue {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
   readonly #waiting = new ClientQueues<object, { readonly job: Job; readonly deadline: number }>();
   readonly #slots: number;
-  readonly #contention: Company;
+  readonly #contention: TokenContention;
   readonly #owner: object;
   #free: number;
   #bytes = 0;
@@ -47,7 +47,7 @@ export class Queue {
   constructor(
     slots: number,
     platform: Pick<Platform, 'clock' | 'timers'>,
-    contention: Company,
+    contention: TokenContention,
     owner: object,
   ) {
     this.#slots = slots;
@@ -60,7 +60,7 @@ export class Queue {
   enter(job: Job): void {
     const { length } = this.#waiting;
     const now = this.#platform.clock.monotonicMs();
-    if (!this.#isFlood) this.#contention.note(this.#owner, now);
+    if (!this.#isFlood) this.#contention.record(this.#owner, now);
     if (this.#free > 0 && length === 0) {
       this.#free--;
       this.#isEntering = true;
@@ -116,7 +116,7 @@ export class Queue {
     if (this.#isFilling || this.#free <= 0 || this.#waiting.length === 0) return;
     const { clock, timers } = this.#platform;
     this.#isFilling = true;
-    if (this.#isFlood && this.#contention.isBeside(this.#owner, clock.monotonicMs())) {
+    if (this.#isFlood && this.#contention.isContended(this.#owner, clock.monotonicMs())) {
       timers.after(PACE.pauseMs, () => this.#fill(Math.ceil(PACE.part * this.#slots)));
     } else timers.soon(() => this.#fill(this.#free));
   }

@@ -14,8 +14,8 @@ import {
   MODES,
   State,
   type Step,
-  type StepAnswer,
-  stepAnswer,
+  type StepResponse,
+  stepResponseOf,
 } from '../../../wire/transaction-steps.ts';
 
 export interface SharedNode {
@@ -115,9 +115,9 @@ export class Quotas {
   }
 }
 
-function stepResultOf(outcome: CommandOutcome): StepAnswer | undefined {
+function stepResultOf(outcome: CommandOutcome): StepResponse | undefined {
   if (!outcome.ok || outcome.result.type !== 'statements') return undefined;
-  return stepAnswer(outcome.result.results);
+  return stepResponseOf(outcome.result.results);
 }
 
 /**

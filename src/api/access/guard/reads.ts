@@ -4,7 +4,7 @@
  */
 
 import { foldedName } from '../../../modules/changes/format.ts';
-import { narrowPage } from '../../../modules/changes/narrow.ts';
+import { filterPage } from '../../../modules/changes/table-filter.ts';
 import { CHANGES } from '../../../modules/changes/operations.ts';
 import { tablesIn } from '../../../modules/changes/state.ts';
 import { tokenEnded } from '../../../modules/tokens/state.ts';
@@ -20,9 +20,9 @@ import { QuorliteError } from '../../../wire/error.ts';
 import { CACHED, LIVE, type Rows } from '../../../wire/live.ts';
 import { mayTouch, type TableScope } from '../../../wire/scope.ts';
 import type { BoundValue } from '../../../wire/value.ts';
-import { type Guard, inTurn, thrownBy } from './guard.ts';
-import { boundedChanges, boundedEvents } from './pages.ts';
-import { checkCall, notNarrowed } from './rights.ts';
+import { type Guard, runQueued, thrownBy } from './guard.ts';
+import { boundedChanges, boundedEvents } from './event-limits.ts';
+import { checkCall, forbiddenWhenRestricted } from './rights.ts';
 
 type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;
 
@@ -78,7 +78,7 @@ function read<T>(
   function finish(error: QuorliteError | null, value: T | null): void {
     if (isOver) return;
     leave();
-    guard.note('all', given, error);
+    guard.audit('all', given, error);
     done(error, value);
   }
   function admit(): void {
@@ -112,7 +112,7 @@ function read<T>(
       bytes: bytesOf(given),
       timeoutMs: given.timeoutMs,
     };
-    stop = inTurn(mayWait ? undefined : share?.reads, job, start, finish);
+    stop = runQueued(mayWait ? undefined : share?.reads, job, start, finish);
     if (isOver || !mayWait) return;
     stopListening = lifetime.onEnd((why) => {
       stop?.();
@@ -154,7 +154,7 @@ function feedParams(scope: TableScope, params: unknown): BoundValue[] {
     : [];
   const tables = [...(tablesIn(named) ?? scope.flat())];
   if (named === null && (tables.length === 0 || tables.some((name) => name.endsWith('*')))) {
-    throw notNarrowed('the change feed of all tables', 'specify the tables');
+    throw forbiddenWhenRestricted('the change feed of all tables', 'specify the tables');
   }
   const other = tables.find((table) => !mayTouch(scope, table, false));
   if (other === undefined) return [after, JSON.stringify(tables), waitMs];
@@ -178,10 +178,10 @@ function visibleResult(guard: Guard, request: QueryRequest, result: QueryResult)
 
 /** Tables that the caller does not follow must not count towards its limits. */
 function changesFor({ tables, isBounded, limits }: Guard, request: QueryRequest, page: Rows): Rows {
-  const open = tables ? narrowPage(page, (table) => mayTouch(tables, table, false)) : page;
+  const open = tables ? filterPage(page, (table) => mayTouch(tables, table, false)) : page;
   if (!isBounded) return open;
   const named = tablesIn((request.params as BoundValue[] | undefined)?.[1] ?? null);
-  const followed = named ? narrowPage(open, (table) => named.has(foldedName(table))) : open;
+  const followed = named ? filterPage(open, (table) => named.has(foldedName(table))) : open;
   return boundedChanges(followed, limits);
 }
 
@@ -203,7 +203,7 @@ function whileValid(guard: Guard, request: QueryRequest, stream: QueryStream): Q
         const refusal = error ? null : validityError(guard);
         if (error || done) release();
         // The stream was audited as OK when it opened.
-        if (error) guard.note('all', request, error);
+        if (error) guard.audit('all', request, error);
         if (refusal === null) return callback(error, rows, done);
         close();
         callback(refusal, [], true);

@@ -19,7 +19,7 @@ import {
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
 import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
 import type { AuditLevel } from './audit.ts';
-import { type Guard, inTurn, thrownBy } from './guard.ts';
+import { type Guard, runQueued, thrownBy } from './guard.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
@@ -80,7 +80,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     }
     // A transaction must not queue after writes that wait for its lock.
     const queue = isStep(bytes[0]!) ? undefined : share?.writes;
-    const cancel = inTurn<CommandOutcome>(
+    const cancel = runQueued<CommandOutcome>(
       queue,
       { client: guard, bytes: bytes.length, timeoutMs },
       (leftMs, ran) =>
@@ -172,12 +172,12 @@ function auditWrite(guard: Guard, operation: Uint8Array, outcome: CommandOutcome
   if (!guard.context.audit) return;
   const [level, { index }, first] = [levelOf(operation), outcome, failureOf(outcome)];
   if (first === null || !outcome.ok || outcome.result.type !== 'statements') {
-    guard.note(level, operation, first, { index });
+    guard.audit(level, operation, first, { index });
     return;
   }
   const errors = outcome.result.results.map((one) => ('error' in one ? one.error : null));
   const error = errors.find((one) => one?.code === 'FORBIDDEN') ?? first;
-  guard.note(level, operation, error, {
+  guard.audit(level, operation, error, {
     index,
     ran: true,
     errors: isStep(operation[0]!) ? undefined : errors,

@@ -67,7 +67,7 @@ export class Batons {
   }
 
   /** Throws `OVERLOADED` if stored SQL has reached `maxPendingBytes`. */
-  requireRoomForTexts({ limits }: ApiContext): void {
+  requireSqlCapacity({ limits }: ApiContext): void {
     if (this.#chars < limits.maxPendingBytes) return;
     throw full(
       `too much stored SQL in open streams (${this.#chars} characters)`,
@@ -79,12 +79,12 @@ export class Batons {
    * Issues the baton for the next request. `isPlain` means that the stream's only state will be
    * stored SQL.
    */
-  give({ api, caller }: Call<unknown>, open: HttpStream, isPlain: boolean): string {
+  issue({ api, caller }: Call<unknown>, open: HttpStream, isPlain: boolean): string {
     const { stream, stored } = open;
     if (isPlain && stored.chars === 0) return plainBaton(stream);
     const baton = `${api.service.id}.${crypto.randomUUID()}${isPlain ? plainBaton(stream) : ''}`;
     const expire = (): void => {
-      if (open.cursor === null) void entry.leave();
+      if (open.cursor === null) void entry.drain();
       else entry.timer = setTimeout(expire, STREAM_IDLE_MS);
     };
     const entry: Entry = {
@@ -95,7 +95,7 @@ export class Batons {
       get isBusy() {
         return !stream.isPlain;
       },
-      leave: () => this.#remove(baton).stream.close(),
+      drain: () => this.#remove(baton).stream.close(),
     };
     // A baton issued during shutdown must not keep the process alive.
     (entry.timer as { unref?(): void }).unref?.();

@@ -5,7 +5,7 @@
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Call } from '../../context.ts';
 import { MAIN, requireMain } from '../../database-name.ts';
-import type { RequestHeaders } from '../../messages.ts';
+import type { RequestHeaders } from '../../http-types.ts';
 import { type Fields, has, parseMessage, textIn } from '../requests.ts';
 
 export function bodyOfCall({ api, request }: Call): Fields | Promise<Fields> {

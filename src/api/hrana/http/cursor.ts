@@ -2,9 +2,9 @@
  * `POST /v3/cursor`: a line with the baton, then a line for each entry. Once the last step has run, the stream accepts further
  * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
  */
-import { answerHeaders } from '../../answer.ts';
+import { responseHeaders } from '../../responses.ts';
 import type { Call, OpenResource } from '../../context.ts';
-import { workInTurns } from '../../turns.ts';
+import { runInSlices } from '../../time-slice.ts';
 import { Cursor } from '../cursor.ts';
 import { Executor } from '../executor.ts';
 import { STREAM_IDLE_MS } from '../limits.ts';
@@ -25,7 +25,7 @@ const ABORTED_ENTRY = JSON.stringify({
 export async function cursor(call: Call): Promise<Response> {
   const body = await bodyOfCall(call);
   const executor = new Executor(call);
-  const steps = await workInTurns(readBatch(body), executor.slice);
+  const steps = await runInSlices(readBatch(body), executor.slice);
   const batons = Batons.of(call.api);
   const open = batons.take(call, batonIn(body), 3, true);
   const { stream, stored } = open;
@@ -35,10 +35,10 @@ export async function cursor(call: Call): Promise<Response> {
     const first = await entries.take(Infinity);
     const isPlain = stream.isPlain && !entries.needsStream;
     const head = lines([
-      `{"baton":"${batons.give(call, open, isPlain)}","base_url":null}`,
+      `{"baton":"${batons.issue(call, open, isPlain)}","base_url":null}`,
       ...first,
     ]);
-    const headers = { ...answerHeaders(call.api), 'content-type': 'application/x-ndjson' };
+    const headers = { ...responseHeaders(call.api), 'content-type': 'application/x-ndjson' };
     return new Response(entries.isDone ? head : rest(call, open, entries, head), { headers });
   } catch (error) {
     stream.close();
@@ -56,7 +56,7 @@ function rest(
   let timer: ReturnType<typeof setTimeout> | undefined;
   let release: (() => void) | null = null;
   let isOver = false;
-  const resource: OpenResource = { isBusy: true, leave: end };
+  const resource: OpenResource = { isBusy: true, drain: end };
   api.resources.add(resource);
   if (entries.needsStream) open.cursor = new Promise((resolve) => (release = resolve));
 

@@ -3,11 +3,11 @@
  * malformed, none runs.
  */
 import type { Steps } from '../../../wire/long-result.ts';
-import { answerHeaders, inPiecesResponse } from '../../answer.ts';
+import { responseHeaders, streamedResponse } from '../../responses.ts';
 import type { Call } from '../../context.ts';
-import { type JsonText, joined } from '../../json/pieces.ts';
-import { type Answer, onHangUp, WholeAnswer } from '../../messages.ts';
-import { workInTurns } from '../../turns.ts';
+import { type JsonText, joined } from '../../json/streaming.ts';
+import { type ApiResponse, onHangUp, BufferedResponse } from '../../http-types.ts';
+import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';
 import { MAX_STEPS } from '../limits.ts';
@@ -30,10 +30,10 @@ type PipelineRequest = StreamRequest<SqlSource> | StoreRequest | typeof CLOSE;
 
 const CLOSE = { type: 'close' } as const;
 
-export async function pipeline(call: Call, version: number): Promise<Answer> {
+export async function pipeline(call: Call, version: number): Promise<ApiResponse> {
   const body = await bodyOfCall(call);
   const executor = new Executor(call);
-  const requests = await workInTurns(readRequests(body), executor.slice);
+  const requests = await runInSlices(readRequests(body), executor.slice);
   const batons = Batons.of(call.api);
   const staysOpen = requests.at(-1) !== CLOSE;
   const open = batons.take(call, batonIn(body), version, staysOpen);
@@ -45,7 +45,7 @@ export async function pipeline(call: Call, version: number): Promise<Answer> {
   const results: JsonText[] = [];
   for (const request of requests) {
     try {
-      if (staysOpen && request.type === 'store_sql') batons.requireRoomForTexts(call.api);
+      if (staysOpen && request.type === 'store_sql') batons.requireSqlCapacity(call.api);
       const response = await run(executor, open, request, requests[results.length + 1] === CLOSE);
       results.push(joined('{"type":"ok","response":', response, '}'));
     } catch (error) {
@@ -54,13 +54,13 @@ export async function pipeline(call: Call, version: number): Promise<Answer> {
     if (!isBrief && executor.slice.isOver) await executor.slice.next();
   }
   stopListening?.();
-  const baton = stream.isClosed ? 'null' : `"${batons.give(call, open, stream.isPlain)}"`;
+  const baton = stream.isClosed ? 'null' : `"${batons.issue(call, open, stream.isPlain)}"`;
   const list = listJson(results, (result) => result);
   const text = joined(`{"baton":${baton},"base_url":null,"results":`, list, '}');
-  const headers = answerHeaders(call.api);
+  const headers = responseHeaders(call.api);
   return typeof text === 'string'
-    ? new WholeAnswer(text, headers)
-    : inPiecesResponse(text, call.api, headers);
+    ? new BufferedResponse(text, headers)
+    : streamedResponse(text, call.api, headers);
 }
 
 function run(

@@ -1,6 +1,6 @@
 /** Refuses libSQL's embedded replicas (`syncUrl`), in the forms that their clients show to the user. */
 import { QuorliteError } from '../../../wire/error.ts';
-import { withHint } from '../refusal.ts';
+import { withHint } from '../error-response.ts';
 
 /** gRPC's status UNIMPLEMENTED. */
 const UNIMPLEMENTED = '12';

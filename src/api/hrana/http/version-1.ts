@@ -2,12 +2,12 @@
  * Hrana 1 over HTTP: `POST /v1/execute` and `/v1/batch` with a Hrana body. Each request has its own
  * stream.
  */
-import { answerHeaders, inPiecesResponse } from '../../answer.ts';
+import { responseHeaders, streamedResponse } from '../../responses.ts';
 import type { Call } from '../../context.ts';
-import { type Answer, onHangUp, WholeAnswer } from '../../messages.ts';
+import { type ApiResponse, onHangUp, BufferedResponse } from '../../http-types.ts';
 import { problemHeaders } from '../../problem.ts';
 import type { Hrana1Type } from '../../route-description.ts';
-import { workInTurns } from '../../turns.ts';
+import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';
 import { type Fields, readRequest, type SqlSource, type StreamRequest } from '../requests.ts';
@@ -17,25 +17,25 @@ import { Stream } from '../stream.ts';
 import { checkHeaders } from './body.ts';
 
 /** Never rejects. */
-export async function serveVersion1(call: Call<unknown>, type: Hrana1Type): Promise<Answer> {
+export async function serveVersion1(call: Call<unknown>, type: Hrana1Type): Promise<ApiResponse> {
   const executor = new Executor(call);
   const stream = new Stream(1);
   const stopListening = onHangUp(call.request, () => stream.close());
-  const headers = answerHeaders(call.api);
+  const headers = responseHeaders(call.api);
   try {
     checkHeaders(call.request.headers);
-    const given = await workInTurns(
+    const given = await runInSlices(
       readRequest({ ...(call.body as Fields), type }),
       executor.slice,
     );
     const request = new StoredSql().resolve(given as StreamRequest<SqlSource>);
     const text = await respond(executor, stream, request, true);
     return typeof text === 'string'
-      ? new WholeAnswer(text, headers)
-      : inPiecesResponse(text, call.api, headers);
+      ? new BufferedResponse(text, headers)
+      : streamedResponse(text, call.api, headers);
   } catch (thrown) {
     const error = executor.explain(thrown);
-    return new WholeAnswer(
+    return new BufferedResponse(
       errorJson(error),
       { ...problemHeaders(error), ...headers },
       error.status,

@@ -5,21 +5,21 @@
 
 import type { ReadClient } from '../../../node/contract.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { STOPS } from '../../../transport/contract.ts';
+import { NODE_STOPPING } from '../../../transport/contract.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import { Fifo } from '../../../wire/fifo.ts';
 import type { Caller } from '../../access/contract.ts';
 import type { ApiContext, Call, OpenResource } from '../../context.ts';
 import { requireMain } from '../../database-name.ts';
-import { bodyOf, type JsonText, joined } from '../../json/pieces.ts';
-import type { ApiRequest } from '../../messages.ts';
+import { bodyOf, type JsonText, joined } from '../../json/streaming.ts';
+import type { ApiRequest } from '../../http-types.ts';
 import { apiOf } from '../../serve-route.ts';
-import { Slice, workInTurns } from '../../turns.ts';
+import { TimeSlice, runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';
 import { MAX_HELLO_BYTES, SOCKET_IDLE_MS } from '../limits.ts';
-import type { HranaOffer } from '../offer.ts';
+import type { HranaOffer } from '../negotiation.ts';
 import {
   type Fields,
   fieldsOf,
@@ -105,17 +105,17 @@ class Connection implements LinkEvents, OpenResource {
     this.#api.resources.delete(this);
   }
 
-  async leave(): Promise<void> {
+  async drain(): Promise<void> {
     this.#isDraining = true;
     const { limits, monotonicMs } = this.#api;
     const until = monotonicMs() + limits.shutdownMs / 2;
     await this.#while(() => this.#pendingBytes > 0 && monotonicMs() < until);
-    this.#close(STOPS);
+    this.#close(NODE_STOPPING);
   }
 
   async #readAll(): Promise<void> {
     this.#isReading = true;
-    const slice = new Slice(this.#api);
+    const slice = new TimeSlice(this.#api);
     while (this.#inbox.length > 0 && !this.#isClosed) {
       const bytes = this.#inbox.shift()!;
       const message = await parseMessage(this.#api, bytes);
@@ -145,7 +145,7 @@ class Connection implements LinkEvents, OpenResource {
       await this.#send('{"type":"hello_ok"}', bytes);
     } catch (thrown) {
       const error = asQuorliteError(thrown, 'not-applied');
-      this.#api.monitor.door('hrana').meter.refused(error);
+      this.#api.monitor.endpoint('hrana').meter.refused(error);
       await this.#send(`{"type":"hello_error","error":${errorJson(error)}}`, bytes);
       throw error;
     }
@@ -160,7 +160,7 @@ class Connection implements LinkEvents, OpenResource {
     let task: Task;
     try {
       if (this.#isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
-      task = await workInTurns(
+      task = await runInSlices(
         this.#streams.read(executor, fieldsOf(message['request'], 'request')),
         executor.slice,
       );
@@ -247,7 +247,7 @@ class SocketCalls {
       signal: this.#gone.signal,
       onHangUp: this.#onHangUp,
     };
-    const api = apiOf(this.#api, caller, this.#api.monitor.door('hrana'), null);
+    const api = apiOf(this.#api, caller, this.#api.monitor.endpoint('hrana'), null);
     return {
       api,
       request,

@@ -4,7 +4,7 @@
  */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Steps } from '../../../wire/long-result.ts';
-import type { JsonText } from '../../json/pieces.ts';
+import type { JsonText } from '../../json/streaming.ts';
 import { Cursor } from '../cursor.ts';
 import { hranaError } from '../errors.ts';
 import type { Executor } from '../executor.ts';

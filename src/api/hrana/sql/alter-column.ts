@@ -4,7 +4,7 @@
  * AUTOINCREMENT counter.
  */
 import { refuseMore } from '../../../state-machine/pragmas.ts';
-import { folded, quotedName } from '../../../wire/sql-names.ts';
+import { foldCase, quotedName } from '../../../wire/sql-names.ts';
 import { type Token, tokensOf, unquoted } from '../../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { MAIN } from '../../database-name.ts';
@@ -43,7 +43,7 @@ export async function alterColumn(sql: string, run: Run): Promise<void> {
   refuseMore(sql);
   const [, , ...tokens] = tokensOf(sql);
   const database = tokens[1]!.word === '.' ? nameOf(sql, tokens.splice(0, 2)[0]!) : MAIN;
-  if (folded(database) !== MAIN) throw refused(`unknown database ${database}`);
+  if (foldCase(database) !== MAIN) throw refused(`unknown database ${database}`);
   const [tableToken, , , columnToken, , ...rest] = tokens;
   if (rest.length === 0) throw refused('incomplete input');
   const named = nameOf(sql, tableToken!);
@@ -93,7 +93,7 @@ async function rebuild(
 function redefine(create: string, name: string, sql: string, next: Definition): Rebuilt {
   const tokens = [...tokensOf(create)];
   const defined = columnsOf(create, tokens);
-  const find = (wanted: string) => defined.find((one) => folded(one.name) === folded(wanted));
+  const find = (wanted: string) => defined.find((one) => foldCase(one.name) === foldCase(wanted));
   const old = find(name);
   if (old === undefined) throw refused(`no such column: ${name}`);
   if (find(next.name) !== old || next.words.some((word) => word === ',')) {

@@ -42,7 +42,7 @@ export class FrozenEntries {
   within(segment: Segment): number[] {
     const found: number[] = [];
     for (let at = 0; at < segment.length; at = segment.next(at))
-      if (segment.stamp(at) <= this.version && segment.holds(at, this.epoch)) found.push(at);
+      if (segment.stamp(at) <= this.version && segment.isLive(at, this.epoch)) found.push(at);
     return found;
   }
 

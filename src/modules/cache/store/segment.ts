@@ -28,7 +28,7 @@ export const BODY = 32;
 const VERSION_BYTES = 8;
 
 /** The state of one named cache, until it is cleared or becomes empty. */
-export interface Shelf {
+export interface NamedCache {
   readonly name: string;
   /** Seed of its key hashes, local to this node. */
   readonly seed: number;
@@ -43,7 +43,7 @@ export interface Shelf {
 }
 
 /** The size of an entry in a segment, a multiple of 8. */
-export function roomFor(bodyBytes: number, isTouched: boolean): number {
+export function entrySize(bodyBytes: number, isTouched: boolean): number {
   return ((BODY + bodyBytes + 7) & ~7) + (isTouched ? VERSION_BYTES : 0);
 }
 
@@ -69,7 +69,7 @@ export class Segment {
   used = 0;
   /** No entry before this offset is live. */
   first = 0;
-  readonly shelves: Shelf[] = [];
+  readonly shelves: NamedCache[] = [];
   older: Segment | null = null;
   newer: Segment | null = null;
   /** Its slot in the key index. */
@@ -93,7 +93,7 @@ export class Segment {
   }
 
   /** Appends an entry. The caller writes its body. */
-  add(shelf: Shelf, stamp: number, version: number, endsAt: number, bodyBytes: number): number {
+  add(shelf: NamedCache, stamp: number, version: number, endsAt: number, bodyBytes: number): number {
     const { length: at, shelves } = this;
     if (at === 0 || shelves[shelves.length - 1] !== shelf) {
       shelves.push(shelf);
@@ -101,7 +101,7 @@ export class Segment {
     }
     const view = this.#view;
     const isTouched = stamp !== version;
-    const size = roomFor(bodyBytes, isTouched);
+    const size = entrySize(bodyBytes, isTouched);
     view.setFloat64(at + STAMP, stamp, true);
     view.setFloat64(at + ENDS_AT, endsAt, true);
     view.setFloat64(at + REMOVED_IN, Infinity, true);
@@ -121,7 +121,7 @@ export class Segment {
     this.#view = new DataView(this.bytes.buffer);
   }
 
-  markGone(at: number, epoch: number): void {
+  markRemoved(at: number, epoch: number): void {
     this.#view.setFloat64(at + REMOVED_IN, epoch, true);
     this.used -= this.next(at) - at;
   }
@@ -131,12 +131,12 @@ export class Segment {
   }
 
   /** Whether the entry was live at the end of `epoch`, or by default is live now. */
-  holds(at: number, epoch: number = Number.MAX_VALUE): boolean {
+  isLive(at: number, epoch: number = Number.MAX_VALUE): boolean {
     return this.#view.getFloat64(at + REMOVED_IN, true) > epoch && this.shelf(at).clearedIn > epoch;
   }
 
   next(at: number): number {
-    return at + roomFor(this.bodyBytes(at), this.isTouched(at));
+    return at + entrySize(this.bodyBytes(at), this.isTouched(at));
   }
 
   stamp(at: number): number {
@@ -163,7 +163,7 @@ export class Segment {
     return this.#view.getFloat64(at + ENDS_AT, true);
   }
 
-  shelf(at: number): Shelf {
+  shelf(at: number): NamedCache {
     return this.shelves[this.#view.getUint16(at + SHELF, true)]!;
   }
 

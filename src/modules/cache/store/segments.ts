@@ -5,7 +5,7 @@
  */
 import { DueHeap } from '../../../state-machine/due-heap.ts';
 import { KeyIndex } from './key-index.ts';
-import { BODY, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
+import { BODY, SEGMENT_BYTES, Segment, type NamedCache } from './segment.ts';
 
 /** Base number of segments compacted per sweep. Writes raise it. */
 const BASE_SWEEP = 16;
@@ -33,7 +33,7 @@ export class Segments {
   }
 
   /** Returns the segment for the next entry, which needs `size` bytes. */
-  withRoom(size: number, stamp: number): Segment {
+  segmentFor(size: number, stamp: number): Segment {
     const newest = this.#newest;
     if (newest !== null && newest.length + size <= newest.bytes.length) return newest;
     return this.open(stamp, size);
@@ -53,7 +53,7 @@ export class Segments {
   }
 
   /** Registers an entry that was added to a segment. */
-  came(segment: Segment, at: number, hash: number): void {
+  register(segment: Segment, at: number, hash: number): void {
     this.index.add(segment, at, hash);
     segment.grownIn = this.epoch;
     this.#touch(segment);
@@ -63,14 +63,14 @@ export class Segments {
 
   remove(segment: Segment, at: number): void {
     this.index.remove(segment, at);
-    segment.markGone(at, this.epoch);
+    segment.markRemoved(at, this.epoch);
     if (segment.endsAt(at) === segment.end?.at) segment.isEndStale = true;
     this.#touch(segment);
     this.#noteIfSparse(segment);
   }
 
   /** Hides a cache's entries immediately. Later sweeps reclaim their memory. */
-  clear(shelf: Shelf): void {
+  clear(shelf: NamedCache): void {
     shelf.clearedIn = this.epoch;
     for (const segment of shelf.segments) {
       // Lets expiry and eviction skip the whole segment.
@@ -82,13 +82,13 @@ export class Segments {
   }
 
   /** The oldest segment among those with the earliest expiry time. Null if no entry expires. */
-  endingFirst(): Segment | null {
+  firstToExpire(): Segment | null {
     for (let place = this.#ends.first; place !== undefined; place = this.#ends.first) {
       const segment = this.byId.get(place.key)!;
       if (!segment.isEndStale) return segment;
       let first = Infinity;
       for (let at = segment.first; at < segment.length; at = segment.next(at))
-        if (segment.endsAt(at) < first && segment.holds(at)) first = segment.endsAt(at);
+        if (segment.endsAt(at) < first && segment.isLive(at)) first = segment.endsAt(at);
       this.#setEnd(segment, first);
     }
     return null;
@@ -131,9 +131,9 @@ export class Segments {
 
   #dropCleared(segment: Segment): void {
     for (let at = 0; at < segment.length && segment.used > 0; at = segment.next(at)) {
-      if (segment.holds(at) || segment.isMarked(at)) continue;
+      if (segment.isLive(at) || segment.isMarked(at)) continue;
       this.index.remove(segment, at);
-      segment.markGone(at, this.epoch);
+      segment.markRemoved(at, this.epoch);
     }
   }
 
@@ -148,7 +148,7 @@ export class Segments {
         from.bodyBytes(at),
       );
       from.copyBody(at, to.bytes, target + BODY);
-      this.came(to, target, this.index.remove(from, at));
+      this.register(to, target, this.index.remove(from, at));
     }
     this.#retire(from);
   }

@@ -2,7 +2,7 @@
  * The store of durable and volatile caches, with expiry and eviction. Expired entries are removed
  * first, then the least recently used.
  */
-import { firstKeys, type Page } from '../../../state-machine/first-keys.ts';
+import { firstKeys, type Page } from '../../../state-machine/key-paging.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { crc32c } from '../../../wire/crc32c.ts';
 import type { Steps } from '../../../wire/long-result.ts';
@@ -11,7 +11,7 @@ import type { EncodedContent } from '../encoded.ts';
 import type { CacheStore, Stored } from '../rules.ts';
 import { FrozenEntries, type WrittenEntry } from './frozen.ts';
 import { hashOf } from './key-index.ts';
-import { BODY, copyBytes, roomFor, type Segment, type Shelf } from './segment.ts';
+import { BODY, copyBytes, entrySize, type Segment, type NamedCache } from './segment.ts';
 import { Segments } from './segments.ts';
 
 /**
@@ -25,7 +25,7 @@ const NEAR_CAPACITY = 0.75;
 const RECENT_SHARE = 0.25;
 
 /** The combined capacity of all durable, or all volatile, caches. */
-export interface Room {
+export interface Capacity {
   readonly cacheEntries: number;
   readonly cacheBytes: number;
 }
@@ -42,7 +42,7 @@ export class Store implements CacheStore {
   /** Sum of the checksums of all entries, in a durable store. */
   digest = 0;
   readonly #segments: Segments;
-  readonly #shelves = new Map<string, Shelf>();
+  readonly #shelves = new Map<string, NamedCache>();
   readonly #isDurable: boolean;
   /** The encoding of the last hashed key. */
   readonly #key = new ByteWriter();
@@ -83,7 +83,7 @@ export class Store implements CacheStore {
     const { bytes, length } = this.#key;
     const bodyBytes = length + value.end - value.start;
     const stamp = ++this.version;
-    const segment = this.#segments.withRoom(roomFor(bodyBytes, stamp !== version), stamp);
+    const segment = this.#segments.segmentFor(entrySize(bodyBytes, stamp !== version), stamp);
     const at = segment.add(shelf, stamp, version, endsAt, bodyBytes);
     copyBytes(bytes, 0, length, segment.bytes, at + BODY);
     copyBytes(value.bytes, value.start, value.end, segment.bytes, at + BODY + length);
@@ -103,7 +103,7 @@ export class Store implements CacheStore {
     const hash = hashOf(shelf.seed, bytes, start, keyEnd);
     const old = this.#segments.index.find(shelf, bytes, start, keyEnd, hash);
     const stamp = ++this.version;
-    const segment = this.#segments.withRoom(roomFor(end - start, false), stamp);
+    const segment = this.#segments.segmentFor(entrySize(end - start, false), stamp);
     const at = segment.add(shelf, stamp, stamp, endsAt, end - start);
     copyBytes(bytes, start, end, segment.bytes, at + BODY);
     return this.#enter(segment, at, hash, old);
@@ -119,7 +119,7 @@ export class Store implements CacheStore {
     if (old === null) return;
     const from = this.#segments.index.foundAt;
     const bodyBytes = old.bodyBytes(from);
-    const segment = this.#segments.withRoom(roomFor(bodyBytes, true), stamp);
+    const segment = this.#segments.segmentFor(entrySize(bodyBytes, true), stamp);
     const at = segment.add(shelf, stamp, old.version(from), old.endsAt(from), bodyBytes);
     old.copyBody(from, segment.bytes, at + BODY);
     this.#enter(segment, at, hash, old);
@@ -129,7 +129,7 @@ export class Store implements CacheStore {
    * The size of an entry whose read should be followed by a touch; 0 if the entry is missing or in no danger of eviction. The result
    * only decides what a node proposes, so replicas need not agree on it.
    */
-  bytesToTouch(cache: string, key: string, { cacheEntries, cacheBytes }: Room): number {
+  bytesToTouch(cache: string, key: string, { cacheEntries, cacheBytes }: Capacity): number {
     if (this.entries < cacheEntries * NEAR_CAPACITY && this.bytes < cacheBytes * NEAR_CAPACITY)
       return 0;
     const shelf = this.#shelves.get(cache);
@@ -145,7 +145,7 @@ export class Store implements CacheStore {
 
   /** Registers a new entry, replacing the one just found in `old`. Returns its stamp. */
   #enter(segment: Segment, at: number, hash: number, old: Segment | null): number {
-    this.#segments.came(segment, at, hash);
+    this.#segments.register(segment, at, hash);
     this.#segments.appendedBytes += sizeOf(segment, at);
     this.#countEntry(segment, at, 1);
     if (old !== null) this.#drop(old, this.#segments.index.foundAt);
@@ -188,15 +188,15 @@ export class Store implements CacheStore {
 
   /** The next expiry time, or `Infinity`. */
   get nextEnd(): number {
-    return this.#segments.endingFirst()?.end?.at ?? Infinity;
+    return this.#segments.firstToExpire()?.end?.at ?? Infinity;
   }
 
-  exceeds({ cacheEntries, cacheBytes }: Room): boolean {
+  exceeds({ cacheEntries, cacheBytes }: Capacity): boolean {
     return this.entries > cacheEntries || this.bytes > cacheBytes;
   }
 
   /** Expires, evicts and compacts after `writes` writes. Returns the number of evictions. */
-  tidy(writes: number, capacity: Room): number {
+  tidy(writes: number, capacity: Capacity): number {
     this.#expire(MAX_REMOVALS + writes);
     const evicted = this.#evict(MAX_REMOVALS + writes, capacity);
     this.sweep(writes);
@@ -205,24 +205,24 @@ export class Store implements CacheStore {
 
   #expire(max: number): void {
     for (let left = max; left > 0 && this.nextEnd <= this.now; ) {
-      const segment = this.#segments.endingFirst()!;
+      const segment = this.#segments.firstToExpire()!;
       const endsAt = segment.end!.at;
       for (let at = segment.first; at < segment.length && left > 0; at = segment.next(at)) {
-        if (segment.endsAt(at) !== endsAt || !segment.holds(at)) continue;
+        if (segment.endsAt(at) !== endsAt || !segment.isLive(at)) continue;
         this.#drop(segment, at);
         left--;
       }
     }
   }
 
-  #evict(max: number, capacity: Room): number {
+  #evict(max: number, capacity: Capacity): number {
     let evicted = 0;
     let segment = this.#segments.oldest!;
     while (evicted < max && this.exceeds(capacity)) {
       while (segment.first === segment.length) segment = segment.newer!;
       const at = segment.first;
       segment.first = segment.next(at);
-      if (!segment.holds(at)) continue;
+      if (!segment.isLive(at)) continue;
       this.#drop(segment, at);
       evicted++;
     }
@@ -245,7 +245,7 @@ export class Store implements CacheStore {
   /** Loads entries that are newer than all present ones. `id` recreates a checkpoint's segment. */
   restore(entries: readonly WrittenEntry[], id?: number): void {
     const [first] = entries;
-    const capacity = first ? roomFor(first.bodyBytes, first.stamp !== first.version) : 0;
+    const capacity = first ? entrySize(first.bodyBytes, first.stamp !== first.version) : 0;
     if (id !== undefined) this.#segments.open(id, capacity);
     for (const { cache, key, value, stamp, version, endsAt } of entries) {
       this.version = stamp - 1;
@@ -260,13 +260,13 @@ export class Store implements CacheStore {
     return hashOf(seed, key.bytes, 0, key.length);
   }
 
-  #find(shelf: Shelf, hash: number): Segment | null {
+  #find(shelf: NamedCache, hash: number): Segment | null {
     return this.#segments.index.find(shelf, this.#key.bytes, 0, this.#key.length, hash);
   }
 
-  #open(name: string): Shelf {
+  #open(name: string): NamedCache {
     this.seed = this.#hash(this.seed, name);
-    const shelf: Shelf = {
+    const shelf: NamedCache = {
       name,
       seed: this.seed,
       checksum: crc32c(this.#key.bytes, 0, this.#key.length) | 0,
@@ -294,7 +294,7 @@ export class Store implements CacheStore {
     );
   }
 
-  #count(shelf: Shelf, entries: number, bytes: number, digest: number): void {
+  #count(shelf: NamedCache, entries: number, bytes: number, digest: number): void {
     shelf.entries += entries;
     shelf.bytes += bytes;
     shelf.digest = (shelf.digest + digest) | 0;

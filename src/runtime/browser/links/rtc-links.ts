@@ -1,7 +1,7 @@
 /** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { BroughtLinks } from './custom-links.ts';
-import { RtcRoom, type RtcSignal } from './rtc-room.ts';
+import { RtcTransport, type RtcSignal } from './rtc-transport.ts';
 import { findRtc } from './rtc-types.ts';
 
 /** Options of `rtcLinks`. */
@@ -35,7 +35,7 @@ export function rtcLinks({ signal, configuration = {} }: RtcOptions): BroughtLin
           hint: 'call startNode from a web page, which relays WebRTC to the worker',
         });
       }
-      return new RtcRoom({ self, accept, signal, configuration, connections });
+      return new RtcTransport({ self, accept, signal, configuration, connections });
     },
   };
 }

@@ -17,7 +17,7 @@ export type SignalBody =
   | { readonly kind: 'answer'; readonly session: string; readonly description: Description }
   | { readonly kind: 'candidate'; readonly session: string; readonly candidate: unknown };
 
-export interface PeerParts {
+export interface RtcPeerOptions {
   /** Whether this side makes offers. The other side requests them with `call`. */
   readonly offers: boolean;
   connect(): Connection;
@@ -55,7 +55,7 @@ interface Session {
 }
 
 export class RtcPeer {
-  readonly #parts: PeerParts;
+  readonly #parts: RtcPeerOptions;
   readonly #links: Set<RtcLink> = new Set();
   /** Links that wait for a connection. */
   readonly #waiting: Set<RtcLink> = new Set();
@@ -70,7 +70,7 @@ export class RtcPeer {
     candidates: [],
   };
 
-  constructor(parts: PeerParts) {
+  constructor(parts: RtcPeerOptions) {
     this.#parts = parts;
   }
 

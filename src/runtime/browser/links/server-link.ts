@@ -1,6 +1,6 @@
 /** WebSocket links from a browser to a server. */
 import { dialWebSocket } from '../../../client/remote/websocket.ts';
-import { whoAnswers } from '../../../client/remote/who-answers.ts';
+import { diagnoseUrl } from '../../../client/remote/diagnose-url.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 
 /**
@@ -10,7 +10,7 @@ import type { Link, LinkEvents } from '../../../platform/links.ts';
 export function dialServer(url: string, events: LinkEvents): Link {
   let isOpen = false;
   async function closed(reason: string): Promise<void> {
-    const problem = isOpen ? null : await whoAnswers(url).catch(() => null);
+    const problem = isOpen ? null : await diagnoseUrl(url).catch(() => null);
     if (problem !== null && events.refused) events.refused(problem);
     else events.closed(reason);
   }

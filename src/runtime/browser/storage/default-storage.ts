@@ -5,7 +5,7 @@
 import type { BrowserNodeConfig } from '../config.ts';
 import { isPage } from '../tabs/host-in-worker.ts';
 import type { BrowserStorage } from './contract.ts';
-import { hasOpfs, indexedDb, opfs, storageName } from './places.ts';
+import { hasOpfs, indexedDb, opfs, storageName } from './locations.ts';
 import { saveBackend, savedBackend } from './saved-backend.ts';
 
 /** Fills in `config.storage`. OPFS is possible only if the node runs in a worker. */

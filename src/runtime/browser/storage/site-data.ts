@@ -6,7 +6,7 @@
  * would not work, because Chromium stalls for seconds on each old file that is still open when new
  * files are used.
  */
-import { FOLDER } from './places.ts';
+import { FOLDER } from './locations.ts';
 
 const STORE = 'empty';
 

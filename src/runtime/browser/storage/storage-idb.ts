@@ -7,7 +7,7 @@ import { type IdbDatabase, openIdb } from './idb-database.ts';
 import { openIdbFolder } from './idb-folder.ts';
 import { openIdbIdentity } from './idb-identity.ts';
 import { openIdbLog } from './idb-log.ts';
-import { databaseName } from './places.ts';
+import { databaseName } from './locations.ts';
 
 /** Rejects with `STORAGE_FAILED`. */
 export async function openIndexedDb(

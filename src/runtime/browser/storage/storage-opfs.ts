@@ -9,7 +9,7 @@ import { openFileBacking, removeFileBacking } from '../../../storage/page-backin
 import { QuorliteError } from '../../../wire/error.ts';
 import type { OpenedStorage } from './contract.ts';
 import { openOpfsFolder } from './opfs-files.ts';
-import { FOLDER, hasOpfs } from './places.ts';
+import { FOLDER, hasOpfs } from './locations.ts';
 
 function canUseOpfs(): boolean {
   return hasOpfs() && 'createSyncAccessHandle' in FileSystemFileHandle.prototype;

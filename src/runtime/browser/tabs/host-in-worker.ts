@@ -1,5 +1,5 @@
 /** Runs the node in a dedicated worker, and forwards calls and events. */
-import { configError } from '../../../config/problem.ts';
+import { configError } from '../../../config/config-error.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import { LinksForWorker, type LinksRequest } from '../links/link-bridge.ts';

@@ -11,7 +11,7 @@ import { portLink, refusePort } from '../links/message-link.ts';
 import { createTabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
 import { type HostedNode, loadEngine, runNode } from '../run-node.ts';
-import { nodeAddress, nodeLockName } from '../storage/places.ts';
+import { nodeAddress, nodeLockName } from '../storage/locations.ts';
 import { SiteData } from '../storage/site-data.ts';
 
 /** Why a stopped contender can be restarted in a new worker. */

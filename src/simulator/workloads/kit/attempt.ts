@@ -45,7 +45,7 @@ export async function attempt<T>(
 }
 
 function isFaultError(context: WorkloadContext, { code, message }: QuorliteError): boolean {
-  if (code === 'SESSION_EXPIRED') return !keepsTime(context);
+  if (code === 'SESSION_EXPIRED') return !neverExpiresEarly(context);
   // A real process may be paused during a statement. No workload statement exceeds its step budget.
   if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
   return FAULT_ERRORS.includes(code);
@@ -74,7 +74,7 @@ export async function eventually<T>(
  * Whether nothing can expire early in this run. A sole voter relies on its wall clock across a
  * restart.
  */
-export function keepsTime({ conditions }: WorkloadContext): boolean {
+export function neverExpiresEarly({ conditions }: WorkloadContext): boolean {
   return !(conditions.clockJumps && conditions.soleVoter);
 }
 

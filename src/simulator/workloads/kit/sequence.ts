@@ -6,7 +6,7 @@ export interface Listening<Event> {
   /** For the option `after`. */
   readonly after: string | 0;
   /** Checks the next event against the one that other listeners received at that position. */
-  hear(event: Event): void;
+  receive(event: Event): void;
 }
 
 export class Sequence<Event extends { readonly id: string }> {
@@ -20,7 +20,7 @@ export class Sequence<Event extends { readonly id: string }> {
     let next = random ? Math.max(0, events.length - random.below(10)) : 0;
     return {
       after: events[next - 1]?.id ?? 0,
-      hear(event) {
+      receive(event) {
         events[next] ??= event;
         demandEqual(`event number ${next} against another listener's`, event, events[next++]);
       },

@@ -6,7 +6,7 @@ import { Icon } from '../../../icons.tsx';
 import { bytes, count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
-import { reading, refreshMetrics, self } from '../../state/live.ts';
+import { reading, refreshMetrics, self } from '../../state/node-status.ts';
 import { may } from '../../state/rights.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { ProblemNote } from '../problem.tsx';

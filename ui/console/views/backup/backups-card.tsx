@@ -7,10 +7,10 @@ import { Icon } from '../../../icons.tsx';
 import { bytes, count, duration } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
-import { cluster, reading } from '../../state/live.ts';
-import { Download, download } from '../../state/save.ts';
+import { cluster, reading } from '../../state/node-status.ts';
+import { Download, download } from '../../state/downloads.ts';
 import { problemIn, send } from '../../state/session.ts';
-import { useAnswer } from '../../state/watch.ts';
+import { useJson } from '../../state/watch.ts';
 import { Table } from '../modules/lists.tsx';
 import { ProblemNote } from '../problem.tsx';
 import { DownloadRow } from './parts.tsx';
@@ -86,7 +86,7 @@ function State(status: BackupStatus): JSX.Element {
 
 function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
   const version = copiedAt === null ? 0 : Date.parse(copiedAt);
-  const { value, problem } = useAnswer<{ backups: BackupEntry[] }>('v1/backups', version, LIST_MS);
+  const { value, problem } = useJson<{ backups: BackupEntry[] }>('v1/backups', version, LIST_MS);
   const isBusy = isRequested.value || copying;
   return (
     <>

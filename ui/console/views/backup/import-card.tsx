@@ -2,14 +2,14 @@
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { ImportFormat, ImportResult, ImportTable } from '../../../../src/import/contract.ts';
-import { FORMAT_OPTIONS } from '../../../../src/import/option-texts.ts';
+import { FORMAT_OPTIONS } from '../../../../src/import/option-specs.ts';
 import { Icon } from '../../../icons.tsx';
 import { bytes, count, plural } from '../../../kit/format.ts';
 import { RowsTable } from '../../../kit/rows-table.tsx';
 import { cancelImport, type ImportState, importing, sendImport } from '../../state/import.ts';
 import { Table } from '../modules/lists.tsx';
 import { ProblemNote } from '../problem.tsx';
-import { Choice, UnderWay } from './parts.tsx';
+import { Choice, ProgressRow } from './parts.tsx';
 
 /** A route parameter. `values` is a set of choices, or the placeholder of a text field. */
 type Option = readonly [name: string, label: string, values: string | { [value: string]: string }];
@@ -145,14 +145,14 @@ function Outcome({ file, choices, dryRun, progress, result, error }: ImportState
   }
   if (!result) {
     return (
-      <UnderWay
+      <ProgressRow
         label="Import"
         done={progress?.rows ?? 0}
         total={progress?.totalRows ?? 0}
         cancel={cancelImport}
       >
         {progress ? `${progress.phase}, ${plural(progress.rows, 'row')}` : 'uploading'}
-      </UnderWay>
+      </ProgressRow>
     );
   }
   const rows = plural(

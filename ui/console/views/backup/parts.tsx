@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, JSX } from 'preact';
 import { bytes } from '../../../kit/format.ts';
-import type { Download } from '../../state/save.ts';
+import type { Download } from '../../state/downloads.ts';
 import { ProblemNote } from '../problem.tsx';
 
 export function Choice(props: {
@@ -27,7 +27,7 @@ export function Choice(props: {
 }
 
 /** `total` is 0 if unknown. */
-export function UnderWay(props: {
+export function ProgressRow(props: {
   readonly label: string;
   readonly done: number;
   readonly total: number;
@@ -62,10 +62,10 @@ export function DownloadRow(props: {
   ];
   if (going !== null) {
     return (
-      <UnderWay label="Download" done={going.received} total={going.total} cancel={going.cancel}>
+      <ProgressRow label="Download" done={going.received} total={going.total} cancel={going.cancel}>
         {bytes(going.received)}
         {going.total > 0 && ` of ${bytes(going.total)}`}
-      </UnderWay>
+      </ProgressRow>
     );
   }
   return (

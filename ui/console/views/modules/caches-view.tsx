@@ -8,10 +8,10 @@ import { useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
 import type { JsonValue } from '../../../kit/values.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
-import { reading } from '../../state/live.ts';
+import { reading } from '../../state/node-status.ts';
 import { mayList } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
-import { useAnswer } from '../../state/watch.ts';
+import { useJson } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 import { RowDialog } from '../row-dialog.tsx';
 import { List } from './lists.tsx';
@@ -166,7 +166,7 @@ function Value(props: {
   readonly close: () => void;
 }): JSX.Element | null {
   const { path, name, close } = props;
-  const { value, problem } = useAnswer<{ entries: (Entry | null)[] }>(
+  const { value, problem } = useJson<{ entries: (Entry | null)[] }>(
     `${path}key=${encodeURIComponent(name)}`,
     0,
   );

@@ -4,10 +4,10 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count, plural, timeOfDay } from '../../../kit/format.ts';
 import { cellText, type JsonValue } from '../../../kit/values.ts';
-import type { StreamEvent } from '../../logic/event-lines.ts';
+import type { StreamEvent } from '../../logic/server-sent-events.ts';
 import { hasAllTables, may } from '../../state/rights.ts';
 import { tables as schema } from '../../state/schema.ts';
-import { useAnswer, useStream } from '../../state/watch.ts';
+import { useJson, useStream } from '../../state/watch.ts';
 import { PAGE, shorten, Table } from './lists.tsx';
 import { Head, LineForm, PauseButton } from './parts.tsx';
 
@@ -105,7 +105,7 @@ function Feed({ path }: { readonly path: string }): JSX.Element {
 }
 
 function Webhooks(): JSX.Element {
-  const { value, problem } = useAnswer<{ webhooks: Webhook[] }>('v1/webhooks', 0, 2000);
+  const { value, problem } = useJson<{ webhooks: Webhook[] }>('v1/webhooks', 0, 2000);
   return (
     <div class="part">
       <h3>Webhooks</h3>

@@ -4,7 +4,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ScopeName } from '../../../../src/wire/grant.ts';
 import { may, prefixesOf, rowsAllowed } from '../../state/rights.ts';
-import { useAnswer, type Watched } from '../../state/watch.ts';
+import { useJson, type Watched } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 
 /** Rows per result page, and the number of stream events retained. */
@@ -86,7 +86,7 @@ export function List<T>(props: ListProps<T>): JSX.Element {
     after: trail.at(-1) ?? '',
     limit: String(size),
   });
-  const { value, problem } = useAnswer<{ [field: string]: T[] }>(
+  const { value, problem } = useJson<{ [field: string]: T[] }>(
     path + query,
     version + refreshes,
     everyMs,

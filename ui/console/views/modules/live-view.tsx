@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { count, plural } from '../../../kit/format.ts';
 import { RowsTable } from '../../../kit/rows-table.tsx';
 import type { JsonValue } from '../../../kit/values.ts';
-import type { StreamEvent } from '../../logic/event-lines.ts';
+import type { StreamEvent } from '../../logic/server-sent-events.ts';
 import { useStream } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 import { RowDialog } from '../row-dialog.tsx';

@@ -7,7 +7,7 @@ import { Dialog } from '../../../kit/dialog.tsx';
 import { bytes, count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
-import { reading } from '../../state/live.ts';
+import { reading } from '../../state/node-status.ts';
 import { granted } from '../../state/rights.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { ProblemNote } from '../problem.tsx';

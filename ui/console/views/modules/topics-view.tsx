@@ -4,11 +4,11 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
-import type { StreamEvent } from '../../logic/event-lines.ts';
+import type { StreamEvent } from '../../logic/server-sent-events.ts';
 import { may, mayList, prefixesOf } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
 import { call, problemIn } from '../../state/session.ts';
-import { useAnswer, useStream } from '../../state/watch.ts';
+import { useJson, useStream } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 import { List, PAGE, shorten, Table } from './lists.tsx';
 import { Granted, Head, LineForm, PauseButton, useRemovals } from './parts.tsx';
@@ -137,7 +137,7 @@ function OneTopic({ topic }: { readonly topic: string }): JSX.Element {
 }
 
 function LatestEvents({ topic }: { readonly topic: string }): JSX.Element | null {
-  const { value, problem } = useAnswer<{ topics: Topic[] }>(
+  const { value, problem } = useJson<{ topics: Topic[] }>(
     `v1/topics?consistency=stale&limit=1&prefix=${encodeURIComponent(topic)}`,
     0,
   );

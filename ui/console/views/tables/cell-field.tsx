@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import { bytes } from '../../../kit/format.ts';
-import { type Cell, faultOf, preferredKind, withLineEndsOf } from '../../logic/cells.ts';
+import { type Cell, validationError, preferredKind, withLineEndsOf } from '../../logic/cells.ts';
 import type { SchemaColumn } from '../../state/schema.ts';
 
 const KINDS = ['text', 'integer', 'real', 'blob', 'null'] as const;
@@ -16,7 +16,7 @@ export function CellField(props: {
   readonly set: (cell: Cell) => void;
 }): JSX.Element {
   const { column, stored, cell, set } = props;
-  const fault = faultOf(cell);
+  const fault = validationError(cell);
 
   function type(text: string): void {
     const kind = hasText(cell.kind) ? cell.kind : (preferredKind(column.type) ?? 'text');

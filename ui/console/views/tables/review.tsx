@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Problem, TxnAnswer } from '../../logic/api-types.ts';
+import type { Problem, TxnResponse } from '../../logic/api-types.ts';
 import { type Statement, withLiterals, withParameters } from '../../logic/statement.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { newKey } from '../../state/sql.ts';
@@ -15,7 +15,7 @@ export function Review(props: {
   readonly statement: Statement;
   readonly destroys: boolean;
   readonly back: () => void;
-  readonly done: (answer: TxnAnswer) => void;
+  readonly done: (answer: TxnResponse) => void;
   readonly missed: () => void;
 }): JSX.Element {
   const { statement, destroys, back, done, missed } = props;
@@ -30,7 +30,7 @@ export function Review(props: {
     setBusy(true);
     const statements = [{ ...withParameters(statement), expect: { rowsAffected: 1 } }];
     try {
-      done(await send<TxnAnswer>('v1/txn', { statements }, { key }));
+      done(await send<TxnResponse>('v1/txn', { statements }, { key }));
     } catch (error) {
       const found = problemIn(error);
       if (found.code === 'EXPECTATION_FAILED') return missed();

@@ -7,8 +7,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
 import { bytes } from '../../../kit/format.ts';
 import { cellText, type JsonValue } from '../../../kit/values.ts';
-import type { Problem, QueryAnswer, TxnAnswer } from '../../logic/api-types.ts';
-import { type Cell, faultOf, isSameCell, looksLike, parameterOf } from '../../logic/cells.ts';
+import type { Problem, QueryResponse, TxnResponse } from '../../logic/api-types.ts';
+import { type Cell, validationError, isSameCell, looksLike, parameterOf } from '../../logic/cells.ts';
 import type { Position } from '../../logic/keyset.ts';
 import {
   deleteRow,
@@ -44,7 +44,7 @@ const IGNORED = 'Nothing was written: a trigger or a conflict clause may have ig
 export function RowEditor(props: {
   readonly table: SchemaTable;
   readonly change: RowChange;
-  readonly close: (written?: TxnAnswer) => void;
+  readonly close: (written?: TxnResponse) => void;
 }): JSX.Element {
   const { change, close } = props;
   const columns = props.table.columns.filter(({ generated }) => !generated);
@@ -65,7 +65,7 @@ export function RowEditor(props: {
     setStep('reading');
     setProblem(null);
     try {
-      const { rows } = await send<QueryAnswer>(
+      const { rows } = await send<QueryResponse>(
         'v1/query',
         withParameters(selectRow(table, change.key)),
       );
@@ -167,7 +167,7 @@ function statementOf(
   edits: Edits | null,
 ): Statement | null {
   if (edits === null) return row && deleteRow(table, row);
-  if ([...edits.values()].some(faultOf)) return null;
+  if ([...edits.values()].some(validationError)) return null;
   return row === null ? insertRow(table, edits) : updateRow(table, row, edits);
 }
 

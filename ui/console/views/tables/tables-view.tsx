@@ -6,7 +6,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
 import { count } from '../../../kit/format.ts';
 import { RowsTable } from '../../../kit/rows-table.tsx';
-import type { TxnAnswer } from '../../logic/api-types.ts';
+import type { TxnResponse } from '../../logic/api-types.ts';
 import { conditionOf, type Filter } from '../../logic/filters.ts';
 import { type Order, type Position, quote } from '../../logic/keyset.ts';
 import { withLiterals, withParameters } from '../../logic/statement.ts';
@@ -18,8 +18,8 @@ import {
   pageRows,
   showWritten,
   sortBy,
-  turning,
-  turnTo,
+  isLoadingPage,
+  goToPage,
 } from '../../state/browse.ts';
 import { hasAllTables, may, mayChangeSchema, mayUse } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
@@ -112,12 +112,12 @@ function Table({ table }: { readonly table: SchemaTable }): JSX.Element {
       shown?.order ?? BY_KEY,
     );
   }
-  function finish(response?: TxnAnswer): void {
+  function finish(response?: TxnResponse): void {
     // Another dialog may have been opened while the write was in flight.
     setChange((open) => (open === change ? null : open));
     setWritten(response ? `Row ${DONE[change!.verb]} at index ${count(response.index)}. ` : '');
     if (response) showWritten(response);
-    else turnTo('stay');
+    else goToPage('stay');
   }
 
   return (
@@ -199,7 +199,7 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
   const from = shown === null ? 0 : (shown.begins.length - 1) * pageRows();
   const amount = shown?.rows.length ?? 0;
   return (
-    <div class="row" aria-busy={turning.value}>
+    <div class="row" aria-busy={isLoadingPage.value}>
       <span class="soft" aria-live="polite">
         {amount === 0 ? '' : `rows ${count(from + 1)} to ${count(from + amount)}`}
       </span>
@@ -209,7 +209,7 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
           class="button icon"
           aria-label="First page"
           disabled={first}
-          onClick={() => turnTo('first')}
+          onClick={() => goToPage('first')}
         >
           <span class="mirrored">
             <Icon name="step" />
@@ -220,7 +220,7 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
           class="button icon"
           aria-label="Previous page"
           disabled={first}
-          onClick={() => turnTo('back')}
+          onClick={() => goToPage('back')}
         >
           <Icon name="back" />
         </button>
@@ -229,12 +229,12 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
           class="button icon"
           aria-label="Next page"
           disabled={shown === null || shown.next === null}
-          onClick={() => turnTo('next')}
+          onClick={() => goToPage('next')}
         >
           <Icon name="next" />
         </button>
       </div>
-      <button type="button" class="button icon" aria-label="Refresh" onClick={() => turnTo('stay')}>
+      <button type="button" class="button icon" aria-label="Refresh" onClick={() => goToPage('stay')}>
         <Icon name="again" />
       </button>
     </div>

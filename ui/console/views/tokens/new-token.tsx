@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
 import type { Problem } from '../../logic/api-types.ts';
-import { LIMIT_LABELS, SCOPE_LABELS } from '../../logic/grant-words.ts';
+import { LIMIT_LABELS, SCOPE_LABELS } from '../../logic/grant-labels.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { Choice } from '../backup/parts.tsx';
 import { ProblemNote } from '../problem.tsx';

@@ -3,7 +3,7 @@ import { Fragment, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
 import { Dialog } from '../../../kit/dialog.tsx';
-import { boundsOf, dateOf } from '../../logic/grant-words.ts';
+import { boundsOf, dateOf } from '../../logic/grant-labels.ts';
 import { holder } from '../../state/session.ts';
 
 export function OwnToken(): JSX.Element | null {

@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
 import type { TokenHolder } from '../../logic/api-types.ts';
-import { boundsOf, dateOf } from '../../logic/grant-words.ts';
+import { boundsOf, dateOf } from '../../logic/grant-labels.ts';
 import { holder } from '../../state/session.ts';
 import { List } from '../modules/lists.tsx';
 import { Head, useRemovals } from '../modules/parts.tsx';

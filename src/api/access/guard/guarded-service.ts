@@ -1,0 +1,204 @@
+/**
+ * Wraps `NodeService` with a caller's access checks. `EveryCall` makes the compiler demand an
+ * access rule for each new method.
+ */
+import type { BackupPart } from '../../../node/backup-contract.ts';
+import type { Callback, NodeService } from '../../../node/contract.ts';
+import { isCrash } from '../../../state-machine/database/errors.ts';
+import { selectAllOf } from '../../../state-machine/sql-text.ts';
+import type { DatabaseExport } from '../../../state-machine/export.ts';
+import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import type { Caller, Holder, Lifetime } from '../contract.ts';
+import type { AuditAction } from './audit.ts';
+import { Guard, type GuardContext } from './guard.ts';
+import { guardedQuery, guardedStream } from './reads.ts';
+import { forbiddenWhenRestricted } from './rights.ts';
+import type { TokenShare } from './token-share.ts';
+import { guardedWrite } from './writes.ts';
+
+type EveryCall = { [K in keyof Required<NodeService>]: NodeService[K] };
+
+export function guardedCaller(
+  context: GuardContext,
+  holder: Holder,
+  lifetime: Lifetime,
+  share: TokenShare | null,
+): Caller {
+  const guard = new Guard(context, holder, lifetime, share);
+  return {
+    name: holder.name,
+    id: holder.id,
+    holder,
+    service: guardedService(guard) as NodeService,
+    needs: (right, op = right) => guard.runChecked(right, null, { op }, () => {}),
+    audit: (op) => guard.audit('admin', { op }, null),
+    connect: () =>
+      guard.runChecked('read', null, { op: 'connect' }, () => share?.quotas.hold('connections')) ??
+      (() => {}),
+    onEnd: lifetime.onEnd,
+  };
+}
+
+function guardedService(guard: Guard): EveryCall {
+  const { service } = guard.context;
+  /** For calls that expose all data, regardless of scope. */
+  function unrestricted<T>(op: string, run: () => T): T {
+    return guard.runChecked('read', 'all', { op }, () => {
+      if (guard.isNarrowed || guard.isBounded) throw forbiddenWhenRestricted(`the ${op}`);
+      guard.share?.count('reads');
+      return run();
+    });
+  }
+  return {
+    write: guardedWrite(guard),
+    query: guardedQuery(guard),
+    stream: guardedStream(guard),
+    openExport: (tables) =>
+      guard.runChecked('read', 'admin', { op: 'export', on: tables?.join() }, () =>
+        guardedExport(guard, tables),
+      ),
+    feed:
+      service.feed &&
+      (() => guard.runChecked('observe', 'admin', { op: 'observe' }, () => service.feed!())),
+    log: service.log && ((request) => unrestricted('log', () => service.log!(request))),
+    databaseHash: () => unrestricted('hash of the database', () => service.databaseHash()),
+    onApplied: (listener, tables) =>
+      unrestricted('news of tables', () => service.onApplied(listener, tables)),
+    whenFresh(request, done) {
+      let isWanted = true;
+      const leave = service.whenFresh(request, (error) => {
+        if (error) done(error);
+        else guard.whenAllowed('read', (refusal) => isWanted && done(refusal));
+      });
+      return () => {
+        isWanted = false;
+        leave();
+      };
+    },
+
+    admin(request, timeoutMs, done) {
+      const { op, ...what } = request;
+      asAdmin(guard, { op, on: JSON.stringify(what) }, done, (then) =>
+        service.admin(request, timeoutMs, then),
+      );
+    },
+    checkpoint: (done, timeoutMs) =>
+      asAdmin(guard, { op: 'snapshot' }, done, (then) => service.checkpoint(then, timeoutMs)),
+    backups: service.backups && guardedBackups(guard, service.backups),
+
+    // Node and schema information, available to every caller.
+    id: service.id,
+    url: service.url,
+    get replica() {
+      return service.replica;
+    },
+    now: service.now?.bind(service),
+    ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    status: () => service.status(),
+    summary: service.summary?.bind(service),
+    leaderStatus: service.leaderStatus?.bind(service),
+    settings: () => service.settings(),
+    tablesRead: (sql) => service.tablesRead(sql),
+    live: () => service.live(),
+    readiness: () => service.readiness(),
+    metrics: () => service.metrics(),
+    whenFailed: service.whenFailed?.bind(service),
+
+    // Internal: never available through an endpoint.
+    inside: undefined,
+    peek: undefined,
+    schema: undefined,
+    handOver: undefined,
+    shutdown: (done) =>
+      done(new QuorliteError('FORBIDDEN', 'a node cannot be shut down with a token')),
+  };
+}
+
+function asAdmin<T>(
+  guard: Guard,
+  action: AuditAction,
+  done: Callback<T>,
+  run: (done: Callback<T>) => void,
+): void {
+  const finish: Callback<T> = (error, value) => {
+    guard.audit('admin', action, error);
+    done(error, value);
+  };
+  guard.whenAllowed('admin', (error) => (error ? finish(error, null) : run(finish)));
+}
+
+function guardedBackups(guard: Guard, backups: BackupPart): BackupPart {
+  return {
+    get isReplaying() {
+      return backups.isReplaying;
+    },
+    status: () => backups.status(),
+    numbers: () => backups.numbers(),
+    last: (done) => done(),
+    ask: (request, timeoutMs) =>
+      new Promise((resolve, reject) =>
+        asAdmin(
+          guard,
+          { op: 'backup', on: String(request.op) },
+          (error, value) => (error ? reject(error) : resolve(value)),
+          (done) =>
+            backups.ask(request, timeoutMs).then(
+              (value) => done(null, value),
+              (error) => done(error, null),
+            ),
+        ),
+      ),
+  };
+}
+
+/**
+ * Opens an export of `tables`, or of all. A table-scoped token must name tables that it may read,
+ * and a token with result limits cannot export. Throws `FORBIDDEN` or `RATE_LIMITED`.
+ */
+function guardedExport(guard: Guard, tables: readonly string[] | undefined): DatabaseExport {
+  const { readScope: scope } = guard;
+  if (guard.isBounded) {
+    throw new QuorliteError('FORBIDDEN', 'a token with a rows or bytes limit cannot export');
+  }
+  if (scope && !tables) throw forbiddenWhenRestricted('an export of all tables', 'specify the tables');
+  guard.share?.count('reads');
+  const pages = guard.context.service.openExport(tables);
+  try {
+    if (scope) checkTables(pages, tables!, scope);
+    const release = guard.holdStream();
+    return {
+      ...pages,
+      check: () => guard.needs('read'),
+      read(maxBytes) {
+        guard.needs('read');
+        if (scope) throw forbiddenWhenRestricted('an export of all tables');
+        return pages.read(maxBytes);
+      },
+      close() {
+        release();
+        pages.close();
+      },
+    };
+  } catch (error) {
+    pages.close();
+    throw error;
+  }
+}
+
+/**
+ * Runs in the tick that pinned the pages, so that views and virtual tables resolve as they will in
+ * the export.
+ */
+function checkTables(pages: DatabaseExport, tables: readonly string[], scope: string): void {
+  const taken = pages.readers.take();
+  const { reader } = taken;
+  try {
+    for (const table of tables)
+      enforceReadScope(reader, reader.prepare(selectAllOf(table))!, scope);
+  } catch (error) {
+    taken.give(isCrash(error));
+    throw pages.explain(error);
+  }
+  taken.give(false);
+}

@@ -1,0 +1,66 @@
+/**
+ * One token's share of a node, across all its connections: rate limits, concurrency and quotas.
+ * Excess requests wait in the token's own queues, so a heavy client delays only itself.
+ */
+import type { ReadClient } from '../../../node/contract.ts';
+import type { Platform } from '../../../platform/contract.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import type { TokenLimits } from '../../../wire/grant.ts';
+import { RateLimiter } from '../rate-limiter.ts';
+import type { TokenContention } from './token-contention.ts';
+import { Queue } from './queue.ts';
+import { Quotas, type SharedNode } from './quotas.ts';
+
+const CONCURRENCY = 64;
+
+/** Sessions have their own rate, because clients open and close them implicitly. */
+export type Work = 'reads' | 'writes' | 'calls' | 'sessions';
+
+/** The node's read scheduler treats a share as one client. */
+export class TokenShare implements ReadClient {
+  readonly reads: Queue;
+  readonly writes: Queue;
+  readonly quotas: Quotas;
+  /** Reads in flight. */
+  readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
+  /** Number of open row streams and exports. */
+  streams = 0;
+  readonly #clock: Platform['clock'];
+  readonly #rates = new Map<Work, { readonly rate: RateLimiter; readonly error: QuorliteError }>();
+
+  constructor(limits: TokenLimits, context: SharedNode, contention: TokenContention) {
+    const { platform } = context;
+    const { concurrency = CONCURRENCY, readsPerSecond, writesPerSecond, callsPerSecond } = limits;
+    this.reads = new Queue(concurrency, platform, contention, this);
+    this.writes = new Queue(concurrency, platform, contention, this);
+    this.quotas = new Quotas(context, limits);
+    this.#clock = platform.clock;
+    this.#limit('reads', readsPerSecond);
+    this.#limit('writes', writesPerSecond);
+    this.#limit('calls', callsPerSecond);
+    this.#limit('sessions', 2 * ((writesPerSecond ?? 0) + (callsPerSecond ?? 0)));
+  }
+
+  /**
+   * The minimum over the token's connections, so that one stalled connection does not block the
+   * others.
+   */
+  get bufferedBytes(): number {
+    let least = this.reading.size === 0 ? 0 : Infinity;
+    for (const { client } of this.reading) least = Math.min(least, client?.bufferedBytes ?? 0);
+    return least;
+  }
+
+  /** Counts a request. Throws `RATE_LIMITED`. */
+  count(work: Work): void {
+    const limited = this.#rates.get(work);
+    if (limited?.rate.take(this.#clock.monotonicMs()) === false) throw limited.error;
+  }
+
+  #limit(work: Work, perSecond: number | undefined): void {
+    if (!perSecond) return;
+    const message = `this token is limited to ${perSecond} ${work} per second`;
+    const error = new QuorliteError('RATE_LIMITED', message, { hint: 'try again in a second' });
+    this.#rates.set(work, { rate: new RateLimiter(perSecond), error });
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * Helpers for route handlers: common response headers and fields, request timeouts, and
+ * cancellation.
+ */
+import { NODE_LIMITS } from '../config/limits.ts';
+import type { ClusterSummary } from '../node/contract.ts';
+import { QuorliteError } from '../wire/error.ts';
+import type { ApiContext, Call } from './context.ts';
+import { bodyOf, type JsonText, joined } from './json/streaming.ts';
+import { type ApiResponse, onHangUp, BufferedResponse } from './http-types.ts';
+import { integer, type JsonSchema, type Shape } from './shape.ts';
+
+/** The cluster id and leader, as currently known to this node. */
+export function summaryOf({ service }: ApiContext): ClusterSummary {
+  return service.summary === undefined ? service.status() : service.summary();
+}
+
+export function jsonResponse(api: ApiContext, json: string, status: number = 200): Response {
+  return new Response(json, { status, headers: responseHeaders(api) });
+}
+
+/**
+ * A JSON response with the fields in `json` (`"rows":[],…`), followed by `index` and `history`, the
+ * id of the cluster that the index belongs to.
+ */
+export function indexedResponse(
+  { api }: Call<unknown>,
+  json: JsonText,
+  index: number,
+  etag?: string,
+): ApiResponse {
+  const { clusterId, leader } = summaryOf(api);
+  const text = joined('{', json, `,"index":${index},"history":"${clusterId}"}`);
+  const headers = responseHeaders(api, leader);
+  if (etag !== undefined) headers['etag'] = etag;
+  if (typeof text === 'string') return new BufferedResponse(text, headers);
+  return streamedResponse(text, api, headers);
+}
+
+/** A response whose body is generated while it is sent. */
+export function streamedResponse(
+  text: Iterable<string>,
+  api: ApiContext,
+  headers: Record<string, string>,
+): Response {
+  const response = new Response(bodyOf(text, api), { headers });
+  streamed.add(response);
+  return response;
+}
+
+export function responseHeaders(
+  api: ApiContext,
+  leader: number | null = summaryOf(api).leader,
+): Record<string, string> {
+  const headers: Record<string, string> = {
+    'content-type': 'application/json',
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    'quorlite-served-by': String(api.service.id),
+  };
+  if (leader !== null) headers['quorlite-leader'] = String(leader);
+  return headers;
+}
+
+const streamed = new WeakSet<Response>();
+
+/** Whether the whole body is already in memory. */
+export function isBuffered(response: Response): boolean {
+  const type = response.headers.get('content-type') ?? '';
+  return /^application\/(\w+\+)?json/.test(type) && !streamed.has(response);
+}
+
+/** Sets `quorlite-served-by` and `quorlite-leader`. */
+export function setNodeHeaders(api: ApiContext, headers: Headers): void {
+  headers.set('quorlite-served-by', String(api.service.id));
+  let leader: number | null = null;
+  try {
+    leader = summaryOf(api).leader;
+  } catch {
+    // A failing node must still report the request's own error.
+  }
+  if (leader !== null) headers.set('quorlite-leader', String(leader));
+}
+
+export const timeoutShape: Shape<number> = integer(
+  'Request timeout in milliseconds',
+  1,
+  NODE_LIMITS.maxRequestTimeoutMs.max,
+);
+
+/**
+ * The requested timeout, or the node's default times `factor`. Throws `BAD_REQUEST` above the
+ * limit.
+ */
+export function timeoutOf(
+  call: Call<unknown>,
+  requested: number | undefined,
+  factor: number = 1,
+): number {
+  const { requestTimeoutMs, maxRequestTimeoutMs } = call.api.limits;
+  if (requested === undefined) return Math.min(requestTimeoutMs * factor, maxRequestTimeoutMs);
+  if (requested <= maxRequestTimeoutMs) return requested;
+  throw new QuorliteError('BAD_REQUEST', `timeoutMs must be at most ${maxRequestTimeoutMs}`);
+}
+
+/** The `timeoutMs` query parameter. */
+export function timeoutQuery(call: Call<unknown>): number | undefined {
+  const requested = call.query?.get('timeoutMs') ?? null;
+  return requested === null ? undefined : timeoutShape.read(digits(requested), ['timeoutMs']);
+}
+
+/**
+ * Parses a decimal path or query parameter. Anything else is returned as a string, for a shape to
+ * reject.
+ */
+export function digits(value: string | undefined): number | string {
+  return value !== undefined && /^\d{1,16}$/.test(value) ? Number(value) : String(value);
+}
+
+/** The response schema of `index` and `history`. */
+export const POSITION_SCHEMA: JsonSchema = {
+  index: { type: 'integer', description: 'Log index that the response reflects' },
+  history: { type: 'string', description: 'ID of the cluster that the index belongs to' },
+};
+
+/**
+ * Waits for a callback from the node. If the client disconnects first, cancels the operation and
+ * throws `ABORTED`. A synchronous callback avoids the cost of subscribing to the request's signal.
+ */
+export function untilDone<T>(
+  call: Call<unknown>,
+  start: (resolve: (value: T) => void, reject: (error: QuorliteError) => void) => () => void,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let settled = false;
+    let stopListening: (() => void) | undefined;
+    function settle(): boolean {
+      if (settled) return false;
+      settled = true;
+      stopListening?.();
+      return true;
+    }
+    function aborted(): void {
+      if (!settle()) return;
+      cancel();
+      reject(
+        new QuorliteError('ABORTED', 'the client closed the connection', { outcome: call.outcome }),
+      );
+    }
+    const cancel = start(
+      (value) => {
+        if (settle()) resolve(value);
+      },
+      (error) => {
+        if (settle()) reject(error);
+      },
+    );
+    if (!settled) stopListening = onHangUp(call.request, aborted);
+  });
+}

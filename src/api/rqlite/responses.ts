@@ -1,0 +1,91 @@
+/** Responses of the rqlite API: headers, escaping, indentation and redirects to the leader. */
+import { QuorliteError } from '../../wire/error.ts';
+import { streamedResponse, summaryOf } from '../responses.ts';
+import type { Call } from '../context.ts';
+import { type ApiResponse, type ApiRequest, BufferedResponse } from '../http-types.ts';
+import type { Options } from './options.ts';
+
+/** The rqlite release that this API emulates. */
+export const RQLITE_VERSION = 'v10.2.7+quorlite';
+
+/** Go's JSON encoder escapes these. They occur only inside strings. */
+const ESCAPED = /[<>&\u2028\u2029]/g;
+
+/** `json` is a string, or a generator that yields pieces and returns the last one. */
+export function rqliteResponse(
+  { api }: Call,
+  { given }: Options,
+  json: string | Generator<string, string>,
+): ApiResponse {
+  const headers = {
+    'content-type': 'application/json; charset=utf-8',
+    'cache-control': 'no-store',
+    'x-rqlite-version': RQLITE_VERSION,
+    'x-rqlite-served-by': api.service.url,
+  };
+  const format = given.has('pretty') ? createIndenter() : escaped;
+  if (typeof json === 'string') return new BufferedResponse(format(json), headers);
+  const first = json.next();
+  if (first.done) return new BufferedResponse(format(first.value), headers);
+  return streamedResponse(formatted(first, json, format), api, headers);
+}
+
+function* formatted(
+  first: IteratorResult<string, string>,
+  rest: Generator<string, string>,
+  format: (piece: string) => string,
+): Generator<string> {
+  for (let piece = first; ; piece = rest.next()) {
+    yield format(piece.value);
+    if (piece.done) return;
+  }
+}
+
+function escaped(json: string): string {
+  if (!ESCAPED.test(json)) return json;
+  return json.replace(ESCAPED, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** Indents JSON piece by piece. A piece must not end inside an escape, `[]` or `{}`. */
+function createIndenter(): (piece: string) => string {
+  let [depth, isInText] = [0, false];
+  const newLine = (change: number): string => `\n${'    '.repeat((depth += change))}`;
+  return (piece) =>
+    escaped(piece).replace(/\\.|\[\]|\{\}|["[\]{},:]/g, (token) => {
+      if (token === '"') isInText = !isInText;
+      if (isInText || token === '"' || token.length > 1) return token;
+      if (token === ':') return ': ';
+      if (token === ']' || token === '}') return newLine(-1) + token;
+      return token + newLine(token === ',' ? 0 : 1);
+    });
+}
+
+/**
+ * Returns a 301 if a request with `redirect` has reached a follower, otherwise null. Throws
+ * `NO_QUORUM`.
+ */
+export function redirection({ api, request }: Call, { given }: Options): Response | null {
+  if (!given.has('redirect') || summaryOf(api).leader === api.service.id) return null;
+  if (proxyOf(request) !== null) return null;
+  const { leaderUrl, role } = api.service.status();
+  if (role === 'observer') return null;
+  if (leaderUrl === null) throw noLeader();
+  const { pathname, search } = new URL(request.url);
+  const [path] = /\/(remove|boot|db\/\w+)$/.exec(decodeURIComponent(pathname))!;
+  const headers = { location: leaderUrl + path + search, 'cache-control': 'no-store' };
+  return new Response(null, { status: 301, headers });
+}
+
+/**
+ * The origin of the proxy that forwarded a request, if any. Its client may be unable to reach nodes
+ * directly, and is given no other address.
+ */
+export function proxyOf({ headers }: ApiRequest): string | null {
+  const host = headers.get('x-forwarded-host')?.split(',')[0];
+  const url = `${headers.get('x-forwarded-proto')?.startsWith('https') ? 'https' : 'http'}://${host}`;
+  return host && URL.canParse(url) ? new URL(url).origin : null;
+}
+
+export function noLeader(): QuorliteError {
+  return new QuorliteError('NO_QUORUM', 'leader not found');
+}

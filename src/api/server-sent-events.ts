@@ -1,0 +1,93 @@
+/**
+ * Server-Sent Events. The next events are read only after the connection has accepted the previous
+ * ones, so a slow listener blocks nothing and buffers nothing.
+ */
+import { QuorliteError } from '../wire/error.ts';
+import { setNodeHeaders } from './responses.ts';
+import type { Call } from './context.ts';
+
+export const EVENT_STREAM = 'text/event-stream';
+/** Keep-alive interval of a stream without events. */
+export const QUIET_MS = 15_000;
+/** Reconnection delay for `EventSource`. */
+const RETRY_MS = 1000;
+
+/** An event without `data` is not dispatched, but the listener records its `id`. */
+export interface ServerEvent {
+  /** The event type, `message` by default. A single line. */
+  readonly event?: string;
+  /** Sent back as `Last-Event-ID` on reconnection. A single line. */
+  readonly id?: string;
+  readonly data?: string;
+}
+
+/**
+ * Reads the next events within about `QUIET_MS`. Null closes the stream. The request of `call` is
+ * aborted when the listener disconnects.
+ */
+export type NextEvents<B> = (
+  call: Call<B>,
+  isFirst: boolean,
+) => Promise<readonly ServerEvent[] | null>;
+
+/**
+ * Responds with an event stream. An error from the first `next` is thrown, and a later one closes
+ * the stream.
+ */
+export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promise<Response> {
+  const left = new AbortController();
+  const leave = (): void => left.abort();
+  const listening = { ...call, request: new Request(call.request.url, { signal: left.signal }) };
+  let first: string | null = `retry: ${RETRY_MS}\n${textOf((await next(listening, true)) ?? [])}`;
+  const headers = new Headers({
+    'content-type': EVENT_STREAM,
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    // Disables response buffering in proxies.
+    'x-accel-buffering': 'no',
+  });
+  setNodeHeaders(call.api, headers);
+  if (call.request.method === 'HEAD') {
+    leave();
+    return new Response(null, { headers });
+  }
+  const encoder = new TextEncoder();
+  async function pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    // After a failure the listener reconnects to any node, and resumes after its last event.
+    const events = first === null ? await next(listening, false).catch(() => null) : [];
+    if (left.signal.aborted) return;
+    if (events === null) {
+      leave();
+      controller.close();
+    } else controller.enqueue(encoder.encode(first ?? textOf(events)));
+    first = null;
+  }
+  const body = new ReadableStream<Uint8Array>({ pull, cancel: leave }, { highWaterMark: 0 });
+  return new Response(body, { headers });
+}
+
+/** Set when an `EventSource` reconnects. Such a listener cannot read an error response. */
+export function lastEventId(call: Call<unknown>): string | null {
+  return call.request.headers.get('last-event-id') || null;
+}
+
+/**
+ * Converts `INDEX_GONE` to a `gap` event, after which the listener resumes at the oldest retained
+ * event. Rethrows other errors.
+ */
+export function gapOf(error: unknown): ServerEvent {
+  if (!(error instanceof QuorliteError) || error.code !== 'INDEX_GONE') throw error;
+  const { code, message: detail } = error;
+  return { event: 'gap', id: '0', data: JSON.stringify({ code, detail }) };
+}
+
+function textOf(events: readonly ServerEvent[]): string {
+  let text = '';
+  for (const { event, id, data } of events) {
+    if (event !== undefined) text += `event: ${event}\n`;
+    if (id !== undefined) text += `id: ${id}\n`;
+    if (data !== undefined) text += `data: ${data.replaceAll(/\r\n?|\n/g, '\ndata: ')}\n`;
+    text += '\n';
+  }
+  return text || ':\n\n';
+}

@@ -1,0 +1,135 @@
+/**
+ * Adjusts the records of counters, caches, topics and locks for a restore: expiry times, versions,
+ * fencing tokens and event positions.
+ */
+import { cache, type DurableCaches } from '../../modules/cache/state.ts';
+import { readEntries, type WrittenEntry } from '../../modules/cache/store/frozen.ts';
+import type { Store } from '../../modules/cache/store/store.ts';
+import { counters } from '../../modules/counters/state.ts';
+import { locks } from '../../modules/locks/state.ts';
+import { topicOfGroup } from '../../modules/topics/groups.ts';
+import { isGroup, numberOfEvent, type TopicRecord } from '../../modules/topics/records.ts';
+import { firstAfter, positionIn } from '../../modules/topics/reads.ts';
+import { topics } from '../../modules/topics/state.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ModuleRecords } from '../../state-machine/module-records.ts';
+import { must } from '../../wire/assert.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { recordsIn } from './fast-forward.ts';
+import { stagedRecords } from './staged-bytes.ts';
+
+/** The running cluster that receives the records. */
+export interface Destination {
+  /** How far its replicated clock is ahead of the backup's. */
+  readonly shiftMs: number;
+  readonly index: LogIndex;
+}
+
+type Expiring = { readonly endsAt: number };
+type Pairs<V> = Iterable<readonly [key: string, record: V]>;
+
+/** Encoding of a staged cache entry, which follows its key. */
+const STAGED_ENTRY = {
+  section: cache.section,
+  write(out: ByteWriter, { cache: name, value, endsAt }: WrittenEntry): void {
+    out.text(name);
+    out.raw(value.bytes.subarray(value.start, value.end));
+    out.f64(endsAt);
+  },
+};
+
+/** Yields the module records to stage in a running cluster. */
+export function* stagedModules(machine: StateMachine, to: Destination): Generator<Uint8Array> {
+  if (machine.level < 2) return;
+  yield* stagedRecords(counters, allShifted(recordsIn(machine, counters).all(), to));
+  yield* stagedRecords(STAGED_ENTRY, allShifted(entriesOf(cachesOf(machine)), to));
+  yield* stagedRecords(topics, restoredTopics(machine, to));
+}
+
+function* allShifted<T extends Expiring>(records: Pairs<T>, { shiftMs }: Destination): Pairs<T> {
+  for (const [key, record] of records) yield [key, shifted(record, shiftMs)];
+}
+
+function cachesOf(machine: StateMachine): Store {
+  return (must(machine.acting).section(cache.section) as DurableCaches).store;
+}
+
+/** In eviction order, without the reservations of `getOrSet`. */
+function* entriesOf(store: Store): Pairs<WrittenEntry> {
+  const frozen = store.freeze();
+  const out = new ByteWriter();
+  for (const segment of frozen.segments.toSorted((a, b) => a.id - b.id)) {
+    frozen.write(out, segment);
+    for (const entry of readEntries(new ByteReader(out.take())))
+      if (!entry.value.isReservation) yield [entry.key, entry];
+  }
+}
+
+/** For a new cluster: rewrites each cache entry with a version above `floor`. */
+export function renewVersions(machine: StateMachine, floor: number): void {
+  const store = cachesOf(machine);
+  store.version = Math.max(store.version, floor);
+  for (const [key, entry] of entriesOf(store))
+    store.put(entry.cache, key, entry.value, entry.endsAt);
+}
+
+function* restoredTopics(
+  machine: StateMachine,
+  { index, shiftMs }: Destination,
+): Pairs<TopicRecord> {
+  const records = recordsIn(machine, topics);
+  const isAhead = machine.applied.index > index;
+  for (const [key, stored] of records.all()) {
+    const record = isAhead ? movedTo(index, records, key, stored) : stored;
+    if (typeof record === 'number') yield [key, record];
+    else if (!isGroup(record)) yield [key, shifted(record, shiftMs)];
+    // Invalidate receipts, so that in-flight events are delivered again.
+    else
+      yield [
+        key,
+        {
+          ...record,
+          claims: record.claims.map((claim) => ({ ...shifted(claim, shiftMs), takenAt: 0 })),
+        },
+      ];
+  }
+}
+
+/** Moves all events to the entry `index`, if they come from a cluster with a longer log. */
+function movedTo(
+  index: LogIndex,
+  records: ModuleRecords<TopicRecord>,
+  key: string,
+  record: TopicRecord,
+): TopicRecord {
+  if (typeof record === 'number') return key === '' ? 0 : record;
+  if (isGroup(record)) {
+    const had = firstAfter(records, topicOfGroup(key), positionIn(record.after)!) - 1;
+    const claims = record.claims.map((claim) => ({ ...claim, index }));
+    return { ...record, after: `${index}.${had}`, claims };
+  }
+  if ('last' in record) return { ...record, index, part: record.last };
+  return { ...record, index, part: numberOfEvent(key), distance: 0 };
+}
+
+function shifted<T extends Expiring>(record: T, ms: number): T {
+  return { ...record, endsAt: record.endsAt + ms };
+}
+
+/**
+ * In a new cluster, locks stay held until their leases expire, under fencing tokens that no client
+ * has. The holder may still be working, or may have changed after the backup's end.
+ */
+export function orphanLocks(machine: StateMachine): void {
+  const records = recordsIn(machine, locks);
+  let token = records.get('') as number;
+  for (const [key, requests] of [...records.all()]) {
+    if (typeof requests === 'number') continue;
+    records.put(
+      key,
+      requests.map((request) => ({ ...request, token: ++token })),
+    );
+  }
+  records.put('', token);
+}

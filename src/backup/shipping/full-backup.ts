@@ -1,0 +1,123 @@
+/**
+ * Writes a full backup from a checkpoint's files. Reads are throttled while the node serves writes,
+ * uploads are retried, and a failed backup is deleted.
+ */
+import type { NodeParts } from '../../node/parts.ts';
+import { must } from '../../wire/assert.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { type Base, type BaseSource, writeBase } from '../format/base.ts';
+import type { Codec } from '../format/codec.ts';
+import { newBaseName } from '../format/object-keys.ts';
+import type { BackupStore } from '../stores/contract.ts';
+import { pause } from '../async-helpers.ts';
+import { deleteBase } from './retention.ts';
+
+/** Delay before each disk read (about 7 MB/s) if an entry was committed within `BUSY_MS`. */
+const THROTTLE_MS = 16;
+const BUSY_MS = 100;
+/** Upload attempts per part, and the delay between them. */
+const ATTEMPTS = 60;
+const RETRY_MS = 1000;
+
+/** A pinned checkpoint. The caller closes it. */
+export type Cut = Pick<BaseSource, 'snapshot' | 'hash' | 'takenAt'>;
+
+export interface FullBackupDeps {
+  readonly node: NodeParts;
+  readonly store: BackupStore;
+  readonly codec: Codec;
+  readonly signal: AbortSignal;
+  readonly partBytes?: number;
+}
+
+/** Takes a checkpoint that includes everything applied so far. */
+export function cutCheckpoint({
+  replica,
+  watchers,
+  checkpointer,
+  options,
+}: NodeParts): Promise<Cut> {
+  // Another checkpoint may be in progress, so this one may be taken at a later entry. Record the
+  // hash at each.
+  const states = new Map<LogIndex, Omit<Cut, 'snapshot'>>();
+  function note(): void {
+    const { stateMachine, applying, stopped } = replica;
+    if (applying || stopped) return;
+    const takenAt = options.platform.clock.wallMs();
+    states.set(stateMachine.applied.index, { hash: stateMachine.databaseHash(), takenAt });
+  }
+  return new Promise((resolve, reject) => {
+    const unwatch = watchers.watch(note);
+    note();
+    watchers.until(
+      () => (states.size > 0 || replica.stopped ? true : undefined),
+      () =>
+        checkpointer.take((error, taken) => {
+          unwatch();
+          const moment = taken && states.get(taken.index);
+          // Verify while reading, because no receiver verifies a backup.
+          if (moment) resolve({ ...moment, snapshot: must(options.storage.snapshots.read(true)) });
+          else
+            reject(
+              error ?? new QuorliteError('NOT_READY', 'the state was replaced during the backup'),
+            );
+        }),
+    );
+  });
+}
+
+/** Stores a base. Calls `stalled` with each retried failure, and with null on recovery. */
+export async function writeFullBackup(
+  { node, store, codec, signal, partBytes }: FullBackupDeps,
+  chain: string,
+  source: BaseSource,
+  stalled: (error: QuorliteError | null) => void,
+): Promise<Base> {
+  const { timers, entropy } = node.options.platform;
+  const put: BackupStore['put'] = async (key, bytes) => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await store.put(key, bytes);
+        if (attempt > 1) stalled(null);
+        return;
+      } catch (error) {
+        if (!(error instanceof QuorliteError && error.retryable) || attempt === ATTEMPTS)
+          throw error;
+        const message = `${error.message}; the full backup is being retried`;
+        stalled(amendError(error, { message, outcome: 'unknown' }));
+        await pause(RETRY_MS, signal, timers);
+      }
+    }
+  };
+  const name = newBaseName(source.snapshot.meta.index, entropy);
+  try {
+    return await writeBase(
+      { put, sha256: store.sha256 },
+      codec,
+      chain,
+      { ...source, partBytes, rest: throttle(node, signal) },
+      name,
+    );
+  } catch (error) {
+    // On a full disk, the log needs the space. Retention removes any leftovers.
+    await deleteBase(store, chain, name).catch(() => {});
+    // The next leader backs up its own checkpoint (rule S12).
+    if ((error as QuorliteError).code === 'CORRUPT') node.peering?.sender.handOver();
+    throw error;
+  }
+}
+
+function throttle(node: NodeParts, signal: AbortSignal): () => Promise<void> {
+  const { timers } = node.options.platform;
+  let seen = node.replica.raft.commit;
+  let busyUntil = 0;
+  return async () => {
+    const { commit } = node.replica.raft;
+    if (commit !== seen) busyUntil = node.now() + BUSY_MS;
+    seen = commit;
+    if (node.now() < busyUntil) await pause(THROTTLE_MS, signal, timers);
+    else await new Promise<void>((resolve) => timers.soon(resolve));
+    signal.throwIfAborted();
+  };
+}

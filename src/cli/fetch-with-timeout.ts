@@ -1,0 +1,21 @@
+/** HTTP requests with a timeout, for the command line. */
+
+/**
+ * The timeout includes reading the body. Unlike with `AbortSignal.timeout`, the timer keeps the
+ * process alive, so a hung connection produces an error and not a silent exit.
+ */
+export async function fetchWithTimeout<T>(
+  url: string,
+  ms: number,
+  read: (response: Response) => Promise<T>,
+  init: RequestInit = {},
+  send: typeof fetch = fetch,
+): Promise<T> {
+  const controller = new AbortController();
+  const timer = setTimeout(() => controller.abort(new Error(`no response within ${ms} ms`)), ms);
+  try {
+    return await read(await send(url, { ...init, signal: controller.signal }));
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Groups the statements of a script that must be sent together. The shell sends each part as one
+ * command, which is one transaction.
+ *
+ * - Statements between BEGIN and COMMIT become one batch, without those two.
+ * - So do statements from `PRAGMA foreign_keys = OFF` until it is turned on again or the script
+ *   ends. Otherwise the next command would enforce foreign keys, and DROP TABLE would cascade.
+ */
+import { isLoosening, pragmaAt, switchOf } from '../../state-machine/pragmas.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { firstTokens } from '../../wire/sql-tokenizer.ts';
+import { AutoincrementCounters } from './autoincrement-counters.ts';
+import { PartBuffer, type Mark } from './part-buffer.ts';
+import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
+
+const BEGIN = /^BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE)?( TRANSACTION)?$/;
+const COMMIT = /^(COMMIT|END)( TRANSACTION)?$/;
+const ROLLBACK = /^ROLLBACK( TRANSACTION)?$/;
+
+interface OpenTransaction {
+  readonly line: number;
+  /** The buffer position and the relaxed foreign key PRAGMAs at BEGIN. */
+  readonly before: Mark;
+  readonly loose: ReadonlySet<string>;
+  readonly counters: AutoincrementCounters;
+}
+
+export class BatchingSplitter extends ScriptSplitter {
+  /** Selects statements that bypass an empty buffer: those of an interactive transaction. */
+  passThrough: (sql: string) => boolean = () => false;
+  /** The PRAGMAs that currently relax foreign keys. */
+  #relaxed = new Set<string>();
+  #buffer = new PartBuffer();
+  #open: OpenTransaction | null = null;
+  /** Whether the last transaction was rolled back. */
+  #rolledBack = false;
+  /** Line of a BEGIN that the script never ended; 0 if there is none. */
+  #unfinishedLine = 0;
+
+  override get idle(): boolean {
+    return this.#buffer.isEmpty && this.#open === null && super.idle;
+  }
+
+  get inTransaction(): boolean {
+    return this.#open !== null;
+  }
+
+  override next(last: boolean = false): ScriptPart | null {
+    for (let part = super.next(last); part !== null; part = super.next(last)) {
+      if (part.kind === 'dot') return part;
+      if (this.#isFree && this.passThrough(part.text)) return part;
+      if (!this.#takeControl(part) && !this.#open?.counters.take(part.text)) {
+        this.#trackPragma(part.text);
+        if (this.#isFree && this.#buffer.isEmpty) return part;
+        this.#buffer.push(part);
+      }
+      if (this.#isFree && !this.#buffer.isEmpty) return this.#takeBatch();
+    }
+    return last ? this.#rest() : null;
+  }
+
+  /** Starts buffering at a BEGIN that was passed through, until its COMMIT. */
+  bufferFrom({ line }: ScriptPart): void {
+    this.#takeControl({ kind: 'statement', text: 'BEGIN', line });
+  }
+
+  get #isFree(): boolean {
+    return this.#open === null && this.#relaxed.size === 0;
+  }
+
+  /** Consumes BEGIN, COMMIT and ROLLBACK. Misplaced ones stay for the cluster to reject. */
+  #takeControl({ text, line }: ScriptPart): boolean {
+    const words = firstTokens(text, 0, 4).join(' ');
+    if (this.#open === null) {
+      if (!BEGIN.test(words)) return false;
+      const loose = new Set(this.#relaxed);
+      this.#open = { line, before: this.#buffer.mark(), loose, counters: new AutoincrementCounters() };
+      return true;
+    }
+    if (COMMIT.test(words)) this.#commit(this.#open);
+    else if (ROLLBACK.test(words)) this.#rollback(this.#open);
+    else return false;
+    return true;
+  }
+
+  #commit({ before, counters }: OpenTransaction): void {
+    this.#buffer.add(counters.statements, before);
+    this.#relaxed.delete('defer_foreign_keys');
+    this.#open = null;
+    this.#rolledBack = false;
+  }
+
+  #rollback({ before, loose }: OpenTransaction): void {
+    this.#buffer.rewindTo(before);
+    this.#relaxed = new Set(loose);
+    this.#open = null;
+    this.#rolledBack = true;
+  }
+
+  #trackPragma(text: string): void {
+    const pragma = pragmaAt(text);
+    if (pragma === null) return;
+    if (isLoosening(pragma)) this.#relaxed.add(pragma.name);
+    else if (switchOf(pragma) !== null) this.#relaxed.delete(pragma.name);
+  }
+
+  #takeBatch(): ScriptPart {
+    const whole = this.#buffer.join();
+    this.#buffer = new PartBuffer();
+    this.#relaxed.clear();
+    return whole;
+  }
+
+  /** At the end, returns the buffered statements, then any error for a missing COMMIT. */
+  #rest(): ScriptPart | null {
+    if (this.#open !== null) {
+      this.#unfinishedLine = this.#open.line;
+      this.#rollback(this.#open);
+    }
+    // PRAGMAs that only preceded a rolled-back transaction are dropped.
+    const isDone = this.#buffer.isEmpty || (this.#rolledBack && this.#buffer.onlyPragmas);
+    if (!isDone) return this.#takeBatch();
+    this.#buffer = new PartBuffer();
+    const line = this.#unfinishedLine;
+    this.#unfinishedLine = 0;
+    return line === 0 ? null : { kind: 'refused', text: '', line, error: missingCommit() };
+  }
+}
+
+function missingCommit(): QuorliteError {
+  return new QuorliteError(
+    'BAD_REQUEST',
+    'the script ends before the COMMIT of this transaction, so the transaction was not applied',
+    { hint: 'check whether the file is truncated; otherwise end it with COMMIT;' },
+  );
+}

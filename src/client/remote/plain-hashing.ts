@@ -1,1 +1,0 @@
-export { plainHashing } from './hashing.ts';

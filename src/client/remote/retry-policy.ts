@@ -1,0 +1,141 @@
+/**
+ * The retry and outcome policy of all remote clients (C2, C3): which errors are retried, on which node, for how long, and which
+ * outcome the caller gets.
+ */
+import {
+  amendError,
+  type ErrorCode,
+  type Outcome,
+  QuorliteError,
+  withParsedDetails,
+} from '../../wire/error.ts';
+import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
+
+/** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */
+const MARGIN_MS = 250;
+
+/** The properties of a call that the policy depends on. */
+export interface RetryState {
+  /** A write that the cluster deduplicates, or that is harmless to repeat. */
+  readonly isWrite: boolean;
+  /** Whether a call other than a write may be sent twice. */
+  readonly repeatable: boolean;
+  /** Whether `NOT_READY` is retried. */
+  readonly patient: boolean;
+  /** Whether a write has a sequence number in a session. */
+  readonly keyed?: boolean;
+  /** Whether an earlier attempt of a write may have been applied. `judge` sets it. */
+  inDoubt?: boolean;
+}
+
+/**
+ * `decided` is true if a log entry produced the error, and false if a node rejected the request.
+ */
+export interface FailedAttempt {
+  readonly error: QuorliteError;
+  readonly decided: boolean;
+}
+
+export interface Verdict {
+  /** Retry if there is time left. */
+  readonly again: boolean;
+  /** Prefer another node for the retry. */
+  readonly avoid: boolean;
+  /** The session is unknown to the cluster. */
+  readonly expiredSession: boolean;
+  /** The outcome if the call fails with this error. */
+  readonly outcome: Outcome;
+}
+
+/** Errors after which a retry may succeed soon, possibly on another node. */
+export const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'NOT_LEADER',
+  'LEADER_CHANGED',
+  'NO_QUORUM',
+  'NOT_READY',
+  'SHUTTING_DOWN',
+]);
+/** The transient errors that indicate a problem of this particular node. */
+const NODE_TROUBLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'NO_QUORUM',
+  'NOT_READY',
+  'SHUTTING_DOWN',
+]);
+
+/**
+ * Decides whether to retry. A write in doubt stays in doubt until a log entry determines its result
+ * (C2).
+ */
+export function judge(call: RetryState, { error, decided }: FailedAttempt): Verdict {
+  const { code } = error;
+  const passing = TRANSIENT_ERRORS.has(code) && !decided && (call.patient || code !== 'NOT_READY');
+  if (!call.isWrite) {
+    const again = passing && call.repeatable;
+    return {
+      again,
+      avoid: again && NODE_TROUBLE.has(code),
+      expiredSession: false,
+      outcome: error.outcome,
+    };
+  }
+  const wasInDoubt = call.inDoubt === true;
+  if (passing && error.outcome === 'unknown') call.inDoubt = true;
+  if (code === 'SESSION_EXPIRED' && call.keyed) {
+    const outcome: Outcome = wasInDoubt ? 'unknown' : 'not-applied';
+    return { again: !wasInDoubt, avoid: false, expiredSession: true, outcome };
+  }
+  const again = passing || (wasInDoubt && !decided && code === 'OVERLOADED');
+  const outcome =
+    wasInDoubt && !decided && error.outcome === 'not-applied' ? 'unknown' : error.outcome;
+  return { again, avoid: passing && NODE_TROUBLE.has(code), expiredSession: false, outcome };
+}
+
+/** An attempt with less time than the backoff before it would most likely end with an unknown outcome. */
+export function hasTimeToRetry(leftMs: number, backoffMs: number): boolean {
+  return 2 * backoffMs < leftMs;
+}
+
+/** The timeout to send to the node when the caller has `leftMs` left. */
+export function nodeTimeoutMs(leftMs: number): number {
+  return Math.max(1, Math.floor(leftMs - Math.min(MARGIN_MS, leftMs / 4)));
+}
+
+export function timedOut(outcome: Outcome, cause: unknown): QuorliteError {
+  return new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause });
+}
+
+/** Adds the fields derived from SQLite's error code, which the client protocol and release 0.1 do not carry. */
+export function withSqliteDetails(error: QuorliteError): QuorliteError {
+  return withParsedDetails(error, parseSqliteError);
+}
+
+export function withOutcome(error: QuorliteError, outcome: Outcome): QuorliteError {
+  return error.outcome === outcome ? error : amendError(error, { outcome, cause: error });
+}
+
+/** The error of a call that lost its connection and cannot be retried. */
+export function connectionLost(cause: QuorliteError, outcome: Outcome): QuorliteError {
+  if (cause.code === 'UNAUTHENTICATED') return withOutcome(cause, outcome);
+  return new QuorliteError(
+    'LEADER_CHANGED',
+    'the connection was lost before the response arrived',
+    {
+      outcome,
+      cause,
+    },
+  );
+}
+
+/** The error of a call that no node accepted before its deadline. */
+export function notServed(cause: QuorliteError | null, outcome: Outcome): QuorliteError {
+  if (cause === null) {
+    return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });
+  }
+  const { code, hint } = cause;
+  const keepsCode = TRANSIENT_ERRORS.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
+  return new QuorliteError(keepsCode ? code : 'NO_QUORUM', `timed out: ${cause.message}`, {
+    outcome,
+    hint,
+    cause,
+  });
+}

@@ -1,0 +1,177 @@
+/**
+ * The request loop of `connectSql`, which rotates through the nodes under the shared retry policy.
+ * Every attempt of a write has the same idempotency key.
+ */
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { aborted, clientClosed } from '../abort.ts';
+import type { CallLimits } from '../driver.ts';
+import {
+  hasTimeToRetry,
+  judge,
+  nodeTimeoutMs,
+  notServed,
+  type RetryState,
+  timedOut,
+  withOutcome,
+  withSqliteDetails,
+} from './retry-policy.ts';
+import type { HttpOptions } from './http-driver.ts';
+import { errorFromProblem, jsonText } from './http-json.ts';
+import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
+import { explainResponse, diagnoseUrl } from './diagnose-url.ts';
+
+export interface HttpCall {
+  readonly path: string;
+  /** The fields of a `POST` body besides `timeoutMs`; null for a `GET`. */
+  readonly body: { readonly [name: string]: unknown } | null;
+  readonly limits: CallLimits;
+  /** The idempotency key of a write; null for a read. */
+  readonly key: string | null;
+}
+
+/** A parsed response body. */
+export interface ResponseBody {
+  readonly [name: string]: unknown;
+  readonly index: number;
+  readonly history: string;
+}
+
+/** Error codes that only a log entry produces. Their outcome is final. */
+const DECIDED =
+  /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
+
+export class HttpExchange {
+  /** The highest log index in any response, and the history that it belongs to. */
+  index = 0;
+  history = '';
+  closed = false;
+  readonly #options: HttpOptions;
+  /** Position of the URL to try first. */
+  #first = 0;
+
+  constructor(options: HttpOptions) {
+    this.#options = options;
+  }
+
+  /** Sends a request, and converts the parsed response with `read`. */
+  async json<T>(call: HttpCall, read: (parsed: ResponseBody) => T): Promise<T> {
+    const parsed = await this.#send(call);
+    const outcome = call.key ? 'applied' : 'not-applied';
+    if (typeof parsed.history === 'string' && parsed.history) {
+      if (this.history && this.history !== parsed.history) {
+        throw new QuorliteError('CLUSTER_MISMATCH', 'the response is from a different cluster', {
+          outcome,
+          hint: 'create a new client',
+        });
+      }
+      this.history = parsed.history;
+      if (typeof parsed.index === 'number') this.index = Math.max(this.index, parsed.index);
+    }
+    try {
+      return read(parsed);
+    } catch (failure) {
+      throw toResponseError(failure, outcome);
+    }
+  }
+
+  /** Retries until a response arrives or the timeout expires. */
+  async #send(call: HttpCall): Promise<ResponseBody> {
+    const { signal, timeoutMs } = call.limits;
+    if (this.closed) throw clientClosed('not-applied');
+    if (signal?.aborted) throw aborted(signal, 'not-applied');
+    const deadline = performance.now() + timeoutMs;
+    const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
+    for (let attempt = 1; ; attempt++) {
+      const urlIndex = this.#first;
+      let error: QuorliteError;
+      try {
+        return await this.#attempt(call, urlIndex, deadline);
+      } catch (failure) {
+        error = toResponseError(failure, 'unknown');
+      }
+      if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
+      const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
+      if (!again) throw withOutcome(error, outcome);
+      // Another call may already have advanced to the next node.
+      if (this.#first === urlIndex) this.#first = (urlIndex + 1) % this.#options.urls.length;
+      const pause = backoff(DEFAULT_REMOTE_LIMITS.retryMs, attempt, Math.random());
+      if (!hasTimeToRetry(deadline - performance.now(), pause)) throw notServed(error, outcome);
+      await new Promise((resolve) => setTimeout(resolve, pause));
+    }
+  }
+
+  async #attempt(
+    { path, body, limits, key }: HttpCall,
+    urlIndex: number,
+    deadline: number,
+  ): Promise<ResponseBody> {
+    const { token, fetch: send = globalThis.fetch } = this.#options;
+    const left = Math.max(1, deadline - performance.now());
+    const timeoutMs = nodeTimeoutMs(left);
+    const headers: Record<string, string> = { 'content-type': 'application/json' };
+    if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
+    if (key) headers['idempotency-key'] = key;
+    const timer = AbortSignal.timeout(Math.ceil(left));
+    const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
+    const url = this.#options.urls[urlIndex]!;
+    let response: Response;
+    let text: string;
+    try {
+      const sent = body && jsonText({ ...body, timeoutMs });
+      const method = body ? 'POST' : 'GET';
+      response = await send(url + path, { method, headers, signal, body: sent });
+      text = await response.text();
+    } catch (cause) {
+      if (cause instanceof QuorliteError) throw cause;
+      const outcome = key ? 'unknown' : 'not-applied';
+      if (timer.aborted) throw timedOut(outcome, cause);
+      throw (
+        (await corsError(url, send)) ??
+        new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
+      );
+    }
+    const parsed = parse(text);
+    if (response.ok && parsed && response.headers.has('quorlite-served-by'))
+      return parsed as ResponseBody;
+    if (!response.ok && String(parsed?.['type']).startsWith('urn:quorlite:')) {
+      throw withSqliteDetails(errorFromProblem(parsed!));
+    }
+    const { code, detail, hint } = await explainResponse(response, url);
+    throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
+  }
+}
+
+/** Any other exception comes from a response with an unexpected shape. */
+function toResponseError(cause: unknown, outcome: Outcome): QuorliteError {
+  if (cause instanceof QuorliteError) return cause;
+  return new QuorliteError('CORRUPT', 'the response is not from Quorlite', { outcome, cause });
+}
+
+/** Returns null for a body that is not JSON, and so not from a node. */
+function parse(text: string): { readonly [name: string]: unknown } | null {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Browsers hide that a node rejected the web page's origin. The node does that before it reads the
+ * request.
+ */
+async function corsError(url: string, send: typeof fetch): Promise<QuorliteError | null> {
+  if (!('origin' in globalThis)) return null;
+  const problem = await diagnoseUrl(url, send);
+  if (problem?.code !== 'FORBIDDEN') return null;
+  return new QuorliteError(problem.code, problem.detail, {
+    hint: problem.hint,
+    outcome: 'not-applied',
+  });
+}
+
+function describe(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { cause } = error;
+  return cause instanceof Error ? `${error.message}: ${cause.message}` : error.message;
+}

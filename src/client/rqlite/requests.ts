@@ -1,0 +1,234 @@
+/**
+ * Sends requests to an rqlite cluster, with discovery, redirects, backoff and timeouts. A read is
+ * retried until its timeout. A write is retried only if it was certainly not applied, because
+ * rqlite does not deduplicate retries.
+ */
+import { encodeBase64 } from '../../wire/base64.ts';
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { aborted, clientClosed, onAbort } from '../abort.ts';
+import type { CallLimits } from '../driver.ts';
+import { requestError, unexpectedResponse, unsettled } from './errors.ts';
+import { type RqliteResponse, parseResponse } from './json.ts';
+import { Nodes } from './nodes.ts';
+import type { RqliteOptions } from './options.ts';
+
+/** For a request without a body, only the response status matters. */
+export interface RqliteRequest {
+  readonly path: string;
+  readonly body: string | null;
+  readonly writes: boolean;
+}
+
+/** A node that takes longer to list the members counts as down. */
+const GREETING_MS = 3000;
+const GREETING_PATH = '/nodes?ver=2&timeout=500ms';
+const FIRST_PAUSE_MS = 10;
+const MAX_PAUSE_MS = 500;
+const MAX_REDIRECTS = 3;
+/** After an unusable redirect, the client lets nodes forward its requests for this long. */
+const FORWARD_MS = 30_000;
+/** The errors of Node.js, Deno and Bun for a connection that was never established. */
+const NOT_CONNECTED =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|Connection ?refused/i;
+
+export class Exchange {
+  readonly #nodes: Nodes;
+  readonly #request: typeof fetch;
+  readonly #follows: boolean;
+  readonly #headers: Record<string, string> = { 'content-type': 'application/json' };
+  /** The discovery request of each node that has not failed since. */
+  readonly #greetings = new Map<string, Promise<void>>();
+  readonly #running = new Set<AbortController>();
+  #forwardsUntil = 0;
+  #isClosed = false;
+
+  constructor(
+    urls: readonly string[],
+    { token: login, followLeader = true, fetch: request = fetch }: RqliteOptions,
+  ) {
+    this.#nodes = new Nodes(urls);
+    this.#follows = followLeader;
+    // A browser's `fetch` must not be called as a method.
+    this.#request = (url, init) => request(url, init);
+    if (login === undefined) return;
+    const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
+    this.#headers['authorization'] = `Basic ${encodeBase64(pair)}`;
+  }
+
+  /** Throws the error of the last attempt. */
+  send(request: RqliteRequest, { signal, timeoutMs }: CallLimits): Promise<RqliteResponse> {
+    return this.#within(timeoutMs, signal, async (stop) => {
+      let failure: QuorliteError | undefined;
+      for (
+        let pauseMs = FIRST_PAUSE_MS;
+        !stop.aborted;
+        pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
+      ) {
+        try {
+          return await this.#attempt(request, stop);
+        } catch (error) {
+          if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
+          if (!stop.aborted || error.outcome === 'unknown') failure = error;
+        }
+        await this.#within(pauseMs * (0.5 + Math.random()), stop, untilAborted);
+      }
+      const outcome = failure?.outcome ?? 'not-applied';
+      if (signal?.aborted) throw aborted(signal, outcome);
+      if (this.#isClosed) throw clientClosed(outcome);
+      if (failure?.outcome === 'not-applied') throw failure;
+      throw unsettled('TIMEOUT', `rqlite did not respond within ${timeoutMs} ms`, outcome);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const one of this.#running) one.abort();
+  }
+
+  async #attempt({ path, body, writes }: RqliteRequest, stop: AbortSignal): Promise<RqliteResponse> {
+    const inDoubt = writes ? 'unknown' : 'not-applied';
+    for (let redirects = 0; ; redirects++) {
+      const url = await this.#greeted(stop);
+      const wantsRedirect =
+        this.#follows && body !== null && performance.now() >= this.#forwardsUntil;
+      const { response, text } = await this.#fetch(
+        url,
+        wantsRedirect ? `${path}&redirect` : path,
+        body,
+        stop,
+        inDoubt,
+      );
+      if (!isRedirect(response))
+        return this.#parseResponse(
+          url,
+          response.status,
+          body === null && response.ok ? null : text,
+          inDoubt,
+        );
+      if (!wantsRedirect)
+        throw new QuorliteError(
+          'NOT_LEADER',
+          `${url} sent an unexpected redirect, which was not followed`,
+          {
+            retryable: false,
+          },
+        );
+      // Browsers hide the redirect's location, and a leader may advertise a private address.
+      if (
+        redirects >= MAX_REDIRECTS ||
+        !this.#nodes.follow(url, response.headers.get('location'))
+      ) {
+        this.#forwardsUntil = performance.now() + FORWARD_MS;
+      }
+    }
+  }
+
+  #parseResponse(url: string, status: number, text: string | null, inDoubt: Outcome): RqliteResponse {
+    if (text === null) return { results: [] };
+    const parsed = status === 200 ? parseResponse(text) : { results: [], error: text };
+    if (parsed === null) throw unexpectedResponse(inDoubt);
+    if (parsed.error === undefined) return parsed;
+    const error = requestError(url, status, parsed.error, inDoubt);
+    if (error.status === 503) this.#failed(url);
+    throw error;
+  }
+
+  /**
+   * Returns the next node once it has responded to something. A write to an unresponsive address
+   * would have an unknown outcome.
+   */
+  async #greeted(stop: AbortSignal): Promise<string> {
+    for (;;) {
+      const url = this.#nodes.next();
+      if (!this.#greetings.has(url)) this.#greetings.set(url, this.#greet(url));
+      await untilAborted(stop, this.#greetings.get(url));
+      if (stop.aborted) throw aborted(stop, 'not-applied');
+      if (this.#nodes.next() === url) return url;
+    }
+  }
+
+  /** Any status is accepted, because the user may lack the permission. */
+  #greet(url: string): Promise<void> {
+    return this.#within(GREETING_MS, undefined, async (stop) => {
+      const { response, text } = await this.#fetch(url, GREETING_PATH, null, stop, 'not-applied');
+      if (this.#follows && response.ok) this.#nodes.learn(url, text);
+    });
+  }
+
+  async #fetch(
+    url: string,
+    path: string,
+    body: string | null,
+    signal: AbortSignal,
+    inDoubt: Outcome,
+  ): Promise<{ readonly response: Response; readonly text: string }> {
+    try {
+      const method = body === null ? 'GET' : 'POST';
+      const response = await this.#request(url + path, {
+        method,
+        body,
+        signal,
+        headers: this.#headers,
+        redirect: 'manual',
+      });
+      const text = await response.text();
+      // On a response delimited by closing the connection, `fetch` cannot detect truncation.
+      if (text.startsWith('{') && !text.trimEnd().endsWith('}'))
+        throw new Error('the response was truncated');
+      return { response, text };
+    } catch (error) {
+      if (error instanceof QuorliteError && error.code === 'CONFIG_INVALID') throw error;
+      this.#failed(url);
+      const reason = reasonOf(error);
+      const outcome = NOT_CONNECTED.test(reason) ? 'not-applied' : inDoubt;
+      throw unsettled('NOT_READY', `no response from ${url}: ${reason}`, outcome);
+    }
+  }
+
+  #failed(url: string): void {
+    this.#nodes.failed(url);
+    this.#greetings.delete(url);
+  }
+
+  /** Runs `work` with a signal that aborts after `ms`, with `outer`, or when the client closes. */
+  async #within<T>(
+    ms: number,
+    outer: AbortSignal | undefined,
+    work: (stop: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const controller = new AbortController();
+    const stop = (): void => controller.abort();
+    const timer = setTimeout(stop, ms);
+    const forget = outer && onAbort(outer, stop);
+    if (this.#isClosed || outer?.aborted) stop();
+    this.#running.add(controller);
+    try {
+      return await work(controller.signal);
+    } finally {
+      clearTimeout(timer);
+      forget?.();
+      this.#running.delete(controller);
+    }
+  }
+}
+
+function isRedirect({ type, status }: Response): boolean {
+  return type === 'opaqueredirect' || [301, 302, 307, 308].includes(status);
+}
+
+/** Resolves when `work` does, or when the signal aborts. */
+function untilAborted(signal: AbortSignal, work?: Promise<void>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) resolve();
+    const forget = onAbort(signal, () => resolve());
+    work?.then(resolve, reject).finally(forget);
+  });
+}
+
+function reasonOf(error: unknown): string {
+  const { code, message } = ((error as Error).cause ?? error) as {
+    code?: unknown;
+    message?: string;
+  };
+  return typeof code === 'string' ? code : String(message);
+}

@@ -1,0 +1,190 @@
+/** The cluster operations that an import uses, with timeouts and retries. */
+import type { Client } from '../client/contract.ts';
+import type { Driver } from '../client/driver.ts';
+import { statementsOf } from '../client/results.ts';
+import { amendError, QuorliteError } from '../wire/error.ts';
+import { releaseOf } from '../wire/feature-level.ts';
+import {
+  encodeImportRequest,
+  type ImportRequest,
+  type ImportState,
+  JOURNAL,
+  objectKey,
+} from '../wire/import-steps.ts';
+import { writeOperation } from '../wire/operation.ts';
+import type { CommandOutcome } from '../wire/result.ts';
+import type { SqlValue } from '../wire/value.ts';
+import type { ImportOptions, ImportPreview } from './contract.ts';
+import type { LiveSchema } from './plan/survey.ts';
+import type { Target } from './source.ts';
+import { classifyStatement } from './sql/statements.ts';
+
+const TIMEOUT_MS = 60_000;
+/** Publishing gets a longer timeout, because it may run a whole script. */
+const PUBLISH_FACTOR = 10;
+const RETRY_MS = 200;
+/** Reading yields after this time or, where the clock is frozen, after this many parts. */
+const SLICE_MS = 10;
+const SLICE_PARTS = 256;
+
+/** An import that has started and has not been cleaned up. */
+export interface UnfinishedImport {
+  readonly id: string;
+  readonly name: string;
+  readonly state: ImportState;
+  readonly slices: number;
+  readonly checksum: number;
+}
+
+export class ClusterClient implements Target {
+  readonly #client: Client;
+  readonly #driver: Driver;
+  readonly #limits: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number };
+  #sliceEnd = 0;
+  #sliceParts = 0;
+
+  constructor(client: Client, driver: Driver, { signal, timeoutMs = TIMEOUT_MS }: ImportOptions) {
+    this.#client = client;
+    this.#driver = driver;
+    this.#limits = { signal, timeoutMs };
+  }
+
+  /** Yields to the event loop when the time slice is used up. Throws `ABORTED`. */
+  async yieldIfDue(): Promise<void> {
+    const { signal } = this.#limits;
+    if (
+      this.#driver.monotonicMs() < this.#sliceEnd &&
+      ++this.#sliceParts < SLICE_PARTS &&
+      !signal?.aborted
+    )
+      return;
+    await this.#driver.pause(0, signal);
+    this.#sliceEnd = this.#driver.monotonicMs() + SLICE_MS;
+    this.#sliceParts = 0;
+  }
+
+  async rows<Row extends SqlValue[]>(sql: string, ...params: SqlValue[]): Promise<Row[]> {
+    const options = { ...this.#limits, integers: 'auto' } as const;
+    return (await this.#withRetries(() => this.#client.queryRaw(sql, params, options)))
+      .rows as Row[];
+  }
+
+  async number(sql: string, ...params: SqlValue[]): Promise<number> {
+    return Number((await this.rows(sql, ...params))[0]![0]);
+  }
+
+  settings(patch?: { readonly [name: string]: number }): Promise<{ [name: string]: number }> {
+    const { settings } = this.#client;
+    return this.#withRetries(() =>
+      patch ? settings.set(patch, this.#limits) : settings.get(this.#limits),
+    );
+  }
+
+  async columnsOf(table: string): Promise<ImportPreview['columns'] | null> {
+    const rows = await this.rows<[string, string]>(
+      'SELECT name, type FROM pragma_table_info(?)',
+      table,
+    );
+    return rows.length === 0 ? null : rows.map(([name, type]) => ({ name, type }));
+  }
+
+  async generatedOf(table: string): Promise<string[]> {
+    return (
+      await this.rows<[string]>('SELECT name FROM pragma_table_xinfo(?) WHERE hidden > 1', table)
+    ).flat();
+  }
+
+  async schema(): Promise<LiveSchema> {
+    const rows = await this.rows<[string, string, string, string]>(
+      'SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL',
+    );
+    return new Map(
+      rows.map(([type, name, table, sql]) => {
+        const meaning = classifyStatement(sql);
+        const module = meaning.verb === 'create' ? meaning.module : null;
+        return [objectKey(type, name), { type, name, table, sql, module, line: 0 }];
+      }),
+    );
+  }
+
+  async unfinished(): Promise<UnfinishedImport | null> {
+    if ((await this.columnsOf(JOURNAL)) === null) return null;
+    return this.#withRetries(() =>
+      this.#client.queryOne<UnfinishedImport>(`SELECT * FROM ${JOURNAL}`, [], {
+        ...this.#limits,
+        integers: 'auto',
+      }),
+    );
+  }
+
+  async usedPages(): Promise<number> {
+    try {
+      return (
+        (await this.number('PRAGMA page_count')) - (await this.number('PRAGMA freelist_count'))
+      );
+    } catch (error) {
+      throw (error as QuorliteError).code === 'SQL_NOT_ALLOWED' ? tooOld() : error;
+    }
+  }
+
+  /** Deletes staging data, which aborts an unpublished import. Resolves to the log index. */
+  async sweep(id: string): Promise<number> {
+    for (;;) {
+      const { counts, index } = await this.send({ type: 'sweep', id });
+      if (counts.size === 0) return index;
+    }
+  }
+
+  /** Requests are idempotent, so they are retried whatever their outcome. */
+  send(request: ImportRequest): Promise<{ counts: Map<string, number>; index: number }> {
+    const statements = [{ sql: `import.${request.type}`, params: [encodeImportRequest(request)] }];
+    const operation = { op: 'txn', statements, slow: true, calls: true, imports: true } as const;
+    const factor = request.type === 'publish' ? PUBLISH_FACTOR : 1;
+    const limits = {
+      ...this.#limits,
+      timeoutMs: Math.min(2 ** 31 - 1, factor * this.#limits.timeoutMs),
+    };
+    return this.#withRetries(async () => {
+      const outcome = await new Promise<CommandOutcome>((done) =>
+        this.#driver.write((out) => writeOperation(out, operation), limits, done),
+      );
+      if (!outcome.ok) throw outcome.error.statement === 0 ? tooOld() : outcome.error;
+      const [result] = statementsOf(outcome.result) as unknown as [{ rows?: [string, number][] }];
+      return { counts: new Map(result.rows), index: outcome.index };
+    });
+  }
+
+  async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
+    const { signal, timeoutMs } = this.#limits;
+    let isInDoubt = false;
+    let reason: QuorliteError | undefined;
+    for (
+      const until = this.#driver.monotonicMs() + timeoutMs;
+      ;
+      await this.#driver.pause(RETRY_MS, signal)
+    ) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+        isInDoubt ||= error.outcome !== 'not-applied';
+        // The next leader may have disk space. If none has, this error is the most useful one.
+        if (reason?.code !== 'STORAGE_FAILED') reason = error;
+        if (this.#driver.monotonicMs() >= until)
+          throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
+      }
+    }
+  }
+}
+
+function isTransient(error: unknown): error is QuorliteError {
+  return (
+    error instanceof QuorliteError &&
+    (error.retryable || /^(SESSION_EXPIRED|RESULT_NOT_KEPT|STORAGE_FAILED)$/.test(error.code))
+  );
+}
+
+/** Nodes of release 0.1 reject the page count PRAGMAs, and parse an import request as SQL. */
+function tooOld(): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
+}

@@ -1,0 +1,23 @@
+/** Runs a module write for an HTTP route. */
+import { timeoutOf } from '../api/responses.ts';
+import type { Call } from '../api/context.ts';
+import { write } from '../api/write.ts';
+import type { ModuleCall } from '../wire/module-operation.ts';
+import type { SqlValue } from '../wire/value.ts';
+
+export interface Changed {
+  readonly rows: readonly (readonly SqlValue[])[];
+  readonly rowsAffected: number;
+  readonly index: number;
+}
+
+/** Honours the request's `Idempotency-Key`. */
+export async function change(
+  call: Call<unknown>,
+  { operation, params }: ModuleCall,
+  timeoutMs?: number,
+): Promise<Changed> {
+  const request = { op: 'call', code: operation.code, params } as const;
+  const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
+  return { rows: result.result.rows ?? [], rowsAffected: result.result.rowsAffected, index };
+}

@@ -1,1 +1,0 @@
-export { tokenCalls } from './client.ts';

@@ -1,1 +1,0 @@
-export { targetParams } from './client.ts';

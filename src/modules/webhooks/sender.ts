@@ -1,1 +1,0 @@
-export { sendWebhooks } from './delivery.ts';

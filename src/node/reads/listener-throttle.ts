@@ -1,0 +1,44 @@
+/**
+ * Limits the number of listeners that are served per event-loop tick. Short ticks let writes,
+ * heartbeats and new connections through; Node.js accepts only one connection per tick. A delayed
+ * listener receives a larger batch of events.
+ */
+import type { Timers } from '../../platform/contract.ts';
+
+const PER_TICK = 8;
+
+/** The queue is bounded by the node's limit on pending requests. */
+export class ListenerThrottle {
+  readonly #timers: Timers;
+  readonly #queue = new Map<() => void, number>();
+  #served = 0;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  /**
+   * Calls `serve`, which counts as `weight` listeners, now or in a later tick. Returns a cancel
+   * function.
+   */
+  take(serve: () => void, weight: number = 1): () => void {
+    if (this.#queue.size === 0 && this.#served < PER_TICK) this.#serve(serve, weight);
+    else this.#queue.set(serve, weight);
+    return () => this.#queue.delete(serve);
+  }
+
+  #serve(serve: () => void, weight: number): void {
+    if (this.#served === 0) this.#timers.soon(() => this.#next());
+    this.#served += weight;
+    serve();
+  }
+
+  #next(): void {
+    this.#served = 0;
+    for (const [serve, weight] of this.#queue) {
+      if (this.#served >= PER_TICK) return;
+      this.#queue.delete(serve);
+      this.#serve(serve, weight);
+    }
+  }
+}

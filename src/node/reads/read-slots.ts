@@ -1,0 +1,126 @@
+/**
+ * Admission control for long reads (`maxRunningReads`, `maxClientReads`, `maxPendingReads`). Each
+ * holds its rows in memory until it finishes, so their concurrency is limited. Slots are granted
+ * round-robin, so that no client starves the others.
+ */
+import { QuorliteError } from '../../wire/error.ts';
+import type { ReadClient } from '../contract.ts';
+import { overloaded } from '../overloaded.ts';
+import { ClientQueues } from './client-queues.ts';
+import type { ReadDeps } from './read-deps.ts';
+
+/** A read without a known client counts as its own client. */
+type Client = Partial<ReadClient>;
+
+interface Waiting {
+  readonly client: Client;
+  readonly deadline: number;
+  start(): void;
+  refuse(error: QuorliteError): void;
+}
+
+/** A requested or granted slot. */
+export interface Slot {
+  /** Releases the slot or cancels the request. Idempotent. */
+  leave(): void;
+}
+
+export class ReadSlots {
+  readonly #deps: ReadDeps;
+  readonly #queues = new ClientQueues<Client, Waiting>();
+  /** Number of slots per client. */
+  readonly #slots = new Map<Client, number>();
+  #running = 0;
+  #filling = false;
+
+  constructor(deps: ReadDeps) {
+    this.#deps = deps;
+  }
+
+  get running(): number {
+    return this.#running;
+  }
+
+  get waiting(): number {
+    return this.#queues.length;
+  }
+
+  /**
+   * Requests a slot. Calls `start`, possibly synchronously, when it is granted. Calls `refuse` if
+   * the queue is full or `deadline` passes.
+   */
+  ask(
+    client: ReadClient | undefined,
+    deadline: number,
+    start: () => void,
+    refuse: (error: QuorliteError) => void,
+  ): Slot {
+    if (this.#queues.length >= this.#deps.limits.maxPendingReads) {
+      refuse(overloaded('too many long-running reads are waiting', 'maxPendingReads'));
+      return { leave() {} };
+    }
+    const key: Client = client ?? {};
+    let isRunning = false;
+    const asked: Waiting = {
+      client: key,
+      deadline,
+      start() {
+        isRunning = true;
+        start();
+      },
+      refuse,
+    };
+    this.#queues.add(key, asked);
+    this.#fill();
+    return {
+      leave: () => {
+        if (isRunning) this.#count(key, -1);
+        else this.#queues.remove(key, asked);
+        isRunning = false;
+        this.#fill();
+      },
+    };
+  }
+
+  #count(client: Client, change: 1 | -1): void {
+    const running = (this.#slots.get(client) ?? 0) + change;
+    this.#running += change;
+    if (running === 0) this.#slots.delete(client);
+    else this.#slots.set(client, running);
+  }
+
+  /** Grants the free slots. */
+  #fill(): void {
+    // `start` may synchronously release a slot or request another.
+    if (this.#filling) return;
+    this.#filling = true;
+    for (let next = this.#next(); next; next = this.#next()) {
+      this.#count(next.client, 1);
+      next.start();
+    }
+    this.#filling = false;
+  }
+
+  #next(): Waiting | undefined {
+    const { maxRunningReads, maxClientReads, maxClientBufferBytes } = this.#deps.limits;
+    if (this.#running >= maxRunningReads) return undefined;
+    return this.#queues.next((client) => {
+      const running = this.#slots.get(client) ?? 0;
+      return running < maxClientReads && (client.bufferedBytes ?? 0) <= maxClientBufferBytes;
+    });
+  }
+
+  /** Fails requests that timed out, and rechecks clients whose response buffers were full. */
+  expire(): void {
+    if (this.#queues.length === 0) return;
+    const now = this.#deps.now();
+    const expired = this.#queues.takeAll(({ deadline }) => deadline <= now);
+    const error = new QuorliteError('TIMEOUT', 'timed out waiting for a long-running read slot');
+    for (const one of expired) one.refuse(error);
+    this.#fill();
+  }
+
+  refuseAll(error: QuorliteError): void {
+    for (const one of this.#queues.takeAll()) one.refuse(error);
+  }
+}

@@ -1,0 +1,213 @@
+/**
+ * Implements `quorlite cluster recover`, for when a majority of voters is permanently lost. It runs
+ * offline on the data directory of a stopped node, and makes that node the only voter of a new
+ * cluster.
+ * One log cannot show whether its last entries were committed, so all are kept. They include every
+ * acknowledged write that reached this node, and possibly unacknowledged ones. Writes that a quorum
+ * acknowledged without this node are lost. The new cluster has a new id, so returning members of
+ * the old one are rejected and cannot vote (rules M6, M9).
+ */
+import type { HardState } from '../../raft/contract.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { Identity, LogStore, SalvagedLog } from '../../storage/contract.ts';
+import { must } from '../../wire/assert.ts';
+import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { type Membership, soleVoter } from '../../wire/membership.ts';
+import { formatId } from '../reports/format-id.ts';
+import { type RecoverOptions, recover } from './recover.ts';
+import { asDamage, DamagedStorage } from './damaged-storage.ts';
+import { type LostEntries, salvage } from './salvage.ts';
+import { beginLog, settled, successorIdentity } from './successor-cluster.ts';
+
+export interface ClusterRecoveryOptions extends RecoverOptions {
+  /** This node's URL in the new cluster. */
+  readonly url: string;
+  /** Discards this entry and all later ones. Null keeps all entries. */
+  readonly before: LogIndex | null;
+  /** Without it, damaged storage is rejected. */
+  readonly damaged?: DamagedFiles | undefined;
+}
+
+/** File operations on damaged storage. */
+export interface DamagedFiles {
+  /** Reads the intact parts of the log without modifying it. */
+  salvageLog(): SalvagedLog;
+  /** Moves all files aside, and returns their new location. */
+  keep(reason: string): string;
+  /** Creates a log to replace the damaged one. */
+  freshLog(): LogStore;
+}
+
+/** A summary of the storage for the operator. */
+export interface ClusterRecoveryReport {
+  readonly node: number;
+  /** Id of the old cluster; '' when that is lost. */
+  readonly clusterId: string;
+  readonly checkpointIndex: LogIndex;
+  /**
+   * The last entry of the log. `keptIndex` is the last one that the new cluster keeps, which
+   * `before` lowers.
+   */
+  readonly lastIndex: LogIndex;
+  readonly lastTerm: Term;
+  readonly keptIndex: LogIndex;
+  /**
+   * The log may have lost its tail: it used a relaxed sync mode, and the OS has restarted since.
+   */
+  readonly lostBoot: boolean;
+  /** A description of the damage, or null. */
+  readonly damage: string | null;
+  /** The entries lost to the damage, or null. */
+  readonly lost: LostEntries | null;
+}
+
+/** Opened storage from which a new cluster can be created. */
+export interface ClusterRecovery {
+  readonly report: ClusterRecoveryReport;
+  /** Creates the new cluster. It may be repeated after a crash. */
+  restart(): Promise<Restarted>;
+  /** Must be called in every case. */
+  close(): Promise<void>;
+}
+
+export interface Restarted {
+  /** Id of the new cluster. */
+  readonly clusterId: string;
+  /** Where the damaged files were moved; null if nothing was damaged. */
+  readonly kept: string | null;
+}
+
+interface Remains {
+  readonly identity: Identity | null;
+  readonly stateMachine: StateMachine;
+  readonly hardState: HardState;
+  readonly checkpointIndex: LogIndex;
+  /** The log entries after the checkpoint. */
+  readonly entries: readonly Entry[];
+  readonly last: { readonly index: LogIndex; readonly term: Term };
+  readonly lostBoot: boolean;
+  readonly damage: string | null;
+  readonly lost: LostEntries | null;
+}
+
+/**
+ * Reads the storage and applies its log. Rejects with `CONFIG_INVALID` if it holds no cluster data,
+ * and with `CORRUPT` or `STORAGE_FAILED` if it cannot be read or applied.
+ */
+export async function openClusterRecovery(options: ClusterRecoveryOptions): Promise<ClusterRecovery> {
+  const remains = readRemains(options);
+  const { stateMachine, identity, checkpointIndex, last, lostBoot, damage, lost } = remains;
+  const close = async (): Promise<void> => {
+    stateMachine.close();
+    if (damage === null) await settled((done) => options.storage.log.close(done));
+  };
+  try {
+    for (const entry of keptEntries(remains, options.before)) await applied(stateMachine, entry);
+    const report: ClusterRecoveryReport = {
+      node: options.node,
+      clusterId: formatId(identity?.cluster ?? 0),
+      checkpointIndex,
+      lastIndex: last.index,
+      lastTerm: last.term,
+      keptIndex: stateMachine.applied.index,
+      lostBoot,
+      damage,
+      lost,
+    };
+    return { report, restart: () => restart(options, remains), close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+function readRemains(options: ClusterRecoveryOptions): Remains {
+  try {
+    // A missing identity, or one without a cluster, may mean that the real one was lost.
+    if ((options.storage.identity.load()?.cluster ?? 0) === 0) throw lostIdentity();
+    const { identity, stateMachine, start } = recover(options);
+    return {
+      identity,
+      stateMachine,
+      hardState: start.hardState,
+      checkpointIndex: start.applied.index,
+      entries: start.entries.filter(({ index }) => index > start.applied.index),
+      last: start.entries.at(-1) ?? start.compacted,
+      lostBoot: start.recovering,
+      damage: null,
+      lost: null,
+    };
+  } catch (error) {
+    const damage = asDamage(error, null, options);
+    if (!(damage instanceof DamagedStorage) || options.damaged === undefined) throw error;
+    const { checkpoint, ...salvaged } = salvage(options, damage, options.damaged.salvageLog());
+    return {
+      ...salvaged,
+      checkpointIndex: checkpoint.index,
+      last: salvaged.entries.at(-1) ?? checkpoint,
+      lostBoot: false,
+      damage: damage.message,
+    };
+  }
+}
+
+function lostIdentity(): QuorliteError {
+  return new QuorliteError('CORRUPT', 'the identity file of this storage is missing', {
+    outcome: 'unknown',
+  });
+}
+
+/** The entries after the checkpoint and before `before`. */
+function keptEntries(
+  { checkpointIndex, entries }: Remains,
+  before: LogIndex | null,
+): readonly Entry[] {
+  if (before !== null && before <= checkpointIndex) {
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `the checkpoint already includes index ${checkpointIndex}: entries up to that index cannot be discarded`,
+      { hint: `--before must be greater than ${checkpointIndex}, or omitted` },
+    );
+  }
+  return entries.filter(({ index }) => before === null || index < before);
+}
+
+async function applied(stateMachine: StateMachine, entry: Entry): Promise<void> {
+  try {
+    await settled((done) => stateMachine.apply(entry, null, done));
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    throw new QuorliteError('CORRUPT', `index ${entry.index} cannot be applied: ${message}`, {
+      outcome: 'unknown',
+      cause: error,
+      hint: `--before ${entry.index} discards this entry and all later entries`,
+    });
+  }
+}
+
+/**
+ * The order is crash-safe. First the storage gets a new identity, so that it cannot vote in the old
+ * cluster. Then a checkpoint makes it the only voter of the new one. The old log is discarded last.
+ */
+async function restart(options: ClusterRecoveryOptions, remains: Remains): Promise<Restarted> {
+  const { storage, platform, node, url, damaged } = options;
+  const { snapshots } = storage;
+  const { stateMachine, damage } = remains;
+  const kept = damage === null ? null : must(damaged).keep(damage);
+  const identity = successorIdentity(remains.identity, platform);
+  storage.identity.save(identity);
+  // An entry in a new term, which no log of the old cluster contains.
+  const term = Math.max(remains.hardState.term, stateMachine.applied.term) + 1;
+  const first = makeEntry(term, stateMachine.applied.index + 1, EntryKind.empty);
+  const hardState = { term, vote: 0, commit: remains.hardState.commit };
+  const write = { token: 1, hardState, entries: [], mustSync: true };
+  if (damage === null) await settled((done) => storage.log.append(write, done));
+  await applied(stateMachine, first);
+  const membership: Membership = soleVoter({ replica: identity.replica, node, url });
+  const cut = stateMachine.cut(snapshots.newest?.index ?? 0, membership);
+  await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done));
+  if (damage === null) await settled((done) => storage.log.reset(first.index, term, done));
+  else await beginLog(must(damaged).freshLog(), first);
+  return { clusterId: formatId(identity.cluster), kept };
+}

@@ -1,0 +1,19 @@
+/** Explains why a node is not ready, for `/readyz` and the log. */
+import type { NodeParts } from '../parts.ts';
+
+/** Returns '' if the node is ready. `refusal` is the reason why a connection was refused, or ''. */
+export function notReadyReason(node: NodeParts, refusal: string): string {
+  if (node.failure) return `stopped: ${node.failure.message}`;
+  if (node.removedAt !== null) return 'this node was removed from the cluster';
+  const { replay, stateMachine, raft } = node.replica;
+  if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
+  const refused = refusal !== '';
+  const missing = node.pristine
+    ? node.joining.waiting(refused)
+    : node.arrival.missing(raft, stateMachine.applied.index);
+  if (missing === '') return node.volatile?.waiting ?? '';
+  const problem = node.peering?.installer.problem;
+  return [missing, refused && `a connection was refused: ${refusal}`, problem && `it ${problem}`]
+    .filter(Boolean)
+    .join('; ');
+}

@@ -1,0 +1,31 @@
+/** Runs long work, such as encoding a large write, in time slices that yield to the event loop. */
+import type { Platform } from '../platform/contract.ts';
+import { Pace, type Sliced } from '../state-machine/time-slicing.ts';
+import type { Steps } from '../wire/long-result.ts';
+
+/**
+ * The first slice runs synchronously. `done` receives the value that `work` returns, or the error
+ * that it throws.
+ */
+export function runSliced<T>(
+  { clock, timers }: Pick<Platform, 'clock' | 'timers'>,
+  work: Steps<T>,
+  done: (error: unknown, value?: T) => void,
+): void {
+  const pace = new Pace({
+    now: () => clock.monotonicMs(),
+    soon: (run) => timers.soon(run),
+  });
+  let value: T | undefined;
+  function* steps(): Sliced<void> {
+    for (;;) {
+      const step = work.next();
+      if (step.done) {
+        value = step.value;
+        return;
+      }
+      if (pace.due()) yield;
+    }
+  }
+  pace.run(steps(), (error) => done(error, value));
+}

@@ -1,0 +1,164 @@
+/**
+ * An observer's stored state: its identity and checkpoints. All of it can be fetched from the
+ * cluster again.
+ */
+import { engineOf } from '../node/members/engine-name.ts';
+import { openMachine } from '../node/replica/open-machine.ts';
+import { randomId } from '../platform/contract.ts';
+import type { StateMachine } from '../state-machine/contract.ts';
+import type { CheckpointContent, Identity } from '../storage/contract.ts';
+import { OBSERVER_MARKER } from '../storage/observer-marker.ts';
+import type { LogIndex } from '../wire/entry.ts';
+import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
+import type { ObserverOptions } from './contract.ts';
+
+type Done = (error: QuorliteError | null) => void;
+
+export class ObserverStore {
+  identity: Identity;
+  /** The error message of the last checkpoint; '' if it succeeded. */
+  problem = '';
+  readonly #options: ObserverOptions;
+  #running: Done[] | null = null;
+  #stopped = false;
+
+  /** Throws `CONFIG_INVALID` for the storage of a member. */
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+    const { identity: store } = options.storage;
+    const known = store.load();
+    if (known !== null && known.promise !== OBSERVER_MARKER) {
+      throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to a cluster member', {
+        hint: 'give the observer its own data directory or storage',
+      });
+    }
+    const own = engineOf(options.engine);
+    this.identity = { ...(known ?? this.#newIdentity()), boot: (known?.boot ?? 0) + 1 };
+    // Data written by another engine is unusable.
+    if (known !== null && known.engine !== own) {
+      this.#options.logger.warn(
+        'local data was written by another engine: discarding it and resynchronizing',
+      );
+      this.identity = { ...this.identity, cluster: 0, engine: own };
+    }
+    store.save(this.identity);
+  }
+
+  #newIdentity(): Identity {
+    const { platform, engine } = this.#options;
+    return {
+      replica: randomId(platform.entropy),
+      cluster: 0,
+      boot: 0,
+      lineage: [],
+      osBootId: '',
+      relaxed: false,
+      promise: OBSERVER_MARKER,
+      peers: [],
+      engine: engineOf(engine),
+    };
+  }
+
+  /** Opens the newest checkpoint, or an empty state if there is no valid one of a known cluster. */
+  open(): StateMachine {
+    const content = this.identity.cluster === 0 ? null : this.#content();
+    try {
+      return openMachine(this.#options, content, true);
+    } finally {
+      content?.close();
+    }
+  }
+
+  #content(): CheckpointContent | null {
+    const { storage, logger } = this.#options;
+    try {
+      return storage.snapshots.open()?.content ?? null;
+    } catch (error) {
+      const { code, message } = asQuorliteError(error);
+      if (code !== 'CORRUPT') throw error;
+      logger.warn('no local checkpoint is readable: resynchronizing from the cluster', {
+        error: message,
+      });
+      this.setCluster(0);
+      return null;
+    }
+  }
+
+  /**
+   * Records the cluster that the stored data belongs to. With 0, the data is ignored after a
+   * restart.
+   */
+  setCluster(cluster: number): void {
+    if (this.identity.cluster === cluster) return;
+    this.identity = { ...this.identity, cluster };
+    this.#options.storage.identity.save(this.identity);
+  }
+
+  /** Index of the newest usable checkpoint. */
+  get index(): LogIndex {
+    if (this.identity.cluster === 0) return 0;
+    return this.#options.storage.snapshots.newest?.index ?? 0;
+  }
+
+  /** Whether a checkpoint is being written. */
+  get running(): boolean {
+    return this.#running !== null;
+  }
+
+  /**
+   * Takes a checkpoint, or joins the one in progress. Completes immediately if nothing has changed.
+   */
+  take(machine: StateMachine, done: Done): void {
+    machine.whenStill((open) => {
+      if (open) this.#takeNow(machine, done);
+      else
+        done(
+          new QuorliteError(
+            'SHUTTING_DOWN',
+            'the database was closed before the checkpoint was written',
+          ),
+        );
+    });
+  }
+
+  #takeNow(machine: StateMachine, done: Done): void {
+    if (this.#running !== null) {
+      this.#running.push(done);
+      return;
+    }
+    const { storage, platform, logger } = this.#options;
+    const { index } = machine.applied;
+    if (index === this.index || index === 0 || this.#stopped) {
+      done(null);
+      return;
+    }
+    const waiting = [done];
+    this.#running = waiting;
+    // `this.index` is 0 if the store holds another cluster's checkpoint, which forces a full cut.
+    const cut = machine.cut(this.index, EMPTY_MEMBERSHIP);
+    storage.snapshots.write(
+      cut,
+      (work) => platform.timers.soon(work),
+      (error) => {
+        this.#running = null;
+        if (error === null && !this.#stopped) machine.checkpointed(index);
+        this.problem = error === null ? '' : `the last checkpoint failed: ${error.message}`;
+        if (error !== null) logger.error('checkpoint failed', { error: error.message });
+        const failure = error && asQuorliteError(error);
+        for (const callback of waiting) callback(failure);
+      },
+    );
+  }
+
+  /** Calls `run` as soon as no checkpoint is being written. */
+  whenIdle(run: () => void): void {
+    if (this.#running === null) run();
+    else this.#running.push(run);
+  }
+
+  /** Prevents further checkpoints. */
+  stop(): void {
+    this.#stopped = true;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Relays a node's response to the client. Member addresses are removed, and a truncated response
+ * never looks complete.
+ */
+import type { ServerResponse } from 'node:http';
+import { finished, Readable, Transform } from 'node:stream';
+import { type Problem, problemHeaders, toProblem } from '../../api/problem.ts';
+import { EVENT_STREAM } from '../../api/server-sent-events.ts';
+import { FrameSplitter } from '../../client/remote/frame-splitter.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
+import type { ProxyContext } from '../context.ts';
+import { hideMembers } from '../stream/frames.ts';
+import type { NodeResponse } from '../upstream/connection.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { endToEnd } from './headers.ts';
+import { pathOf } from './routing.ts';
+
+/** An error response with its parsed body. */
+export interface Refusal {
+  readonly answer: NodeResponse;
+  readonly problem: Problem;
+}
+
+/** Streams the response with backpressure. */
+export function relayResponse(
+  context: ProxyContext,
+  node: Upstream,
+  answer: NodeResponse,
+  response: ServerResponse,
+): void {
+  const headers = endToEnd(answer.headers);
+  const type = headers['content-type'];
+  const hasFrames = type === STREAM_MEDIA_TYPE && pathOf(response.req) === STREAM_PATH;
+  if (hasFrames) delete headers['content-length'];
+  response.writeHead(answer.status, headers);
+  const { body } = answer;
+  if (!hasFrames && !(body instanceof Readable)) {
+    // Sends the head and the body in one write.
+    response.end(body.toString('latin1'), 'latin1');
+    return;
+  }
+  const source = body instanceof Readable ? body : Readable.from([body]);
+  const destroy = (): void => void response.destroy();
+  finished(source, (error) => error && destroy());
+  if (type === EVENT_STREAM) {
+    context.onShutdown.add(destroy);
+    response.on('close', () => context.onShutdown.delete(destroy));
+  }
+  if (hasFrames) source.pipe(withoutMembers(context, node)).on('error', destroy).pipe(response);
+  else source.pipe(response);
+}
+
+function withoutMembers({ watch }: ProxyContext, node: Upstream): Transform {
+  const splitter = new FrameSplitter();
+  return new Transform({
+    transform(piece: Uint8Array, _, done) {
+      try {
+        const frames = splitter.push(piece);
+        done(null, frames && hideMembers(frames, ({ members }) => watch.learn(node, members)));
+      } catch (error) {
+        done(error as Error);
+      }
+    },
+  });
+}
+
+/**
+ * Relays an error response. The error does not cover an earlier attempt, so `isInDoubt` makes the
+ * outcome `unknown`.
+ */
+export function relayRefusal(
+  { answer, problem }: Refusal,
+  isInDoubt: boolean,
+  response: ServerResponse,
+): void {
+  if (dropEventSource(response, problem.status)) return;
+  const outcome = isInDoubt && problem.outcome === 'not-applied' ? 'unknown' : problem.outcome;
+  const body = JSON.stringify({ ...problem, outcome, leader: undefined });
+  const headers = { ...endToEnd(answer.headers), 'content-length': Buffer.byteLength(body) };
+  response.writeHead(answer.status, headers).end(body);
+}
+
+/** Responds with the proxy's own error, which any origin may read. */
+export function refuse(response: ServerResponse, error: QuorliteError): void {
+  if (dropEventSource(response, error.status)) return;
+  const headers = { ...problemHeaders(error), 'access-control-allow-origin': '*' };
+  response.writeHead(error.status, headers).end(JSON.stringify(toProblem(error)));
+}
+
+/** An `EventSource` gives up permanently after a 503, but reconnects after a lost connection. */
+function dropEventSource(response: ServerResponse, status: number): boolean {
+  if (status !== 503 || response.req.headers.accept !== EVENT_STREAM) return false;
+  response.destroy();
+  return true;
+}

@@ -1,0 +1,115 @@
+/** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
+
+import type { Engine } from '../../wasm/engine.ts';
+import { NodeGate } from '../api/access/gate.ts';
+import { Audit } from '../api/access/guard/audit.ts';
+import type { OriginPolicy } from '../api/access/origins.ts';
+import { type Api, createApi } from '../api/app.ts';
+import type { ConsoleSource, Operations } from '../api/context.ts';
+import type { HranaEndpoint } from '../api/hrana/endpoint.ts';
+import type { StreamServer } from '../api/stream/contract.ts';
+import { streamLimits } from '../api/stream/limits.ts';
+import { createStreamServer } from '../api/stream/server.ts';
+import { proofsOfSecret } from '../api/stream/token-proofs.ts';
+import { createEmbeddedClient } from '../client/embedded.ts';
+import type { ResolvedConfig } from '../config/resolved-config.ts';
+import type { NodeService } from '../node/contract.ts';
+import { engineOf } from '../node/members/engine-name.ts';
+import type { Platform } from '../platform/contract.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { Monitor } from '../telemetry/monitor.ts';
+import type { Stretch } from '../wire/token-proof.ts';
+import { VERSION } from './version.ts';
+
+export interface ApiServers {
+  readonly app: Api;
+  readonly stream: StreamServer;
+  readonly hrana: HranaEndpoint;
+}
+
+export interface ApiServersOptions {
+  readonly resolved: ResolvedConfig;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  readonly monitor?: Monitor;
+  readonly operations?: Operations;
+  readonly engine: Engine;
+  readonly service: NodeService;
+  readonly originPolicy: OriginPolicy;
+  readonly basePath: string;
+  /** The base path belongs to a router in front of the node, as in `ApiOptions`. */
+  readonly routed?: boolean;
+  /** The runtime's maximum WebSocket message size, if it has one. */
+  readonly messageBytes: number | undefined;
+  readonly console: ConsoleSource | undefined;
+  /** A native PBKDF2, faster than WebCrypto's. */
+  readonly stretch?: Stretch;
+}
+
+export function openApiServers(parts: ApiServersOptions): ApiServers {
+  const { resolved, platform, logger, engine, service } = parts;
+  const { secretApi: secret, limits } = resolved;
+  const monotonicMs = (): number => platform.clock.monotonicMs();
+  const gate = openGate(parts);
+  const stream = createStreamServer({
+    service,
+    platform,
+    logger,
+    proofs: secret === null ? null : proofsOfSecret(secret, platform.entropy, parts.stretch),
+    gate,
+    limits: streamLimits(limits, parts.messageBytes),
+    endpoint: parts.monitor?.endpoint('stream'),
+  });
+  const app = createApi({
+    service,
+    about: { version: VERSION, engine: engineOf(engine), runtime: platform.runtime },
+    gate,
+    origins: parts.originPolicy,
+    basePath: parts.basePath,
+    routed: parts.routed,
+    stream,
+    client: (guarded) => createEmbeddedClient(guarded, { platform }),
+    console: parts.console,
+    monitor: parts.monitor,
+    operations: parts.operations,
+    limits,
+    logger,
+    monotonicMs,
+  });
+  return { app, stream, hrana: app.hrana };
+}
+
+function openGate({ resolved, platform, logger, service, stretch }: ApiServersOptions): NodeGate {
+  const {
+    secretApi: secret,
+    secretRaft,
+    jwt,
+    limits,
+    audit: level,
+    auditValues: values,
+  } = resolved;
+  // Audit lines are written even if the log level is above `info`.
+  const auditLevel = ({ log }: ResolvedConfig) =>
+    log === 'warn' || log === 'error' ? log : 'info';
+  const audit =
+    level === 'off'
+      ? undefined
+      : new Audit({
+          level,
+          values,
+          write: (fields) => logger[auditLevel(resolved)]('audit', fields),
+          monotonicMs: () => platform.clock.monotonicMs(),
+        });
+  const failed = (): void => logger.warn('a request with an invalid token was refused');
+  return new NodeGate({
+    service,
+    platform,
+    limits,
+    secret,
+    secretRaft,
+    jwt,
+    audit,
+    stretch,
+    failed,
+  });
+}

@@ -1,0 +1,45 @@
+/**
+ * Read deadlines for runtimes whose clock does not advance while code runs: Durable Objects and
+ * virtual time.
+ */
+import type { Engine, EngineHost } from '../../wasm/engine.ts';
+
+/** The time charged for 1,000 SQLite VM instructions while the clock is frozen. */
+const MS_PER_READING = 0.02;
+
+/**
+ * Wraps an engine so that deadlines expire on a frozen clock. Each clock reading by a statement
+ * (every 1,000 instructions) advances the time slightly. Deadlines bound only local reads, and
+ * never affect replicated results.
+ */
+export function frozenClockEngine(engine: Engine): Engine {
+  return {
+    id: engine.id,
+    capabilities: engine.capabilities,
+    // A getter, because the engine creates it lazily.
+    get pageHash() {
+      return engine.pageHash;
+    },
+    openWriter: (store, host, limits) => engine.openWriter(store, host, limits),
+    openReaders: (store, host, limits) => engine.openReaders(store, countingHost(host), limits),
+  };
+}
+
+function countingHost(host: EngineHost): EngineHost {
+  let seen = 0;
+  let counted = 0;
+  return {
+    wallMs: () => host.wallMs(),
+    random: (out) => host.random(out),
+    monotonicMs() {
+      const now = host.monotonicMs();
+      if (now > seen + counted) {
+        seen = now;
+        counted = 0;
+      } else {
+        counted += MS_PER_READING;
+      }
+      return seen + counted;
+    },
+  };
+}

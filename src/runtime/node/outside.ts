@@ -1,4 +1,0 @@
-/** The network stack on Node, as one lazily loaded chunk. A single embedded node never loads it. */
-export { openNodeFaces } from '../servers/faces.ts';
-export { createWebSocketDialer } from './links.ts';
-export { listenNode } from './server.ts';

@@ -1,1 +1,0 @@
-export { observerSettings } from './node-settings.ts';

@@ -1,0 +1,67 @@
+/** Opens a stopped node's data directory for `cluster recover`, after the loss of a quorum. */
+import { existsSync } from 'node:fs';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { openClusterRecovery, type ClusterRecovery } from '../../node/recovery/force-new-cluster.ts';
+import { timing } from '../../node/replica/timing.ts';
+import { salvageLog } from '../../storage/file-log/salvage.ts';
+import { silentLogger } from '../../telemetry/logger.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { loadEngine } from './engine.ts';
+import { linkAside } from './move-aside.ts';
+import { createNodePlatform } from './platform.ts';
+import { openStorage } from './storage.ts';
+
+/**
+ * Locks and reads the directory. Rejects with `CONFIG_INVALID` if it is in use or has no data to
+ * recover.
+ */
+export async function openFolderForRecovery(
+  resolved: ResolvedConfig,
+  before: LogIndex | null,
+): Promise<ClusterRecovery> {
+  if (resolved.storage === 'memory') {
+    throw new QuorliteError('CONFIG_INVALID', 'storage "memory" has no data to recover');
+  }
+  if (!existsSync(resolved.dataDir)) {
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `the data directory ${resolved.dataDir} does not exist`,
+      {
+        hint: 'set --data-dir to the data directory of a former member',
+      },
+    );
+  }
+  const platform = createNodePlatform();
+  const engine = await loadEngine(resolved.engine);
+  const storage = await openStorage(resolved, platform);
+  const { disk } = storage;
+  try {
+    const survivor = await openClusterRecovery({
+      node: resolved.id,
+      url: resolved.advertise,
+      before,
+      platform,
+      storage,
+      damaged: disk && {
+        salvageLog: () => salvageLog(disk.folder),
+        keep: (reason) => linkAside(disk.folder, reason),
+        freshLog: () => disk.freshLog(),
+      },
+      engine,
+      limits: resolved.limits,
+      timing: timing(resolved),
+      logger: silentLogger,
+    });
+    return {
+      ...survivor,
+      close: async () => {
+        await survivor.close();
+        storage.close();
+      },
+    };
+  } catch (error) {
+    storage.close();
+    throw error;
+  }
+}

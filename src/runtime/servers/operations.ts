@@ -1,0 +1,107 @@
+/**
+ * Operational features of the server runtimes: the slow query log, configuration reload, and disk
+ * and process metrics.
+ */
+import { statfsSync } from 'node:fs';
+import type { Operations } from '../../api/context.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { Metric, NodeService } from '../../node/contract.ts';
+import { SlowQueries } from '../../node/reports/slow-queries.ts';
+import type { StatementHooks } from '../../node/reports/statement-log.ts';
+import type { Platform } from '../../platform/contract.ts';
+import { type Monitor, sample } from '../../telemetry/monitor.ts';
+import { loggedService } from '../logging.ts';
+import { monitoredServices } from '../monitoring.ts';
+import type { ProcessLog } from './process-log.ts';
+import type { Reloader } from './reload.ts';
+
+export interface OperationsOptions {
+  readonly resolved: ResolvedConfig;
+  readonly platform: Platform;
+  readonly logger: ProcessLog;
+  readonly monitor: Monitor;
+  readonly reloader: Reloader;
+}
+
+/**
+ * Returns the instrumented services for the endpoints and the embedded client, and the operations
+ * API.
+ */
+export function setUpOperations(
+  core: NodeService,
+  parts: OperationsOptions,
+): ReturnType<typeof monitoredServices> & { readonly operations: Operations } {
+  const { resolved, platform, logger, monitor, reloader } = parts;
+  let slowQueries: SlowQueries | undefined;
+  let slowCount = 0;
+  const slow: StatementHooks['slow'] = (what, fields) => {
+    slowCount++;
+    slowQueries ??= new SlowQueries(core, platform, logger);
+    slowQueries.note(what, fields).catch(() => logger.warn('slow query', fields));
+  };
+  monitor.collect(() => [
+    sample('quorlite_slow_queries_total', 'Statements that took slowQueryMs or longer', slowCount),
+    sample(
+      'quorlite_log_lines_dropped_total',
+      'Log lines that could not be written',
+      logger.dropped,
+    ),
+    ...reloader.metrics(),
+    ...ifAllowed(processMetrics),
+    ...(resolved.storage === 'file' ? ifAllowed(() => diskMetrics(resolved.dataDir)) : []),
+  ]);
+  const services = monitoredServices(monitor, (hooks) =>
+    loggedService(core, parts, { ...hooks, slow }),
+  );
+  return {
+    ...services,
+    operations: {
+      slowQueries: async () => slowQueries?.list() ?? [],
+      reload: () => reloader.reload(),
+    },
+  };
+}
+
+/**
+ * Deno may lack the permission, or the disk may have failed. The other metrics must still be
+ * served.
+ */
+function ifAllowed(read: () => Metric[]): Metric[] {
+  try {
+    return read();
+  } catch {
+    return [];
+  }
+}
+
+function processMetrics(): Metric[] {
+  const { user, system } = process.cpuUsage();
+  return [
+    sample(
+      'quorlite_process_cpu_seconds_total',
+      'CPU time used by the process, user and system',
+      (user + system) / 1e6,
+    ),
+    sample(
+      'quorlite_process_resident_bytes',
+      'Resident memory of the process',
+      process.memoryUsage.rss(),
+    ),
+  ];
+}
+
+function diskMetrics(folder: string): Metric[] {
+  const { bavail, blocks, bsize } = statfsSync(folder);
+  return [
+    sample(
+      'quorlite_disk_free_bytes',
+      'Free space on the file system of the data directory',
+      bavail * bsize,
+    ),
+    sample(
+      'quorlite_disk_size_bytes',
+      'Size of the file system of the data directory',
+      blocks * bsize,
+    ),
+  ];
+}

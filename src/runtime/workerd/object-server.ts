@@ -1,0 +1,310 @@
+/**
+ * Serves a member or observer in a Durable Object: HTTP and WebSocket handling, activity tracking
+ * for hibernation, and catching up after a wake.
+ */
+import type { Engine } from '../../../wasm/engine.ts';
+import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
+import { isBuffered } from '../../api/responses.ts';
+import { MAIN_PATH } from '../../api/database-name.ts';
+import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
+import { problemResponse } from '../../api/problem.ts';
+import { HRANA, loaderOf } from '../../api/protocols.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { Consistency, NodeService } from '../../node/contract.ts';
+import type { Platform } from '../../platform/contract.ts';
+import type { LinkEvents } from '../../platform/links.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Monitor } from '../../telemetry/monitor.ts';
+import type { Transport } from '../../transport/contract.ts';
+import { must } from '../../wire/assert.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { STREAM_PATH } from '../../wire/stream.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
+import { type ApiServers, openApiServers } from '../api-servers.ts';
+import { type Lifecycle, createLifecycle } from '../shutdown.ts';
+import { loggedService } from '../logging.ts';
+import { monitoredServices } from '../monitoring.ts';
+import { RAFT_PATH } from '../raft-endpoint.ts';
+import { MESSAGE_BYTES } from './config.ts';
+import { STANDALONE, nodePath } from './contract.ts';
+import { acceptSocket } from './links.ts';
+
+/** The longest that a woken node delays requests to catch up. */
+const CATCH_UP_MS = 5000;
+
+/** A stopping node takes a checkpoint if the next start would replay this many entries. */
+const REPLAY_ENTRIES = 100;
+/** The longest that a shutdown waits for that checkpoint. */
+const CHECKPOINT_MS = 10_000;
+
+export interface ObjectNode {
+  readonly service: NodeService;
+  readonly platform: Platform;
+  /** Handles HTTP requests and WebSocket upgrades under the node's path. */
+  fetch(request: Request): Response | Promise<Response>;
+  /** Requests in progress, including streams and feeds. Idle connections do not count. */
+  readonly activeRequests: number;
+  /** Wall clock time of the last request. */
+  readonly lastUse: number;
+  /** Number of configured members. */
+  readonly configuredMembers: number;
+  /** Number of incoming peer connections. */
+  readonly peers: number;
+  /** Its state is recent. */
+  readonly caughtUp: boolean;
+  /** It may hibernate while the cluster keeps running: it is a learner or an observer. */
+  readonly mayHibernate: boolean;
+  shutdown(): Promise<void>;
+}
+
+export interface ObjectServerOptions {
+  readonly resolved: ResolvedConfig;
+  /** The id in its URL path. For a member, this is the node id. */
+  readonly pathId: number;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  readonly monitor: Monitor;
+  readonly engine: Engine;
+  /** The member or observer. */
+  readonly core: NodeService;
+  /** Accepts peer connections; null for an observer. */
+  readonly raft: Pick<Transport, 'accept'> | null;
+  /**
+   * If it may hibernate while the cluster keeps running, the consistency level that it waits for
+   * after waking. Null if it hibernates only as the sole member.
+   */
+  readonly wakeConsistency: Consistency | null;
+  /** Whether its state is recent. */
+  isCurrent(): boolean;
+  /** The number of entries that the next start would replay. */
+  entriesToReplay(): number;
+}
+
+export function serveInObject(parts: ObjectServerOptions): ObjectNode {
+  return new ObjectServer(parts);
+}
+
+type Endpoint = typeof RAFT_PATH | typeof STREAM_PATH | HranaOffer;
+
+class ObjectServer implements ObjectNode {
+  readonly service: NodeService;
+  readonly platform: Platform;
+  readonly configuredMembers: number;
+  lastUse: number = Date.now();
+  peers = 0;
+  /** HTTP requests and streaming responses in progress. */
+  #running = 0;
+  readonly #basePath: string;
+  readonly #origins: OriginPolicy;
+  readonly #raft: ObjectServerOptions['raft'];
+  readonly #api: ApiServers;
+  readonly #wakeConsistency: Consistency | null;
+  readonly #isCurrent: () => boolean;
+  readonly #entriesToReplay: () => number;
+  /** Pending while a woken node catches up. Resolves on success or timeout. */
+  #catchingUp: Promise<void> | null = null;
+  readonly #lifecycle: Lifecycle;
+  #isStopping = false;
+
+  constructor(parts: ObjectServerOptions) {
+    const { resolved, platform, core, raft, ...rest } = parts;
+    const { console: files } = resolved;
+    const { service, embedded } = monitoredServices(parts.monitor, (hooks) =>
+      loggedService(core, parts, hooks),
+    );
+    this.service = embedded;
+    this.configuredMembers = resolved.nodes.length;
+    this.platform = platform;
+    this.#wakeConsistency = rest.wakeConsistency;
+    this.#isCurrent = rest.isCurrent;
+    this.#entriesToReplay = rest.entriesToReplay;
+    this.#basePath = nodePath(rest.pathId);
+    this.#raft = raft;
+    this.#origins = createOriginPolicy({
+      origins: resolved.origins,
+      url: resolved.advertise,
+      authenticated: resolved.secretApi !== null,
+    });
+    this.#api = openApiServers({
+      ...parts,
+      service,
+      originPolicy: this.#origins,
+      basePath: this.#basePath,
+      routed: true,
+      messageBytes: MESSAGE_BYTES,
+      console: typeof files === 'object' ? () => Promise.resolve(files) : undefined,
+    });
+    this.#lifecycle = createLifecycle(service, {
+      disconnectClients: () => this.#disconnectClients(),
+      release: async () => {},
+    });
+    if (rest.wakeConsistency === null) return;
+    this.#catchingUp = this.#catchUp(rest.wakeConsistency).then(() => {
+      this.#catchingUp = null;
+    });
+  }
+
+  async fetch(given: Request): Promise<Response> {
+    const request = this.#withNodePath(given);
+    const path = this.#upgradePath(request);
+    if (path === RAFT_PATH) return this.#upgrade(request, path);
+    this.#running++;
+    this.lastUse = Date.now();
+    let streaming = false;
+    try {
+      // First catch up with the writes committed during hibernation.
+      if (this.#catchingUp !== null) await this.#catchingUp;
+      if (path !== null) return this.#upgrade(request, path);
+      const response = await this.#api.app.fetch(request);
+      if (response.body === null || isBuffered(response)) return response;
+      streaming = true;
+      return new Response(
+        watchEnd(response.body, () => this.#running--),
+        response,
+      );
+    } finally {
+      if (!streaming) this.#running--;
+    }
+  }
+
+  /** Rewrites the standalone path to this node's own path, whatever its id is. */
+  #withNodePath(request: Request): Request {
+    const url = new URL(request.url);
+    const standalone = `${nodePath(STANDALONE)}/`;
+    if (!url.pathname.startsWith(standalone)) return request;
+    url.pathname = `${this.#basePath}/${url.pathname.slice(standalone.length)}`;
+    return new Request(url, request);
+  }
+
+  #upgradePath({ headers, url }: Request): Endpoint | null {
+    if (headers.get('upgrade')?.toLowerCase() !== 'websocket') return null;
+    const { pathname } = new URL(url);
+    const path = pathname.startsWith(`${this.#basePath}/`)
+      ? pathname.slice(this.#basePath.length)
+      : pathname;
+    const offer = hranaOffer(pathname, (name) => headers.get(name));
+    if (offer?.basePath === this.#basePath || offer?.basePath === '') return offer;
+    if (path === STREAM_PATH || path === MAIN_PATH + STREAM_PATH) return STREAM_PATH;
+    return path === RAFT_PATH && this.#raft !== null ? path : null;
+  }
+
+  #upgrade({ headers }: Request, path: Endpoint): Response {
+    try {
+      this.#origins.admit({
+        host: headers.get('host'),
+        origin: headers.get('origin'),
+        site: headers.get('sec-fetch-site'),
+        mode: headers.get('sec-fetch-mode'),
+      });
+      if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
+      if (typeof path === 'object') return this.#acceptHrana(path);
+    } catch (error) {
+      return problemResponse(asQuorliteError(error, 'not-applied'));
+    }
+    const remote = headers.get('cf-connecting-ip') ?? 'a Worker';
+    if (path === STREAM_PATH) {
+      return acceptSocket(
+        (link) => this.#trackActivity(this.#api.stream.accept(link, remote)),
+        () => {},
+      );
+    }
+    this.peers++;
+    return acceptSocket(
+      (link) => must(this.#raft).accept(link, remote),
+      () => this.peers--,
+    );
+  }
+
+  #acceptHrana(offer: HranaOffer): Response {
+    // Throws before the socket is created if Hrana is not installed.
+    loaderOf(HRANA);
+    requireVersion(offer);
+    return acceptSocket(
+      (link) => this.#trackActivity(this.#api.hrana.accept(link, offer)),
+      () => {},
+      offer.protocol,
+    );
+  }
+
+  /** Pings from idle clients do not count as activity. */
+  #trackActivity(events: LinkEvents): LinkEvents {
+    return {
+      opened: () => events.opened(),
+      message: (bytes) => {
+        if (!isPing(bytes)) this.lastUse = Date.now();
+        events.message(bytes);
+      },
+      closed: (reason) => events.closed(reason),
+    };
+  }
+
+  get activeRequests(): number {
+    const { running, observers } = this.#api.stream.stats();
+    return this.#running + running + observers + this.#api.hrana.uses;
+  }
+
+  get caughtUp(): boolean {
+    return this.#isCurrent();
+  }
+
+  get mayHibernate(): boolean {
+    if (this.#wakeConsistency === null) return false;
+    const { members, replica } = this.service.status();
+    return !members.some((member) => member.voter && member.replica === replica);
+  }
+
+  async #catchUp(consistency: Consistency): Promise<void> {
+    const request = { consistency, timeoutMs: CATCH_UP_MS };
+    await new Promise<unknown>((resolve) => this.service.whenFresh(request, resolve)).catch(
+      () => {},
+    );
+  }
+
+  shutdown(): Promise<void> {
+    this.#isStopping = true;
+    return this.#lifecycle.shutdown();
+  }
+
+  async #disconnectClients(): Promise<void> {
+    await new Promise<void>((resolve) => this.#api.stream.close(resolve));
+    await this.#api.hrana.close();
+    // A checkpoint speeds up the next start, which may come soon.
+    if (this.#entriesToReplay() < REPLAY_ENTRIES) return;
+    await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));
+  }
+}
+
+const PING_BYTES = 6;
+
+function isPing(message: Uint8Array): boolean {
+  return message.length === PING_BYTES && message[0] === StreamFrame.ping;
+}
+
+function watchEnd(body: ReadableStream<Uint8Array>, ended: () => void): ReadableStream<Uint8Array> {
+  const reader = body.getReader();
+  let isDone = false;
+  function end(): void {
+    if (!isDone) ended();
+    isDone = true;
+  }
+  return new ReadableStream({
+    async pull(controller) {
+      try {
+        const { done, value } = await reader.read();
+        if (!done) {
+          controller.enqueue(value);
+          return;
+        }
+        end();
+        controller.close();
+      } catch (error) {
+        end();
+        controller.error(error);
+      }
+    },
+    async cancel(reason) {
+      end();
+      await reader.cancel(reason);
+    },
+  });
+}

@@ -1,0 +1,71 @@
+/**
+ * Writes sent directly to one node, as over HTTP: without a session, and optionally with an
+ * idempotency key.
+ */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { statementOf } from '../../client/results.ts';
+import type { TokenOptions } from '../../modules/tokens/client.ts';
+import { createTokens } from '../../modules/tokens/client.ts';
+import type { WriteRequest } from '../../node/contract.ts';
+import { operationBytes } from '../../node/writes/encode-command.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import type { PostedWrite } from '../contract.ts';
+import type { Run } from '../run.ts';
+import type { Machine } from './machine.ts';
+
+/** The caller waits this much longer than the request's timeout. */
+const GRACE_MS = 1000;
+/** Timeout for creating a token. */
+const TOKEN_MS = 5000;
+
+/** See `WorkloadContext.post`. */
+export function post(run: Run, machine: Machine, write: PostedWrite): Promise<CommandOutcome> {
+  const { sql, params, timeoutMs } = write;
+  const operation = operationBytes((out) => writeOperation(out, { op: 'execute', sql, params }));
+  const hash = sha256(operation).slice(0, 16);
+  const key = write.key === undefined ? undefined : { scope: '', key: write.key, hash };
+  return deliver(run, machine, { operation, key, timeoutMs });
+}
+
+/** See `WorkloadContext.createToken`. */
+export async function postToken(
+  run: Run,
+  machine: Machine,
+  name: string,
+  options: TokenOptions,
+): Promise<string> {
+  const calls = createTokens(
+    async ({ operation: { code }, params }) => {
+      const operation = operationBytes((out) => writeOperation(out, { op: 'call', code, params }));
+      const outcome = await deliver(run, machine, { operation, timeoutMs: TOKEN_MS });
+      if (!outcome.ok) throw outcome.error;
+      return statementOf(outcome.result);
+    },
+    (bytes) => run.world.random.split(`token ${name}`).fill(bytes),
+  );
+  return (await calls.create(name, options)).token;
+}
+
+function deliver(run: Run, machine: Machine, request: WriteRequest): Promise<CommandOutcome> {
+  return new Promise((resolve) => {
+    const refuse = (error: QuorliteError): void => resolve({ ok: false, index: 0, error });
+    const { node, id } = machine;
+    if (node === null) {
+      refuse(new QuorliteError('NO_QUORUM', `node ${id} is down`, { outcome: 'not-applied' }));
+      return;
+    }
+    const cancel = run.world.after(request.timeoutMs + GRACE_MS, () =>
+      refuse(new QuorliteError('TIMEOUT', `node ${id} does not respond`, { outcome: 'unknown' })),
+    );
+    // Runs on the node's event loop, so that a paused node receives the request when it resumes.
+    machine.process.platform.timers.soon(() =>
+      node.service.write(request, (outcome) => {
+        if (machine.node !== node) return;
+        cancel();
+        resolve(outcome);
+      }),
+    );
+  });
+}

@@ -1,0 +1,39 @@
+/**
+ * Simulated webhook receivers. Leaders run the real delivery code; only the signed HTTP request is
+ * replaced.
+ */
+import { Delivery } from '../../modules/webhooks/delivery.ts';
+import type { Post } from '../../modules/webhooks/post.ts';
+import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
+import type { NodeParts } from '../../node/parts.ts';
+import type { Receiver } from '../contract.ts';
+import type { Run } from '../run.ts';
+
+export class Receivers {
+  readonly #run: Run;
+  readonly #byUrl = new Map<string, Receiver>();
+
+  constructor(run: Run) {
+    this.#run = run;
+  }
+
+  /** Returns the receiver's URL. */
+  add(receiver: Receiver): string {
+    const url = `http://receiver${this.#byUrl.size}/`;
+    this.#byUrl.set(url, receiver);
+    return url;
+  }
+
+  /** The node option of the same name. */
+  readonly sendWebhooks = (node: NodeParts): void =>
+    sendWebhooks(node, (name, setAt) => new Delivery(node, name, setAt, this.#post).run());
+
+  /** A request arrives even if its sender dies. The response runs on the sender's timers. */
+  readonly #post: Post = ({ url }, message, { timers }) =>
+    new Promise((resolve) => {
+      this.#byUrl.get(url)!(message).then(
+        (isTaken) => timers.after(1, () => resolve(isTaken ? null : 'status 503')),
+        (error) => this.#run.fail(error),
+      );
+    });
+}

@@ -1,0 +1,121 @@
+/**
+ * Runs the workloads of a simulation: creates their contexts, and starts, stops and checks them.
+ */
+import type { Client } from '../client/contract.ts';
+import { connect } from '../client/remote/connect.ts';
+import type { Random } from '../runtime/virtual/random.ts';
+import type { Cluster } from './cluster/cluster.ts';
+import { atObserver, OBSERVER } from './cluster/observer.ts';
+import { post, postToken } from './cluster/direct-writes.ts';
+import { clientRuntime } from './cluster/virtual-clients.ts';
+import { urlOf } from './cluster/virtual-node.ts';
+import type {
+  Conditions,
+  SimulatedClientOptions,
+  Workload,
+  WorkloadContext,
+  WorkloadRun,
+} from './contract.ts';
+import type { Run } from './run.ts';
+
+export class WorkloadRunner {
+  readonly #cluster: Cluster;
+  readonly #run: Run;
+  readonly #nodes: readonly number[];
+  readonly #conditions: Conditions;
+  readonly #begun: WorkloadRun[] = [];
+  readonly #actors: Promise<void>[] = [];
+  /** Names of the unfinished actors. */
+  readonly #acting = new Set<string>();
+  readonly #clients: Client[] = [];
+  /** The token that clients of members present instead of the API secret. */
+  #token: string | undefined;
+  #running = true;
+  #stamp = 0;
+
+  constructor(cluster: Cluster, conditions: Conditions) {
+    this.#cluster = cluster;
+    this.#run = cluster.run;
+    this.#nodes = cluster.initialMachines.map(({ id }) => id);
+    this.#conditions = conditions;
+  }
+
+  /** The unfinished actors, for failure messages. */
+  get unfinishedActors(): string {
+    return [...this.#acting].join(', ');
+  }
+
+  /** Makes later clients use a token, so that their calls pass through its checks and queues. */
+  async useToken(): Promise<void> {
+    const { leader } = this.#cluster;
+    this.#token = await postToken(this.#run, leader!, 'workloads', { rights: ['admin'] });
+  }
+
+  /** Sets up `workloads`, then starts their actors. */
+  async begin(workloads: readonly Workload[]): Promise<void> {
+    const runs = workloads.map((workload) => workload.create(this.#contextOf(workload)));
+    for (const run of runs) await run.setup();
+    this.#begun.push(...runs);
+    for (const [at, { actors }] of runs.entries()) {
+      for (const [number, actor] of actors.entries()) {
+        this.#actors.push(this.#act(`actor ${number} of ${workloads[at]!.name}`, actor));
+      }
+    }
+  }
+
+  async #act(name: string, actor: () => Promise<void>): Promise<void> {
+    this.#acting.add(name);
+    await actor().catch((error) => this.#run.fail(error));
+    this.#acting.delete(name);
+  }
+
+  /** Resolves when all actors have finished. */
+  async stop(): Promise<void> {
+    this.#running = false;
+    await Promise.all(this.#actors);
+  }
+
+  /** Runs each workload's check, then closes the clients. */
+  async check(): Promise<void> {
+    for (const run of this.#begun) await run.check();
+    await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+  }
+
+  /** Creates a client in its own process. */
+  connect(random: Random, { nodes, ...options }: SimulatedClientOptions = {}): Client {
+    const { world } = this.#run;
+    const runtime = clientRuntime(world.createProcess(`c${world.processes.length}`));
+    const urls = (nodes ?? random.shuffle(this.#nodes)).map(urlOf);
+    const { secret } = this.#cluster;
+    // Observers do not accept tokens.
+    const way = nodes?.includes(OBSERVER)
+      ? { token: secret, runtime: atObserver(runtime) }
+      : { token: this.#token ?? secret, runtime };
+    const client = connect(urls, { ...way, ...options });
+    this.#clients.push(client);
+    return client;
+  }
+
+  #contextOf({ name }: Workload): WorkloadContext {
+    const run = this.#run;
+    const orders = run.world.random.split(`clients of ${name}`);
+    const isRunning = (): boolean => this.#running;
+    return {
+      random: run.world.random.split(`workload ${name}`),
+      conditions: this.#conditions,
+      nodes: this.#nodes,
+      observer: this.#cluster.swarm.observer ? OBSERVER : undefined,
+      get running() {
+        return isRunning();
+      },
+      nowMs: () => run.world.nowMs,
+      stamp: () => ++this.#stamp,
+      sleep: (ms) => run.sleep(ms),
+      connect: (options) => this.connect(orders, options),
+      post: (node, write) => post(run, this.#cluster.machines[node - 1]!, write),
+      createToken: (node, ...what) => postToken(run, this.#cluster.machines[node - 1]!, ...what),
+      serve: (receiver) => this.#cluster.receivers.add(receiver),
+      count: (what, by) => run.count(`${name} ${what}`, by),
+    };
+  }
+}

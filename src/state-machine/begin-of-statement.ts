@@ -1,1 +1,0 @@
-export { beginOfStatement } from './sql-text.ts';

@@ -1,0 +1,507 @@
+/**
+ * The statement executor. `runExecute` compiles, binds and runs a single statement, the common case
+ * of all writes. Transactions, batches and migrations use the same steps.
+ *
+ * `CommandContext` is the environment of the running command: its input, the writer, the replicated
+ * clock and randomness, and the result limits. There is one per database, reset for every command.
+ */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { SEED_BYTES } from '../../wire/command.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { FLAG_DISTINCT } from '../../wire/operation.ts';
+import {
+  type Column,
+  type OperationResult,
+  repeatedColumn,
+  type StatementResult,
+} from '../../wire/result.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import { withWholeReals } from '../../wire/whole-reals.ts';
+import type { Capture } from '../capture/capture.ts';
+import { rowBytes } from '../result-sizes.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
+import { noOpSql, type Pragma, refuseMore } from '../pragmas.ts';
+import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
+import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from '../sql-text.ts';
+import type { Effect } from './effect.ts';
+import { ForeignKeys } from './foreign-keys.ts';
+import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
+import { danglingKeysError } from './savepoint.ts';
+import { TableSources } from './table-sources.ts';
+import type { TableMarks } from './table-marks.ts';
+import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './sql-cache.ts';
+
+/** The part of `Modules` that commands use. */
+export interface CommandModules {
+  restart(): void;
+  run(body: ByteReader): StatementResult;
+  prepare(ordinal: number, body: Uint8Array): void;
+  answersOf(ordinal: number): readonly (StatementResult | undefined)[];
+  settle(ok: boolean): void;
+  enforceScope(
+    writer: Writer,
+    statement: Statement,
+    tables: string,
+    moment: number,
+    level: number,
+  ): void;
+  runImport(context: CommandContext): Sliced<OperationResult>;
+  runTranscript(context: CommandContext): Sliced<OperationResult>;
+}
+
+/** The value of `PRAGMA quorlite_counters`: the number of changed rows and the last inserted rowid. */
+const COUNTERS = /^(\d{1,10}),(-?\d{1,19})$/;
+
+const NO_ANSWERS: readonly never[] = [];
+
+/** Number of table lists at which `#written` is merged into one. */
+const MANY_WRITES = 64;
+
+/**
+ * A statement with more characters takes about 20 ms to compile, so it moves to a thread if there
+ * is one.
+ */
+const LONG_TEXT = 131_072;
+
+export class CommandContext {
+  readonly texts: SqlTexts = new SqlTexts();
+  readonly host: EntryHost = new EntryHost();
+  readonly tables: TableMarks;
+  readonly modules: () => CommandModules;
+  /** Results of this transaction's module operations, by position. */
+  answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
+  /** Null until a command needs `keys`: single statements run with the defaults. */
+  foreignKeys: ForeignKeys | null = null;
+  #sources: { readonly schema: number; readonly known: TableSources } | null = null;
+  readonly pace: Pace;
+  writer!: Writer;
+  /** Set while the change feed is on. */
+  capture: Capture | undefined;
+  settings: ClusterSettings = DEFAULT_SETTINGS;
+  /** The feature level in force. Every change of behaviour is conditional on it. */
+  level = 1;
+  /** The entry's payload; a command begins with `input.at` at its operation and ends at `end`. */
+  input: ByteReader = new ByteReader(new Uint8Array(0));
+  end = 0;
+  /** Whether column names must be unique, because the client turns rows into objects. */
+  #distinct = false;
+  /** Offset in `input` of the SQL of an `execute`. */
+  textAt = 0;
+  /** The tables that the command may touch (`wire/scope.ts`); '' for all. */
+  scope = '';
+  index: LogIndex = 0;
+  wall = 0;
+  /**
+   * Statements or migrations to skip in this attempt, with their errors. They failed and rolled
+   * back the transaction.
+   */
+  skip: ReadonlyMap<number, QuorliteError> | null = null;
+  /** Whether this is a maintenance command that is alone in its entry. */
+  alone = false;
+  /** Whether this is the attempt whose limits decide the result. */
+  canonical = false;
+  /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
+  isRedo = false;
+  /** Whether a long entry may move to a thread. */
+  mayOffload = false;
+  /** Set when a failed command was rolled back to its savepoint. */
+  undone = false;
+  /**
+   * Incremented whenever the schema may have changed. Invalidates cached facts about statements.
+   */
+  schema = 0;
+  /** Tables written by the statements of this command. */
+  #written: (readonly string[])[] = [];
+  /** Rows and bytes that this command has returned. */
+  #rows = 0;
+  #bytes = 0;
+  /** For each result row with a whole-number REAL, the columns that hold one. */
+  #wholeReals: Map<readonly SqlValue[], readonly number[]> | null = null;
+  /** The SQL read last in this entry, and its offset. */
+  #text: SqlText | null = null;
+  #textReadAt = 0;
+
+  constructor(tables: TableMarks, pace: Pace, modules: () => CommandModules) {
+    this.tables = tables;
+    this.modules = modules;
+    this.pace = pace;
+  }
+
+  get keys(): ForeignKeys {
+    return (this.foreignKeys ??= new ForeignKeys(this));
+  }
+
+  /**
+   * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
+   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
+   */
+  obey(pragma: Pragma): string | null {
+    const setsCounters = this.level > 2 && pragma.name === 'quorlite_counters';
+    const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
+    if (counters === null) return this.keys.obey(pragma);
+    this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
+    return noOpSql();
+  }
+
+  /** Resolves the tables that guards must watch under the current schema. */
+  get sources(): TableSources {
+    const { schema, writer } = this;
+    if (this.#sources?.schema !== schema || this.#sources.known.level !== this.level)
+      this.#sources = { schema, known: new TableSources(writer, this.level) };
+    return this.#sources.known;
+  }
+
+  /** Begins an entry. */
+  begin(input: ByteReader): void {
+    this.input = input;
+    this.answers = NO_ANSWERS;
+    this.#text = null;
+  }
+
+  /** Reads the SQL of an `execute`, either at the current position or from an earlier command. */
+  text(): SqlText {
+    const { input, textAt } = this;
+    const after = input.at;
+    if (textAt === after) {
+      this.#text = this.texts.read(input);
+      this.#textReadAt = textAt;
+    } else if (this.#text === null || this.#textReadAt !== textAt) {
+      if (textAt === 0) throw malformed('no text above');
+      input.at = textAt;
+      this.#text = this.texts.read(input);
+      this.#textReadAt = textAt;
+      input.at = after;
+    }
+    return this.#text;
+  }
+
+  /** The SQL of the last `execute`. */
+  get lastSql(): string {
+    return this.#text?.sql ?? '';
+  }
+
+  /** Enables `isWholeReal` for this command, so that a `$ref` preserves its value's type. */
+  rememberReals(): void {
+    this.#wholeReals = new Map();
+  }
+
+  /** Whether a returned value is a REAL although it has no fraction. */
+  isWholeReal(row: readonly SqlValue[], column: number): boolean {
+    return this.#wholeReals?.get(row)?.includes(column) === true;
+  }
+
+  /** Begins a command. */
+  start(): void {
+    this.capture?.next();
+    this.#wholeReals = null;
+    this.undone = false;
+    if (this.#written.length > 0) this.#written = [];
+    this.#distinct = false;
+    this.#rows = 0;
+    this.#bytes = 0;
+  }
+
+  /** Starts a new result with its own size limits, for an operation with these flags. */
+  startResult(flags: number): void {
+    this.#distinct = (flags & FLAG_DISTINCT) !== 0;
+    this.#rows = 0;
+    this.#bytes = 0;
+  }
+
+  /** Reads the flags of an operation. */
+  flags(): number {
+    const flags = this.input.u8();
+    this.#distinct = this.level > 1 && (flags & FLAG_DISTINCT) !== 0;
+    return flags;
+  }
+
+  /** Throws unless the operation was read to its end. */
+  finish(): void {
+    if (this.input.at === this.end) return;
+    throw malformed('the operation has another length');
+  }
+
+  /**
+   * Runs a bound statement to completion and returns its result. `text` caches facts about the
+   * statement, and is null in a script. `boundBytes` is the size of the parameters.
+   */
+  run(
+    statement: Statement,
+    text: SqlText | null,
+    boundBytes: number,
+    effect: Effect = text?.effect ?? 'none',
+  ): StatementResult {
+    const { writer, schema } = this;
+    if (this.scope)
+      this.modules().enforceScope(writer, statement, this.scope, this.index, this.level);
+    if (this.level > 1) writer.beginStatement();
+    const written = text === null ? writtenBy(statement) : text.written(statement, schema);
+    if (this.level > 2 && !statement.readonly && !statement.explain)
+      this.foreignKeys?.noteWrite(statement, written);
+    const before = writer.totalChanges();
+    let rows: SqlValue[][] | undefined;
+    this.capture?.before(statement, effect, this);
+    try {
+      while (statement.step()) this.#collectRow(statement, (rows ??= []));
+    } finally {
+      statement.reset();
+      if (boundBytes > RETAINED_BYTES) statement.clearBindings();
+    }
+    this.capture?.after(written, writer.totalChanges() !== before);
+    const all = this.level === 1;
+    const counts = (all || effect !== 'none') && writer.totalChanges() !== before;
+    const rowsAffected = counts ? writer.changes() : 0;
+    const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
+    const columns = statement.columnCount === 0 ? undefined : this.#columns(statement, text);
+    if (written.length > 0) this.#recordWrites(written);
+    // SQLite does not report a write to the schema for a rename or a dropped column.
+    if (!all && effect === 'none' && !statement.readonly) this.schema++;
+    if (columns === undefined) return { rowsAffected, lastInsertRowid };
+    return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
+  }
+
+  #collectRow(statement: Statement, rows: SqlValue[][]): void {
+    const row = statement.row();
+    if (statement.explain) hideHistory(row);
+    const { wholeReals } = statement;
+    if (wholeReals !== undefined) this.#wholeReals?.set(row, wholeReals);
+    // Results are stored in checkpoints, whose bytes at level 1 must match the first release.
+    if (this.level > 1) withWholeReals(row, wholeReals);
+    this.#bytes += rowBytes(row);
+    this.#rows++;
+    const { resultRows, resultBytes } = this.settings;
+    if (this.#rows > resultRows || this.#bytes > resultBytes) {
+      throw new QuorliteError(
+        'RESULT_TOO_LARGE',
+        `a write may return ${resultRows} rows and ${resultBytes} bytes; this one returns more`,
+        { hint: 'the cluster settings resultRows and resultBytes bound it' },
+      );
+    }
+    rows.push(row);
+  }
+
+  #recordWrites(written: readonly string[]): void {
+    // A long command tends to write the same few tables.
+    if (!this.#written.includes(written)) this.#written.push(written);
+    if (this.#written.length === MANY_WRITES) this.#written = [[...new Set(this.#written.flat())]];
+    if (isSchemaChange(written)) this.schema++;
+  }
+
+  /** Marks the tables that the command wrote as changed. */
+  settle(): void {
+    const written = this.#written;
+    for (let i = 0; i < written.length; i++) {
+      this.tables.changed(written[i]!, this.index);
+      if (isSchemaChange(written[i]!)) this.tables.schemaChanged(this.index);
+    }
+    // There is usually one element, and `pop` is cheaper than setting `length`.
+    while (written.length > 0) written.pop();
+  }
+
+  #columns(statement: Statement, text: SqlText | null): readonly Column[] | undefined {
+    const columns = text === null ? columnsOf(statement) : text.columns(statement, this.schema);
+    if (this.#distinct && columns !== undefined) refuseRepeated(columns);
+    return columns;
+  }
+}
+
+/**
+ * Removes what differs between replicas from an EXPLAIN row: addresses of virtual tables, and the
+ * count of schema loads.
+ */
+function hideHistory(instruction: SqlValue[]): void {
+  const [, opcode, , , , operand] = instruction;
+  if (opcode === 'Transaction' || /^vtab:/.test(`${operand}`)) instruction[5] = null;
+}
+
+function refuseRepeated(columns: readonly Column[]): void {
+  const repeated = repeatedColumn(columns);
+  if (repeated === null) return;
+  throw new QuorliteError('BAD_REQUEST', `two columns are named "${repeated}"`, {
+    hint: "name them apart with AS, or ask for arrays (format: 'arrays')",
+  });
+}
+
+/**
+ * Runs an `execute`; `context.input` is positioned after the op code. There is no savepoint, so
+ * after a failure the caller checks for leftover rows.
+ */
+export function runExecute(context: CommandContext): OperationResult {
+  const { input } = context;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance !== null)
+    return { type: 'statement', result: runMaintenance(context, text) };
+  const statement = prepareText(context, text);
+  const bound = bindEncoded(statement, text.shape(statement), input, null);
+  context.finish();
+  const result = context.run(statement, text, bound);
+  if (!statement.readonly && context.writer.deferredForeignKeysPending()) throw danglingKeysError();
+  return { type: 'statement', result };
+}
+
+/**
+ * Like `runExecute`, but may yield between compiling and running. The connection caches the
+ * compiled statement.
+ */
+export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
+  const { input, pace } = context;
+  const start = input.at;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance === null) prepareText(context, text);
+  if (pace.due()) yield;
+  input.at = start;
+  return runExecute(context);
+}
+
+/** Binds the parameters at `context.input` and runs a statement of a transaction. */
+export function runBound(
+  context: CommandContext,
+  text: SqlText,
+  statement: Statement,
+  refs: RefReader,
+): StatementResult {
+  const bound = bindEncoded(statement, text.shape(statement), context.input, refs);
+  return context.run(statement, text, bound);
+}
+
+/** Compiles exactly one statement, or the substitute for an emulated PRAGMA. */
+export function prepareText(context: CommandContext, text: SqlText): Statement {
+  const { writer } = context;
+  const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
+  if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
+  if (context.level > 1) {
+    const answer = text.pragma === null ? null : context.obey(text.pragma);
+    if (answer !== null) {
+      refuseMore(text.sql);
+      return writer.privileged(() => writer.prepare(answer)!);
+    }
+    context.foreignKeys?.before(text.sql, 0);
+  }
+  const statement = writer.prepare(text.sql);
+  if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');
+  if (context.level > 2 && text.shape(statement).hasDelimiter) {
+    throw new QuorliteError(
+      'SQL_NOT_ALLOWED',
+      'a parameter name must not contain a semicolon, quote or comment',
+      {
+        hint: 'rename the parameter',
+      },
+    );
+  }
+  return statement;
+}
+
+/**
+ * Rejects a statement that exceeds `sqlBytes` (below feature level 2, SQLite does) or would evade
+ * the compile limits. If a thread is available, a statement that is slow to compile is interrupted
+ * like one that is slow to run.
+ */
+export function refuseOversized(context: CommandContext, sql: string, from: number): void {
+  if (context.level > 1) {
+    refuseLongStatement(sql, from, context.settings.sqlBytes);
+    refuseVerticalTab(sql, from);
+  }
+  if (!context.mayOffload || context.canonical || !isLongerThan(sql, from, LONG_TEXT)) return;
+  throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
+}
+
+/**
+ * ANALYZE and REINDEX may run anywhere. `PRAGMA optimize` and VACUUM must be alone in their entry.
+ */
+function runMaintenance(context: CommandContext, text: SqlText): StatementResult {
+  refuseUnlessAlone(context, text.maintenance!);
+  return context.writer.privileged(() => {
+    const statement = prepareText(context, text);
+    bindEncoded(statement, text.shape(statement), context.input, null);
+    context.finish();
+    return context.run(statement, null, 0);
+  });
+}
+
+/**
+ * VACUUM cannot run inside a transaction, and `PRAGMA optimize` depends on the connection's
+ * history.
+ */
+export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
+  if (maintenance === 'analyze' || maintenance === 'reindex' || context.alone) return;
+  const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
+  throw new QuorliteError('SQL_NOT_ALLOWED', `${name} runs as a command of its own`, {
+    hint: 'send it with execute, and again if other commands were put into the same log entry',
+  });
+}
+
+/** First letters of CREATE, ALTER, VACUUM and EXPLAIN. */
+const DDL_INITIAL = /[cave]/i;
+
+/**
+ * Rejects a vertical tab after other white space in CREATE, ALTER, VACUUM and EXPLAIN. SQLite
+ * treats it as white space. The engine host, which inspects these statements before compiling, does
+ * not, so its limits could be evaded. The host cannot be changed, because entries below feature
+ * level 2 must retain their results.
+ */
+function refuseVerticalTab(sql: string, from: number): void {
+  if (!DDL_INITIAL.test(sql.charAt(skipBlank(sql, from, true)))) return;
+  if (!/\s\v/.test(sql.slice(from, endOfStatement(sql, from)))) return;
+  throw new QuorliteError('SQL_NOT_ALLOWED', 'a vertical tab is not allowed here');
+}
+
+/** The writer's clock and random source: the leader's timestamp and the entry's seed (rule C5). */
+export class EntryHost implements EngineHost {
+  entropy: CommandEntropy = new CommandEntropy();
+  wall = 0;
+
+  wallMs(): number {
+    return this.wall;
+  }
+
+  random(out: Uint8Array): void {
+    this.entropy.fill(out);
+  }
+
+  /**
+   * The writer has no deadlines (decision 0002): it must not see a clock that differs between
+   * nodes.
+   */
+  monotonicMs(): number {
+    return 0;
+  }
+}
+
+const ENTROPY_BLOCK_BYTES = 32;
+
+/**
+ * The bytes behind `random()` in a write: SHA-256 in counter mode over (entry seed, command
+ * ordinal, block number). They are the same on every replica and in every attempt, and are computed
+ * only on demand.
+ */
+export class CommandEntropy {
+  readonly #input = new Uint8Array(SEED_BYTES + 8);
+  readonly #view = new DataView(this.#input.buffer);
+  #block = 0;
+
+  seed(seed: Uint8Array): void {
+    this.#input.set(seed);
+  }
+
+  /** Restarts the stream for command `ordinal`. */
+  start(ordinal: number): void {
+    this.#view.setUint32(SEED_BYTES, ordinal, true);
+    this.#block = 0;
+  }
+
+  fill(out: Uint8Array): void {
+    for (let at = 0; at < out.length; at += ENTROPY_BLOCK_BYTES) {
+      this.#view.setUint32(SEED_BYTES + 4, this.#block++, true);
+      const block = sha256(this.#input);
+      out.set(
+        out.length - at < ENTROPY_BLOCK_BYTES ? block.subarray(0, out.length - at) : block,
+        at,
+      );
+    }
+  }
+}

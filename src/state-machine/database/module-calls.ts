@@ -1,0 +1,34 @@
+/**
+ * Runs the module operations of one command. They run before its SQL, which may need more than one
+ * attempt.
+ */
+import { ByteReader } from '../../wire/bytes.ts';
+import { Op } from '../../wire/operation.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import type { AdmittedEntry } from '../admission.ts';
+import type { CommandContext } from './executor.ts';
+import { publicError } from './errors.ts';
+
+/**
+ * Returns the outcome, or null for a transaction whose SQL must still run. The caller then settles
+ * the modules.
+ */
+export function startCalls(
+  context: CommandContext,
+  { starts, ends, input }: AdmittedEntry,
+  ordinal: number,
+): CommandOutcome | null {
+  const { index } = context;
+  const modules = context.modules();
+  const body = new ByteReader(input.bytes, starts[ordinal], ends[ordinal]);
+  try {
+    if (input.bytes[body.at] !== Op.txn) {
+      return { ok: true, index, result: { type: 'statement', result: modules.run(body) } };
+    }
+    modules.prepare(ordinal, body.raw(body.remaining));
+    return null;
+  } catch (error) {
+    modules.settle(false);
+    return { ok: false, index, error: publicError(error) };
+  }
+}

@@ -1,1 +1,0 @@
-export { selectAllOf } from '../sql-text.ts';

@@ -1,0 +1,139 @@
+/**
+ * Offloads a long log entry to a thread, and adopts the resulting pages and outcomes. The thread
+ * starts on a fresh engine instance, so its attempts are canonical and its results equal the local
+ * ones.
+ */
+import type { PageStore } from '../../../wasm/page-store.ts';
+import { ByteReader } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { readLongOutcome } from '../../wire/long-result.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import { type AdmittedEntry, Verdict } from '../admission.ts';
+import type { Block } from '../capture/items.ts';
+import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
+import type { ClusterSettings } from '../settings.ts';
+import type { CommandContext } from './executor.ts';
+import { type Forecast, runModules } from './module-forecast.ts';
+
+/** The thread's input. It must survive a structured clone. */
+export interface EntryWork
+  extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts' | 'scopes'> {
+  readonly index: LogIndex;
+  readonly forecast: Forecast;
+  readonly level: number;
+  readonly settings: ClusterSettings;
+  /** The entry's record, in its own buffer. */
+  readonly bytes: Uint8Array;
+  /** The index of each table's last change. */
+  readonly tables: readonly (readonly [name: string, index: LogIndex])[];
+}
+
+/** The thread's output, apart from pages. */
+export interface EntryResult {
+  /** Outcomes of the commands that ran, in order, as `writeOutcome` writes them. */
+  readonly outcomes: Uint8Array;
+  readonly changedTables: readonly string[];
+  readonly schemaChanged: boolean;
+  /** For the change feed, if it is on. */
+  readonly blocks?: readonly Block[] | undefined;
+}
+
+export interface EntryThread {
+  /** False once it is known that no thread can be used. */
+  readonly isUsable: boolean;
+  /** Calls `applyInThread` with this thread. */
+  apply(
+    store: PageStore,
+    context: CommandContext,
+    entry: AdmittedEntry,
+  ): Sliced<EntryResult | null>;
+  /**
+   * Runs a statement of an interactive transaction without changing `store`. The result is null if
+   * no thread is available.
+   */
+  runInView(work: ViewWork, store: PageStore, done: (result: ThreadResult | null) => void): void;
+  close(): void;
+}
+
+/**
+ * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written
+ * pages are in the store's open transaction. The result is null if no thread is available; the
+ * store is then unchanged.
+ */
+export type DoWork = (
+  work: EntryWork,
+  store: PageStore,
+  done: (result: EntryResult | null) => void,
+) => void;
+
+/** Bytes copied between two clock checks. */
+const COPY_BYTES = 1024 * 1024;
+
+/** Returns null if the entry must be applied locally. */
+export function* applyInThread(
+  doWork: DoWork,
+  store: PageStore,
+  context: CommandContext,
+  entry: AdmittedEntry,
+): Sliced<EntryResult | null> {
+  const { pace, index, tables } = context;
+  const forecast = yield* runModules(context, entry, () => true);
+  const work = workOf(context, entry, forecast, yield* copied(entry.input.bytes, pace));
+  const result = yield* pace.until<EntryResult | null>((done) => doWork(work, store, done));
+  if (result === null) return null;
+  const input = new ByteReader(result.outcomes);
+  for (const [ordinal, verdict] of forecast.verdicts.entries()) {
+    if (verdict === Verdict.run) entry.outcomes[ordinal] = yield* readOutcome(input, pace);
+  }
+  const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
+  if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
+  tables.changed(result.changedTables, index);
+  if (context.capture) context.capture.fromThread = result.blocks;
+  store.commit();
+  return result;
+}
+
+/** Copies in slices, because first touching the new memory is slow. */
+function* copied(bytes: Uint8Array, pace: Pace): Sliced<Uint8Array> {
+  const copy = new Uint8Array(bytes.length);
+  for (let at = 0; at < bytes.length; at += COPY_BYTES) {
+    copy.set(bytes.subarray(at, at + COPY_BYTES), at);
+    if (pace.due()) yield;
+  }
+  return copy;
+}
+
+function workOf(
+  { index, level, settings, tables }: CommandContext,
+  entry: AdmittedEntry,
+  forecast: Forecast,
+  bytes: Uint8Array,
+): EntryWork {
+  const { count, runs, calls, starts, ends, texts } = entry;
+  const ofCommands = (column: readonly number[]): number[] => column.slice(0, count);
+  return {
+    index,
+    level,
+    settings,
+    bytes,
+    tables: tables.all(),
+    count,
+    runs,
+    calls,
+    forecast,
+    starts: ofCommands(starts),
+    ends: ofCommands(ends),
+    texts: ofCommands(texts),
+    scopes: entry.scopes.slice(0, count),
+  };
+}
+
+function* readOutcome(input: ByteReader, pace: Pace): Sliced<CommandOutcome> {
+  const reading = readLongOutcome(input);
+  for (;;) {
+    const step = reading.next();
+    if (pace.due()) yield;
+    if (step.done) return step.value;
+  }
+}

@@ -1,1 +1,0 @@
-export { refuseLongStatement } from './sql-text.ts';

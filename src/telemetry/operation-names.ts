@@ -1,1 +1,0 @@
-export { readName, waitsForNews, writeName } from './metrics/requests.ts';

@@ -1,0 +1,141 @@
+/**
+ * Rewrites a log entry for observers, so that it has the commands' effects but not their senders.
+ *
+ * An observer has no sessions or idempotency keys, so it cannot decide which commands to execute.
+ * The feeding node has applied the entry and knows. It produces an entry with the same index, term,
+ * times, seed and number of commands, because a command's randomness depends on its position.
+ * Sessions, sequences and keys are stripped. Skipped commands (duplicates, unknown sessions,
+ * rejections) and session operations become no-op ticks. Failed commands remain, because their
+ * partial work decides how the entry is redone. The result is an ordinary entry with its own
+ * checksum.
+ */
+
+import { holdsSecrets } from '../modules/operations.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
+import { CommandReader, FLAG_SCOPE, SEED_BYTES, writeWithText } from './command.ts';
+import {
+  ENTRY_HEADER_BYTES,
+  ENTRY_SLOW,
+  type Entry,
+  EntryKind,
+  entryIsSlow,
+  makeEntry,
+  stampEntry,
+} from './entry.ts';
+import { QuorliteError } from './error.ts';
+import { FIRST_MODULE_CODE, FLAG_REPEATS_SQL, Op } from './operation.ts';
+import { tablesPart } from './scope.ts';
+
+const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
+/** Minimum size of a command: three varints, flags and length. */
+const COMMAND_BYTES = 8;
+
+/** Whether the command at this position in the entry was skipped. */
+export type IsSkipped = (ordinal: number) => boolean;
+
+export function executedEntry(entry: Entry, isSkipped: IsSkipped): Entry {
+  const { term, index, kind, bytes } = entry;
+  if (kind === EntryKind.level) return entry;
+  if (kind !== EntryKind.commands) return makeEntry(term, index, EntryKind.empty);
+  const payload = bytes.length - ENTRY_HEADER_BYTES;
+  if (payload < BATCH_HEADER_BYTES) return makeEntry(term, index, EntryKind.empty);
+  const stripper = new Stripper(bytes);
+  if (!stripper.strip(isSkipped)) return makeEntry(term, index, EntryKind.empty);
+  const flags = entryIsSlow(entry) ? ENTRY_SLOW : 0;
+  return stampEntry(stripper.out.take(), term, index, EntryKind.commands, flags);
+}
+
+class Stripper {
+  readonly out: ByteWriter;
+  readonly #bytes: Uint8Array;
+  readonly #input: ByteReader;
+  readonly #reader = new CommandReader();
+  /**
+   * Offsets in the input of its latest SQL, and of the latest SQL copied to the output; 0 if none.
+   */
+  #textAt = 0;
+  #writtenTextAt = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+    this.#input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
+    this.out = new ByteWriter(bytes.length + 64);
+  }
+
+  /** Returns false if the batch header is invalid, in which case no replica applied anything. */
+  strip(isSkipped: IsSkipped): boolean {
+    const { out } = this;
+    const headerEnd = ENTRY_HEADER_BYTES + BATCH_HEADER_BYTES;
+    out.raw(this.#bytes.subarray(0, headerEnd));
+    this.#input.at = headerEnd - 4;
+    const count = this.#input.u32();
+    if (count * COMMAND_BYTES > this.#bytes.length) return false;
+    let readable = true;
+    for (let ordinal = 0; ordinal < count; ordinal++) {
+      const start: number = readable ? this.#skipHeader() : -1;
+      // After a framing error, this command and all later ones were rejected.
+      readable = start >= 0;
+      if (!readable) this.#writeTick();
+      else this.#command(start, isSkipped(ordinal));
+    }
+    return true;
+  }
+
+  /** Reads the next command and returns the offset of its operation, or -1 if it is malformed. */
+  #skipHeader(): number {
+    try {
+      this.#reader.next(this.#input);
+      return this.#reader.start;
+    } catch (error) {
+      if (error instanceof QuorliteError) return -1;
+      throw error;
+    }
+  }
+
+  #command(start: number, skipped: boolean): void {
+    const bytes = this.#bytes;
+    const op = bytes[start]!;
+    const end = this.#input.at;
+    const isExecute = op === Op.execute;
+    const refers = isExecute && (bytes[start + 1]! & FLAG_REPEATS_SQL) !== 0;
+    // Later commands may refer to the SQL of a skipped one.
+    if (isExecute && !refers) this.#textAt = start + 2;
+    if (skipped || !isForObservers(op)) {
+      this.#writeTick();
+    } else {
+      this.#begin(tablesPart(this.#reader.scope));
+      if (refers && this.#textAt !== this.#writtenTextAt) {
+        // The command that contained its SQL was replaced by a tick.
+        writeWithText(this.out, bytes, start, end, this.#textAt);
+      } else {
+        this.out.u32(end - start);
+        this.out.raw(bytes.subarray(start, end));
+      }
+    }
+    if (isExecute && !skipped) this.#writtenTextAt = this.#textAt;
+  }
+
+  #writeTick(): void {
+    this.#begin('');
+    this.out.u32(1);
+    this.out.u8(Op.tick);
+  }
+
+  /**
+   * Writes a header without session or key. The token's tables remain, because they decide whether
+   * the command fails.
+   */
+  #begin(tables: string): void {
+    for (let i = 0; i < 3; i++) this.out.u8(0);
+    this.out.u8(tables ? FLAG_SCOPE : 0);
+    if (tables) this.out.text(tables);
+  }
+}
+
+/**
+ * Observers get SQL operations (including unknown codes, which fail there too), settings, and
+ * module operations without secrets.
+ */
+function isForObservers(op: number): boolean {
+  return op <= Op.migrate || op === Op.settings || (op >= FIRST_MODULE_CODE && !holdsSecrets(op));
+}

@@ -1,1 +1,0 @@
-export { Slabs } from './bytes.ts';

@@ -1,0 +1,26 @@
+/**
+ * Distinguishes cluster tokens and JWTs from the API secret, and decides where a token may be sent
+ * in clear.
+ */
+
+/**
+ * The public id of a cluster token. Its format is `qlt_`, 12 hexadecimal digits of id, and 32 of
+ * secret.
+ */
+export function tokenId(token: string): string | undefined {
+  return /^qlt_([\da-f]{12})[\da-f]{32}$/.exec(token)?.[1];
+}
+
+/** Whether it looks like a signed JWT. */
+export function isJwt(token: string): boolean {
+  return /^ey[\w-]+\.e[\w-]+\.[\w-]+$/.test(token);
+}
+
+/**
+ * Whether the token may be sent as it is: only over TLS or to loopback. An HTTP request exposes any
+ * token, while the WebSocket handshake exposes only a JWT.
+ */
+export function maySendToken(token: string | undefined, url: string): boolean {
+  if (token === undefined || url.startsWith('wss:')) return true;
+  return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(new URL(url).hostname);
+}

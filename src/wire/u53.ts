@@ -1,1 +1,0 @@
-export { getU53, setU53 } from './bytes.ts';
