@@ -1,12 +1,13 @@
 /**
- * What reads in threads, and writes there, must do, seen through a client: the same answers as reads that run where the node runs, while the
- * node goes on. `testReaderThreads` is called for each runtime that has threads.
+ * Conformance suite for reads and writes that run in threads. They must return the same results as
+ * on the main thread, while the node stays responsive. Each runtime with threads calls
+ * `testReaderThreads`.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { proves } from '../kit/proves.ts';
 
-/** A cluster of one with threads. */
+/** A single-node cluster with threads. */
 export interface ThreadedNode {
   readonly client: Client;
   /** A gauge or counter of the node, without `quorlite_`. */
@@ -14,9 +15,9 @@ export interface ThreadedNode {
   dispose(): Promise<void>;
 }
 
-/** How a runtime makes one. */
+/** A runtime that has threads. */
 export interface ThreadsUnderTest {
-  /** With these limits over the defaults. */
+  /** `limits` override the defaults. */
   create(limits: { readonly [name: string]: number }): Promise<ThreadedNode>;
   readonly timeoutMs?: number | undefined;
   /** Its column of the support table, when it is a runtime. */
@@ -24,20 +25,19 @@ export interface ThreadsUnderTest {
 }
 
 const ROWS = 1000;
-/** About a quarter of a second of steps without a row, which begin and end with the rows of `t`. */
+/** Runs over the rows of `t` for about 250 ms before it returns its only row. */
 const LONG = 'SELECT count(*), sum(a.n + b.n) FROM t a, t b WHERE (a.n * b.n) % 7 <> 8';
-/** True, after as long. */
+/** A condition that is true, and takes as long as `LONG` to evaluate. */
 const AFTER_LONG = `(${LONG.replace(', sum(a.n + b.n)', '')}) > 0`;
 const LONG_ROWS = [[ROWS * ROWS, ROWS * ROWS * (ROWS + 1)]];
 const ENDLESS =
   'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c';
 
-/** Looks until it is so; the test's own time ends that. */
+/** Polls a condition. Only the test's timeout bounds the wait. */
 async function until(isSo: () => Promise<boolean>): Promise<void> {
   while (!(await isSo())) await new Promise((resolve) => setTimeout(resolve, 2));
 }
 
-/** Registers the suite. */
 export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void {
   const columns = runtime.column === undefined ? [] : [runtime.column];
   const options = {
@@ -64,7 +64,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       return (await node.metric('reads_in_threads')) > 0;
     }
 
-    /** What `ask` gives, and whether a thread ran meanwhile. */
+    /** Returns the result of `ask`, and whether a thread ran meanwhile. */
     async function watched<T>(ask: Promise<T>): Promise<{ value: T; inThread: boolean }> {
       let open = true;
       const value = ask.finally(() => {
@@ -76,7 +76,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       return { value: await value, inThread };
     }
 
-    test('a long read runs in a thread; writes are answered meanwhile, which it does not see', async () => {
+    test('a long read runs in a thread on a snapshot, and does not block writes', async () => {
       let open = true;
       const reading = watched(client.queryRaw(LONG)).finally(() => {
         open = false;
@@ -92,7 +92,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect(written).toBeGreaterThan(2);
     });
 
-    test('values, columns and parameters are those of a read that runs at once', async () => {
+    test('values, columns and parameters are the same as on the main thread', async () => {
       const short = `SELECT n, x, r, b AS bytes, big, NULL AS missing, :text, :blob, -0.0 AS zero
         FROM t WHERE n <= 5 OR n > :last ORDER BY n`;
       const params = { text: 'é 漢 🙂', blob: Uint8Array.from([0, 1, 255]), last: ROWS - 5 };
@@ -106,7 +106,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect(inThread).toBe(true);
     });
 
-    test('checks of the whole database and large sorts', async () => {
+    test('integrity checks and large sorts succeed', async () => {
       expect((await client.queryRaw('PRAGMA integrity_check')).rows).toEqual([['ok']]);
       const sorted = `SELECT max(a.n * b.n) AS top FROM t a, t b WHERE b.n <= 300
         GROUP BY (a.n * 31 + b.n * 17) % 5000 ORDER BY top DESC, 1 LIMIT 3`;
@@ -115,7 +115,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect(rows[0]).toEqual([ROWS * 300]);
     });
 
-    test('a stream that begins late comes from a thread, all of it, in order', async () => {
+    test('a stream with a slow first row runs in a thread, and returns all rows in order', async () => {
       const sql = `SELECT n, x, b FROM t WHERE ${AFTER_LONG} ORDER BY n`;
       async function collect(): Promise<number[]> {
         const seen: number[] = [];
@@ -127,7 +127,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect(inThread).toBe(true);
     });
 
-    test('a stream that is left frees its thread', async () => {
+    test('a cancelled stream frees its thread', async () => {
       const sql = `SELECT a.n AS n, b.x FROM t a, t b WHERE ${AFTER_LONG} ORDER BY a.n`;
       for await (const row of client.stream<{ n: number }>(sql)) {
         expect(row.n).toBe(1);
@@ -137,7 +137,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect((await client.queryRaw(LONG)).rows).toEqual(LONG_ROWS);
     });
 
-    test('errors are those of a read that runs at once', async () => {
+    test('errors are the same as on the main thread', async () => {
       const late = `SELECT abs(-9223372036854775807 - (${AFTER_LONG}))`;
       await expect(client.queryRaw(late)).rejects.toMatchObject({
         code: 'SQL_ERROR',
@@ -149,13 +149,13 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect((await client.queryRaw(LONG)).rows).toEqual(LONG_ROWS);
     });
 
-    test('several at once wait for each other, and all are answered', async () => {
+    test('concurrent long reads queue, and all succeed', async () => {
       const all = await Promise.all(Array.from({ length: 4 }, () => client.queryRaw(LONG)));
       for (const { rows } of all) expect(rows).toEqual(LONG_ROWS);
       expect(await node.metric('reader_thread_crashes_total')).toBe(0);
     });
 
-    test('the schema changes and a checkpoint is taken meanwhile', async () => {
+    test('a long read survives a concurrent schema change and checkpoint', async () => {
       const reading = client.queryRaw(LONG.replaceAll('t a', 'gone a').replaceAll('t b', 'gone b'));
       reading.catch(() => {});
       await expect(reading).rejects.toMatchObject({ code: 'SQL_ERROR' });
@@ -170,7 +170,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect((await client.queryRaw(LONG)).rows).toEqual(LONG_ROWS);
     });
 
-    test('each long read sees the rows and columns of its own moment', async () => {
+    test('each long read sees the rows and columns of its own snapshot', async () => {
       const ask = () => client.queryRaw(`SELECT * FROM moment WHERE ${AFTER_LONG}`);
       await client.batch('CREATE TABLE moment (a); INSERT INTO moment VALUES (1)');
       expect((await ask()).rows).toEqual([[1]]);
@@ -179,7 +179,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect((await ask()).rows).toEqual([[2, 3]]);
     });
 
-    test('a long write is applied in a thread, and is there for whoever reads next', async () => {
+    test('a long write is applied in a thread, and is visible to the next read', async () => {
       const before = await node.metric('entries_in_thread_total');
       const { rowsAffected } = await client.execute(
         `INSERT INTO noise (at) ${LONG.replace('count(*), sum(a.n + b.n)', 'count(*)')}`,
@@ -204,14 +204,14 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
     });
   });
 
-  describe(`bounds of reader threads: ${name}`, options, () => {
+  describe(`reader thread limits: ${name}`, options, () => {
     let node: ThreadedNode;
     beforeAll(async () => {
       node = await runtime.create({ readDeadlineMs: 600 });
     }, 60_000);
     afterAll(() => node.dispose());
 
-    test('a read ends at its deadline, far beyond a part of the election timeout', async () => {
+    test('a read in a thread stops at readDeadlineMs', async () => {
       const { client } = node;
       for (let i = 0; i < 2; i++) {
         await expect(client.queryRaw(ENDLESS)).rejects.toMatchObject({

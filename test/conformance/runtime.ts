@@ -1,6 +1,6 @@
 /**
- * The suite that every runtime passes: one node that is started, written to, read, killed, restarted, checkpointed and
- * caught up with; what it answers and the database that it holds are the same everywhere, byte for byte.
+ * Conformance suite for runtimes. A single node is started, written to, read, killed, restarted and
+ * checkpointed. Its results and its database must be byte-identical on every runtime.
  */
 import { createHash } from 'node:crypto';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -14,34 +14,34 @@ import { startReceiver } from '../kit/receiver.ts';
 
 /** A node on the runtime under test. */
 export interface RuntimeNode {
-  /** Starts it, or starts it again on what it kept; resolves when it serves. */
+  /** Starts or restarts it on its stored data. Resolves when it serves requests. */
   start(): Promise<void>;
-  /** Ends it as a crash does: nothing of it runs on. */
+  /** Stops it abruptly, as a crash would. */
   kill(): Promise<void>;
-  /** Shuts it down in order, where its runtime can be told to. */
+  /** Shuts it down gracefully, if the runtime supports that. */
   stop?(): Promise<void>;
   /** A client of it, which the suite closes. */
   connect(): Client;
-  /** Where it serves, when clients from elsewhere can come to it. */
+  /** Its URL, if it serves remote clients. */
   url?(): string;
   dispose(): Promise<void>;
 }
 
-/** How a runtime makes nodes. */
+/** Creates nodes on one runtime. */
 export interface RuntimeUnderTest {
-  /** A cluster of one, with a storage of its own that outlives `kill`. */
+  /** Creates a single-node cluster whose storage survives `kill`. */
   create(): Promise<RuntimeNode>;
   /** Its column of the support table. */
   readonly column: string;
-  /** Whether clients from elsewhere can come to its nodes, which then have a `url`. */
+  /** Whether its nodes serve remote clients, and so have a `url`. */
   readonly serves: boolean;
-  /** Whether its nodes can be told to stop from outside. Default true. */
+  /** Whether its nodes can be shut down from outside. Default true. */
   readonly stops?: boolean | undefined;
-  /** Time for one test, milliseconds. */
+  /** Timeout of each test. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** What the workload leaves, on every runtime: answers, and SHA-256 of the exported file. */
+/** The workload's results and the SHA-256 of the exported file. They are equal on every runtime. */
 export interface WorkloadResult {
   readonly answers: unknown;
   readonly hash: string;
@@ -49,7 +49,7 @@ export interface WorkloadResult {
 
 const ROWS = 40;
 
-/** Writes and reads in one order, with nothing of chance or time in them; ends with the database's hash. */
+/** Runs a deterministic sequence of writes and reads, then hashes the database. */
 export async function runWorkload(client: Client): Promise<WorkloadResult> {
   await client.batch(`
     CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, weight REAL, bytes BLOB, big INTEGER);
@@ -92,7 +92,7 @@ export async function runWorkload(client: Client): Promise<WorkloadResult> {
   return { answers, hash: await exportHash(client) };
 }
 
-/** Everything that the workload left, as rows. */
+/** Reads all rows that the workload wrote. */
 export async function readAll(client: Client): Promise<unknown> {
   const items = await client.queryRaw(
     "SELECT id, name, weight, length(bytes), big, printf('%.17g', weight / 3) FROM item ORDER BY weight",
@@ -101,7 +101,7 @@ export async function readAll(client: Client): Promise<unknown> {
   return [items.rows, total.rows];
 }
 
-/** SHA-256 of the database as the node that answers exports it. */
+/** SHA-256 of the database as the connected node exports it. */
 export async function exportHash(client: Client): Promise<string> {
   const hash = createHash('sha256');
   for await (const chunk of client.export()) hash.update(chunk);
@@ -109,7 +109,7 @@ export async function exportHash(client: Client): Promise<string> {
 }
 
 /**
- * Registers the suite. `reference` is what the workload leaves on the runtime that others are compared with.
+ * Registers the suite. `reference` returns the workload's result on the reference runtime.
  *
  * @example
  * const create = () => processNode(['deno', 'run', '-A', main]);
@@ -143,7 +143,7 @@ export function testRuntime(
       return client;
     }
 
-    test('results and database are those of every runtime', {
+    test('results and database are identical to those of the reference runtime', {
       timeout: timeoutMs,
       ...proves('Identical results and database', column),
     }, async () => {
@@ -154,7 +154,7 @@ export function testRuntime(
       expect(result.hash).toBe(expected.hash);
     });
 
-    test('what was acknowledged survives a kill, also behind a snapshot', {
+    test('acknowledged writes survive a kill, also after a snapshot', {
       timeout: timeoutMs,
       ...proves('Acknowledged writes survive a crash', column),
     }, async () => {
@@ -178,7 +178,7 @@ export function testRuntime(
     });
 
     if (runtime.serves) {
-      test('an export that fails on its way does not end like a whole one', {
+      test('an export that fails midway does not look complete', {
         timeout: timeoutMs,
       }, async () => {
         const node = await started();
@@ -192,14 +192,14 @@ export function testRuntime(
         }
         expect(await download('format=sql')).toMatch(/\(9000\);\nCOMMIT;\n$/);
         expect(await download('format=sqlite')).toContain('CREATE TABLE t');
-        // Late, in the second chunk, and in the first.
+        // Fail in a late chunk, in the second chunk, and in the first.
         for (const gone of [0, 7500, 8990]) {
           await client.execute('DELETE FROM t WHERE i < ?', [gone]);
           await expect(download('format=csv').then((text) => text.slice(-50))).rejects.toThrow();
         }
       });
 
-      test('a volatile cache is empty after a kill, and goes on', {
+      test('a volatile cache is empty after a kill, and still works', {
         timeout: timeoutMs,
       }, async () => {
         const node = await started();
@@ -213,7 +213,7 @@ export function testRuntime(
         await eventually(async () => (await cache.get('é')) === undefined);
       });
 
-      test('listeners, groups and semaphores go on after a kill', {
+      test('listeners, consumer groups and semaphores resume after a kill', {
         timeout: timeoutMs,
       }, async () => {
         const node = await started();
@@ -233,7 +233,9 @@ export function testRuntime(
         for (const { value } of await Promise.all(heard)) expect(value.value).toBe(7);
       });
 
-      test('the change feed and a webhook go on after a kill', { timeout: timeoutMs }, async () => {
+      test('the change feed and a webhook resume after a kill', {
+        timeout: timeoutMs,
+      }, async () => {
         const node = await started();
         const client = connected(node);
         const { target, requests } = await startReceiver();
@@ -272,7 +274,7 @@ export function testRuntime(
     }
 
     if (stops) {
-      test('stops in order, and goes on where it was', {
+      test('shuts down gracefully, and restarts with its data', {
         timeout: timeoutMs,
         ...proves('Graceful shutdown and restart', column),
       }, async () => {
@@ -286,7 +288,7 @@ export function testRuntime(
       });
     }
 
-    test('a large answer and a large value pass', {
+    test('handles a large result and a large value', {
       timeout: timeoutMs,
       ...proves('Large values and streamed results', column),
     }, async () => {
@@ -307,7 +309,7 @@ export function testRuntime(
     });
 
     if (!runtime.serves) return;
-    test('clients come over a WebSocket and over plain requests', {
+    test('serves clients over WebSocket and over plain HTTP', {
       timeout: timeoutMs,
       ...proves('WebSocket and HTTP clients', column),
     }, async () => {
@@ -328,7 +330,7 @@ export function testRuntime(
       const connections = opened;
       expect(await plain.query('SELECT a FROM t')).toEqual([{ a: 2n ** 62n }]);
       expect(opened).toBe(connections);
-      // Longer than what is read before anybody takes a row.
+      // Larger than the read-ahead buffer of a stream.
       await plain.batch(
         'CREATE TABLE wide (a); INSERT INTO wide VALUES (zeroblob(300000)), (zeroblob(200000))',
       );

@@ -1,4 +1,4 @@
-/** What every snapshot store must do, whatever it writes to. */
+/** Conformance suite for snapshot stores. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type {
@@ -14,13 +14,16 @@ import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { wait } from './log-store.ts';
 
-/** A place that holds checkpoints across restarts. */
+/** Storage that holds checkpoints across restarts. */
 export interface SnapshotStoreHome {
   store(): SnapshotStore;
   destroy(): void;
 }
 
-/** A database and sections to take checkpoints of; the naive model that contents are compared with. */
+/**
+ * A database and sections to checkpoint. It is also the naive model that stored content is compared
+ * with.
+ */
 export class World {
   index = 0;
   pageCount = 0;
@@ -28,7 +31,7 @@ export class World {
   readonly sections = new Map<string, Map<string, { value: string | null; at: number }>>();
   released = 0;
 
-  /** Sets the pages of the database; those cut off are all zero, and changed, should they come back. */
+  /** Sets the page count. A truncated page that returns later is zero and counts as changed. */
   resize(pageCount: number): void {
     for (const page of this.pages.keys()) {
       if (page > pageCount) this.pages.set(page, { fill: 0, at: this.index + 1 });
@@ -48,7 +51,7 @@ export class World {
     pairs.set(key, { value, at: this.index + 1 });
   }
 
-  /** The world as it is now, on its own. */
+  /** Returns an independent copy. */
   copy(): World {
     const copy = new World();
     copy.index = this.index;
@@ -87,7 +90,7 @@ export class World {
     };
   }
 
-  /** Compares everything that `content` tells with what this world is now. */
+  /** Expects `content` to equal the current state of this world. */
   expectIn(content: CheckpointContent): void {
     expect(content.meta).toEqual(metaAt(this.index, this.pageCount));
     const out = new Uint8Array(PAGE_SIZE);
@@ -146,7 +149,7 @@ export function checkpoint(store: SnapshotStore, world: World): Promise<void> {
   return wait((done) => store.write(cut, queueMicrotask, done));
 }
 
-/** Carries chunks of `size` bytes until everything is there, or `limit` chunks are sent. */
+/** Transfers chunks of `size` bytes until the snapshot is complete, or `limit` chunks are sent. */
 export function transfer(
   reader: SnapshotReader,
   receiver: SnapshotReceiver,
@@ -165,7 +168,7 @@ export function transfer(
   }
 }
 
-/** Opens and compares; returns what was found. */
+/** Opens the store and expects it to hold `world`. */
 export function expectHolds(store: SnapshotStore, world: World): { fellBack: boolean } {
   const found = store.open()!;
   expect(found).not.toBeNull();
@@ -210,7 +213,7 @@ const change = fc.oneof(
   },
 );
 
-/** Runs the suite over homes that `create` makes; `runs` are those of the property test. */
+/** Runs the suite over homes that `create` makes. `runs` is the number of property test runs. */
 export function testSnapshotStore(
   name: string,
   create: () => SnapshotStoreHome,
@@ -241,7 +244,7 @@ export function testSnapshotStore(
       return world;
     }
 
-    it('has nothing when new', () => {
+    it('is empty when new', () => {
       const store = home().store();
       expect(store.open()).toBeNull();
       expect(store.newest).toBeNull();
@@ -285,7 +288,7 @@ export function testSnapshotStore(
       );
     });
 
-    it('keeps the one before, tells its index, and releases every cut once', async () => {
+    it('retains the previous checkpoint, reports its index, and releases every cut once', async () => {
       const store = opened(home());
       const world = someWorld();
       await checkpoint(store, world);
@@ -296,7 +299,7 @@ export function testSnapshotStore(
       expect(world.released).toBe(2);
     });
 
-    it('does not grow without end', async () => {
+    it('stays bounded in size', async () => {
       const at = home();
       const store = opened(at);
       const world = someWorld();
@@ -330,7 +333,7 @@ export function testSnapshotStore(
       expect(slices).toBeGreaterThan(10);
     });
 
-    it('writes no more than what changed when it is told not to merge', async () => {
+    it('writes only a delta when merging is disabled', async () => {
       const at = home();
       const store = opened(at);
       const world = someWorld();
@@ -347,7 +350,7 @@ export function testSnapshotStore(
       expectHolds(at.store(), world);
     });
 
-    it('writes nothing more once it is stopped, and goes on from the checkpoint before', async () => {
+    it('stops writing when aborted, and continues from the previous checkpoint', async () => {
       const at = home();
       const store = opened(at);
       const world = new World();
@@ -369,7 +372,7 @@ export function testSnapshotStore(
       expectHolds(at.store(), world);
     });
 
-    it('reads on while newer checkpoints replace the one that is read (rule S8)', async () => {
+    it('an open checkpoint stays readable while newer ones replace it (rule S8)', async () => {
       const at = home();
       const store = opened(at);
       const world = someWorld();
@@ -418,7 +421,7 @@ export function testSnapshotStore(
       expect(restarted.previousIndex).toBe(0);
     });
 
-    it('refuses damaged chunks and takes them again', async () => {
+    it('rejects damaged chunks and accepts them when resent', async () => {
       const source = opened(home());
       const world = someWorld();
       await checkpoint(source, world);
@@ -434,7 +437,7 @@ export function testSnapshotStore(
       expectHolds(target, world);
     });
 
-    it('refuses damaged manifests, and needs none of an older checkpoint', async () => {
+    it('rejects damaged manifests, and ignores that of an older checkpoint', async () => {
       const source = opened(home());
       const world = someWorld();
       await checkpoint(source, world);
@@ -450,7 +453,7 @@ export function testSnapshotStore(
       expect(source.receive(old.manifest)).toBeNull();
     });
 
-    it('a transfer that is given up leaves nothing behind', async () => {
+    it('an aborted transfer leaves no data', async () => {
       const source = opened(home());
       const world = someWorld();
       await checkpoint(source, world);

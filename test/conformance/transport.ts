@@ -1,6 +1,7 @@
 /**
- * The suite that every transport passes, whatever its links run over. A medium brings its own time: `until` lets it pass
- * until a condition holds, in virtual or in real milliseconds, and fails after a bound that is no part of any result.
+ * Conformance suite for transports, over any medium. The medium provides the clock: `until` lets
+ * virtual or real time pass until a condition holds. Its timeout only detects hangs, and no result
+ * depends on it.
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Dialer, Link, LinkEvents } from '../../src/platform/links.ts';
@@ -19,23 +20,23 @@ import type { TransportLimits } from '../../src/transport/limits.ts';
 
 /** One endpoint of a medium: a process, or something like it. */
 export interface TransportHost {
-  /** Where others dial it. */
+  /** The URL that others dial. */
   readonly url: string;
   readonly dialer: Dialer;
   createTransport(secret: string | null, limits: Partial<TransportLimits>): Transport;
-  /** Hands accepted links to `accept`, from now on. */
+  /** Passes each accepted link to `accept`. */
   listen(accept: (link: Link, remote: string) => LinkEvents): void;
-  /** Breaks the connections that this host accepted, without a goodbye, and refuses new ones. */
+  /** Drops accepted connections without a goodbye, and refuses new ones. */
   breakOff(): void;
-  /** Takes connections again. */
+  /** Accepts connections again. */
   comeBack(): void;
 }
 
-/** Something that transports talk over. */
+/** A network that carries transports. */
 export interface TransportMedium {
   host(name: string): Promise<TransportHost>;
   until(condition: () => boolean, what: string): Promise<void>;
-  /** Lets everything happen that is about to. */
+  /** Lets all pending events run. */
   settle(): Promise<void>;
   dispose(): Promise<void>;
 }
@@ -48,7 +49,7 @@ interface Received {
 
 const SECRET = 'a secret that only nodes know';
 
-/** A transport with a handler that writes down what it is told. */
+/** A transport with a handler that records its callbacks. */
 class Node implements TransportHandler {
   readonly host: TransportHost;
   readonly transport: Transport;
@@ -112,7 +113,7 @@ class Node implements TransportHandler {
   }
 }
 
-/** A link's other side, in the hands of a stranger. */
+/** The remote side of a link, controlled by an unauthenticated client. */
 class Stranger implements LinkEvents {
   link: Link | null = null;
   readonly messages: Uint8Array[] = [];
@@ -212,7 +213,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
     }
 
     describe('connecting', () => {
-      test('either side may dial; both learn who the other is, and frames go both ways', async () => {
+      test("either side may dial; both receive the peer's hello, and frames flow both ways", async () => {
         const one = await start(1);
         const two = await start(2, { index: 34, recovering: true, role: 'learner', sync: 'os' });
         one.dial(two);
@@ -250,7 +251,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(two.received.map(({ bytes }) => textOf(bytes))).toEqual(expected);
       });
 
-      test('both dial at the same time: one connection is left, and nobody saw it go down', async () => {
+      test('simultaneous dials leave one connection, and report no disconnect', async () => {
         const [one, two, three] = [await start(1), await start(2), await start(3)];
         one.dial(two, three);
         two.dial(one, three);
@@ -264,13 +265,13 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
           expect(node.transport.peers().length).toBe(2);
           expect(node.refusals).toEqual([]);
         }
-        // The one that is left works both ways.
+        // The remaining connection works in both directions.
         one.transport.send(two.self.replica, Lane.control, [text('a')]);
         two.transport.send(one.self.replica, Lane.control, [text('b')]);
         await medium.until(() => one.received.length + two.received.length === 2, 'two frames');
       });
 
-      test('a node that is not there yet is dialled until it is', async () => {
+      test('an unreachable node is redialled until it is up', async () => {
         const [one, two] = [await start(1), await start(2)];
         two.host.breakOff();
         one.dial(two);
@@ -282,7 +283,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         await connected(one, two);
       });
 
-      test('a broken connection is told at once, and dialled again', async () => {
+      test('a broken connection is reported immediately, and redialled', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.dial(two);
         await connected(one, two);
@@ -303,7 +304,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.transport.peers()).toEqual([]);
       });
 
-      test('a newer boot replaces what is left of an older one, never the other way round', async () => {
+      test('a connection from a newer boot replaces that of an older one, never the reverse', async () => {
         const one = await start(1);
         const old = await start(2);
         old.dial(one);
@@ -321,7 +322,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
       });
     });
 
-    describe('refusing', () => {
+    describe('refuses a connection', () => {
       async function refusal(one: Node, two: Node, words: string): Promise<void> {
         one.dial(two);
         await medium.until(
@@ -333,21 +334,21 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         await medium.settle();
         expect([...one.transport.peers(), ...two.transport.peers()]).toEqual([]);
         expect([...one.log, ...two.log]).toEqual([]);
-        // Redialling goes on, telling it does not.
+        // Redialling continues, but the refusal is reported only once.
         expect(one.refusals.length).toBe(1);
       }
 
-      test('another secret', async () => {
+      test('with a different secret', async () => {
         const one = await start(1);
         const two = await start(2, {}, 'another secret, long enough');
         await refusal(one, two, 'secrets differ');
       });
 
-      test('no secret against one', async () => {
+      test('when only one side has a secret', async () => {
         await refusal(await start(1, {}, null), await start(2), 'secrets differ');
       });
 
-      test('another cluster (M7)', async () => {
+      test('from another cluster (M7)', async () => {
         await refusal(
           await start(1, { cluster: 1 }),
           await start(2, { cluster: 2 }),
@@ -355,31 +356,31 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         );
       });
 
-      test('protocol version mismatch', async () => {
+      test('with an incompatible protocol version', async () => {
         const one = await start(1, { protocol: [1, 2] });
         await refusal(one, await start(2, { protocol: [3, 4] }), 'protocol version mismatch');
       });
 
-      test('by the dialler: it sees who answers, and the acceptor hears why', async () => {
+      test('that the dialler does not admit, and sends the reason to the acceptor', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.admitted = () => 'removed at index 9 (M9)';
         await refusal(one, two, 'removed at index 9');
       });
 
-      test('by the acceptor', async () => {
+      test('that the acceptor does not admit', async () => {
         const [one, two] = [await start(1), await start(2)];
         two.admitted = (peer) => `node ${peer.node} is somebody else`;
         await refusal(one, two, 'node 1 is somebody else');
       });
 
-      test('a node under the address of another one', async () => {
+      test('to a node at the address of another node', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.transport.setPeers([{ node: 3, url: two.host.url }]);
         await medium.until(() => one.refusals.length > 0, 'a refusal');
         expect(one.refusals[0]).toContain('node 2 responded at the address of node 3');
       });
 
-      test('nodes that belong to no cluster talk to any; the newest protocol of both is spoken', async () => {
+      test('but not from a node without a cluster, or with overlapping protocol versions', async () => {
         const one = await start(1, { cluster: 0, protocol: [1, 2] });
         const two = await start(2, { cluster: 5, protocol: [2, 9] });
         one.dial(two);
@@ -389,8 +390,8 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
       });
     });
 
-    describe('changing one’s mind', () => {
-      test('a fresh hello is told and admitted again', async () => {
+    describe('changes after the handshake', () => {
+      test('a refreshed hello is reported and checked for admission again', async () => {
         const [one, two] = [await start(1, { cluster: 0 }), await start(2, { cluster: 0 })];
         one.dial(two);
         await connected(one, two);
@@ -405,7 +406,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         await medium.until(() => two.received.length === 1, 'a frame');
       });
 
-      test('a node that joins a cluster during the handshake tells so right after it', async () => {
+      test('a node that joins a cluster during the handshake announces it right afterwards', async () => {
         const [one, two] = [await start(1, { cluster: 0 }), await start(2, { cluster: 0 })];
         two.admitted = () => {
           two.self = { ...two.self, cluster: 8 };
@@ -416,7 +417,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.log).toEqual(['up 2', 'changed 2 cluster 8']);
       });
 
-      test('two nodes that join different clusters part', async () => {
+      test('two nodes that join different clusters disconnect', async () => {
         const [one, two] = [await start(1, { cluster: 0 }), await start(2, { cluster: 0 })];
         one.dial(two);
         await connected(one, two);
@@ -429,11 +430,11 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.sees(two)).toBe(false);
       });
 
-      test('a frame of another cluster ends the connection, whatever was said before (M7)', async () => {
+      test('a frame from another cluster closes the connection, regardless of earlier hellos (M7)', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.dial(two);
         await connected(one, two);
-        // Node 2 joins another cluster and looks at its own hello without telling it yet.
+        // Node 2 joins another cluster and reads its own hello, but has not sent it yet.
         two.self = { ...two.self, cluster: 78 };
         two.transport.setPeers([]);
         one.transport.send(two.self.replica, Lane.control, [text('vote')]);
@@ -442,7 +443,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(two.received).toEqual([]);
       });
 
-      test('a fresh hello that is not admitted ends the connection', async () => {
+      test('a refreshed hello that is not admitted closes the connection', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.dial(two);
         await connected(one, two);
@@ -454,7 +455,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(two.log).toEqual(['up 1', 'down 1 lost']);
       });
 
-      test('a goodbye is clean, and nothing is heard after close', async () => {
+      test('close is reported as a clean disconnect, and no callback follows it', async () => {
         const [one, two] = [await start(1), await start(2)];
         one.dial(two);
         await connected(one, two);
@@ -467,12 +468,12 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
       });
     });
 
-    describe('strangers', () => {
+    describe('unauthenticated links', () => {
       async function gone(events: Stranger): Promise<void> {
         await medium.until(() => events.closedBecause !== null, 'the stranger to be sent away');
       }
 
-      test('garbage as first bytes', async () => {
+      test('are closed if their first bytes are garbage', async () => {
         const one = await start(1);
         const events = await stranger(one);
         events.link!.send(text('GET / HTTP/1.1 and some more words, longer than a header'));
@@ -480,7 +481,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.refusals[0]).toContain('not a Quorlite frame');
       });
 
-      test('a frame of a later handshake', async () => {
+      test('are closed on a newer handshake version', async () => {
         const one = await start(1);
         const events = await stranger(one);
         events.link!.send(joinFrame(frameTemplate(9, 0, 5, 0), FrameKind.start, [text('future')]));
@@ -488,7 +489,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.refusals[0]).toContain('unsupported handshake version: 9');
       });
 
-      test('frames before a proof', async () => {
+      test('are closed on frames before the proof', async () => {
         const one = await start(1);
         const events = await stranger(one);
         events.link!.send(joinFrame(frameTemplate(0, 0, 5, 0), FrameKind.control, [text('vote')]));
@@ -497,7 +498,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.received).toEqual([]);
       });
 
-      test('a hello with a wrong proof, and one that is its own', async () => {
+      test('are closed on a wrong or reflected proof', async () => {
         const one = await start(1);
         const events = await stranger(one);
         const template = frameTemplate(0, 77, 5, 0);
@@ -513,7 +514,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.log).toEqual([]);
       });
 
-      test('more bytes than a handshake takes', async () => {
+      test('are closed when they exceed the handshake size', async () => {
         const one = await start(1);
         const events = await stranger(one);
         events.link!.send(new Uint8Array(1024 * 1024));
@@ -521,13 +522,13 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.log).toEqual([]);
       });
 
-      test('silence is not waited for longer than a handshake takes', async () => {
+      test('are closed after handshakeMs of silence', async () => {
         const one = await start(1, {}, SECRET, { handshakeMs: 30 });
         const events = await stranger(one);
         await gone(events);
       });
 
-      test('too many of them: the oldest goes, and a peer still gets in', async () => {
+      test('are evicted oldest first at their limit, so a peer can still connect', async () => {
         const one = await start(1, {}, SECRET, { unauthenticatedLinks: 2 });
         const first = await stranger(one);
         const second = await stranger(one);
@@ -543,7 +544,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
     });
 
     describe('lanes', () => {
-      test('a frame beyond the limit ends the connection of whoever sent it', async () => {
+      test("an oversized frame closes the sender's connection", async () => {
         const one = await start(1, {}, SECRET, { frameBytes: 100_000 });
         const two = await start(2);
         two.dial(one);
@@ -580,7 +581,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const lanes = two.received.map(({ lane }) => lane);
         expect(lanes.filter((lane) => lane === Lane.bulk).length).toBe(bulk);
         expect(lanes.filter((lane) => lane === Lane.snapshot).length).toBe(snapshot);
-        // The control frame, sent last, overtook all that waited in the queues.
+        // The control frame, sent last, overtook the queued frames.
         if (bulk < 1_000) expect(lanes.indexOf(Lane.control)).toBeLessThan(total - bulk / 2);
         expect(one.transport.buffered(replica, Lane.bulk)).toBe(0);
       });

@@ -1,4 +1,4 @@
-/** The virtual network as a medium of transports. */
+/** The virtual network as a transport medium. */
 
 import type { Link, LinkEvents } from '../../src/platform/links.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
@@ -14,19 +14,16 @@ import type { TransportHost, TransportMedium } from './transport.ts';
 
 type Accept = (link: Link, remote: string) => LinkEvents;
 
-/** What the medium is. */
 export interface VirtualMediumOptions {
   readonly seed: number;
   readonly bytesPerMs?: number;
-  /** Makes the transports. */
   readonly create?: (options: LinkTransportOptions) => Transport;
 }
 
-/** What is waited for comes in slices of virtual time, between which promises have their turn; milliseconds. */
+/** Virtual time advances in slices of this length, so that promises can settle in between. */
 const SLICE_MS = 10;
 const MOST_MS = 60_000;
 
-/** A medium of one seed. */
 export function virtualMedium(options: VirtualMediumOptions): TransportMedium {
   const { seed, bytesPerMs = 1e9, create = createLinkTransport } = options;
   const world = createVirtualWorld(seed, { path: { bytesPerMs, socketBytes: 16 * 1024 } });

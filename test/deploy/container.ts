@@ -1,6 +1,7 @@
 /**
- * Runs a workload as a container engine would: as process 1 and the image's user, in the image's files, which are read-only.
- * It has no network of its own: an address of the loopback range stands for `0.0.0.0` and `localhost`.
+ * Runs a workload as a container engine would: as process 1 and the image's user, on the image's
+ * read-only files.
+ * It has no network namespace: a loopback address replaces `0.0.0.0` and `localhost`.
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -28,16 +29,16 @@ const ENTER = `
   touch "$root/dev/null" && mount --bind /dev/null "$root/dev/null"
   exec chroot --userspec="$user" "$root" "$@"`;
 
-/** It takes root on Linux. */
+/** Requires root on Linux. */
 export const CAN_CONTAIN: boolean =
   process.getuid?.() === 0 && works('unshare', [...NAMESPACES, '--mount-proc', 'true']);
 
-/** The address of the nth workload, from 1; other test processes have others. */
+/** The address of the nth workload, counted from 1. Each test process has its own range. */
 export function addressOf(n: number): string {
   return `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}.${n}`;
 }
 
-/** A place for a workload: an address, and a volume that outlives its processes. */
+/** Hosts a workload, with an address and a volume that survive its processes. */
 export class Container {
   readonly address: string;
   output = '';
@@ -47,7 +48,7 @@ export class Container {
   #child: ChildProcess | null = null;
   #ended: Promise<number | null> = Promise.resolve(0);
 
-  /** It is the nth of `names`, which are all that it can resolve. */
+  /** The container is the nth of `names`, which are the only host names that it can resolve. */
   constructor(folder: string, names: readonly string[], n: number) {
     this.address = addressOf(n);
     this.#folder = join(folder, String(n));
@@ -58,7 +59,7 @@ export class Container {
     onTestFailed(() => void process.stderr.write(`--- ${names[n - 1]}\n${this.output}\n`));
   }
 
-  /** Of its process 1, as seen from here; 0 when there is none. */
+  /** The host's pid of the container's process 1, or 0 if it is not running. */
   get pid(): number {
     const { pid, exitCode, signalCode } = this.#child ?? {};
     if (exitCode !== null || signalCode !== null) return 0;
@@ -85,7 +86,7 @@ export class Container {
 
   /** Waits until all of its probes pass. */
   async healthy(): Promise<void> {
-    // Each try of a command would take the processor from the start that it waits for.
+    // Wait for output first, because command probes would compete with the start for the CPU.
     await eventually(() => this.output !== '');
     for (const probe of this.#workload.probes) {
       await eventually(() => {
@@ -95,7 +96,7 @@ export class Container {
     }
   }
 
-  /** Whether its last probe, that of readiness, passes now. */
+  /** Whether its last probe, the readiness probe, passes now. */
   isReady(): Promise<boolean> {
     return this.#passes(this.#workload.probes.at(-1)!);
   }
@@ -119,7 +120,7 @@ export class Container {
     rmSync(join(this.#folder, 'volume'), { recursive: true });
   }
 
-  /** Runs a command beside it, as `kubectl exec` does; `options` are those of `unshare`. */
+  /** Runs a command in the container, as `kubectl exec` does. `options` are passed to `unshare`. */
   async exec(command: readonly string[], options: readonly string[] = []): Promise<string> {
     return (await promisify(execFile)('unshare', [...options, ...this.#inside(command)])).stdout;
   }

@@ -1,13 +1,15 @@
-/** Carries out the Dockerfile on plain folders. A checkout that is installed and built stands for the steps before `assemble.sh`. */
+/**
+ * Executes the Dockerfile on plain directories. An installed and built checkout replaces the steps
+ * before `assemble.sh`.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../tidy/source.ts';
 
-/** Variables of a process. */
 export type Environment = { readonly [name: string]: string };
 
-/** The files of an image, and what its last stage says of how to run it. */
+/** The files of an image, and the run configuration from its last stage. */
 export interface Image {
   readonly root: string;
   readonly user: string;
@@ -29,7 +31,7 @@ export function buildImage(checkout: string, root: string): Image {
   const instruction = (name: string): string => new RegExp(`^${name} (.*)`, 'm').exec(last)![1]!;
   const [, script] = /^RUN sh (\S+) rootfs\b/m.exec(dockerfile)!;
   execFileSync('sh', [join(ROOT, script!), root], { cwd: checkout });
-  // Where platforms mount something.
+  // Mount points that the platforms use.
   for (const path of [
     instruction('VOLUME'),
     '/proc',

@@ -1,4 +1,7 @@
-/** The operations of docs/guides/containers.md, step by step and under load, on what the files in `deploy` say. */
+/**
+ * Runs the operations of docs/guides/containers.md under load, with the configuration from the
+ * files in `deploy`.
+ */
 import { execSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +35,7 @@ let folder = '';
 let image: Image;
 let fingerprint = '';
 
-/** Five places for nodes on a platform, and the proxy of the Compose file in front of them. */
+/** Five containers for nodes on a platform, with the Compose file's proxy in front of them. */
 class Site {
   readonly db: Client;
   readonly #platform: Platform;
@@ -89,7 +92,7 @@ class Site {
     ]);
   }
 
-  /** Waits until these are all members, and each votes and is reached. */
+  /** Waits until the members are exactly `ids`, and each is a reachable voter. */
   async hasVoters(ids: readonly number[]): Promise<void> {
     await eventually(async () => {
       const { members } = await this.db.cluster.status();
@@ -98,7 +101,7 @@ class Site {
     });
   }
 
-  /** Runs `work` beside a writer, none of whose rows may fail, be lost or be doubled. */
+  /** Runs `work` with a concurrent writer, whose writes must not fail, be lost or be duplicated. */
   async underLoad(work: () => Promise<void>): Promise<void> {
     await prepareLoad(this.db);
     const load = startLoad({ app: this.db }, 25);
@@ -135,7 +138,7 @@ async function scaleDown(site: Site): Promise<void> {
   await site.hasVoters(FOUNDERS);
 }
 
-/** The first node is the one that founds: it must not do so again. */
+/** The first node bootstrapped the cluster, and must not do so again. */
 async function replaceLostNode(site: Site): Promise<void> {
   await site.node(1).stop('SIGKILL');
   site.node(1).deleteVolume();
@@ -161,7 +164,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
   test.each(Object.entries({ kubernetes, compose, systemd }))(
-    '%s: an upgrade, scaling up and down, a lost node',
+    '%s: survives an upgrade, scaling up and down, and a lost node',
     async (_, platform) => {
       const site = new Site(platform);
       await site.start(FOUNDERS, image, { QUORLITE_FEATURE_LEVEL: '1' });
@@ -176,7 +179,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     240_000,
   );
 
-  test('the StatefulSet goes from the first release, which has no TLS, to this one', async () => {
+  test('the StatefulSet upgrades from the first release, which has no TLS', async () => {
     const plain: Platform = (id, from) => {
       const workload = JSON.parse(JSON.stringify(kubernetes(id, from)).replace(/(http)s/gi, '$1'));
       delete workload.env.QUORLITE_TLS;
@@ -187,7 +190,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     await site.underLoad(() => upgrade(site));
   }, 240_000);
 
-  test('a node alone: no root, nothing to write but its volume, which it shares with nobody', async () => {
+  test('a single node runs without root, can write only to its volume, and locks it', async () => {
     const node = new Container(folder, ['alone'], 1);
     const probes = [{ scheme: 'HTTP', port: 4001, path: '/readyz' }];
     const workload = { ...compose(1, image), env: { ...image.env, ...SECRETS }, probes };

@@ -1,13 +1,16 @@
-/** What Kubernetes, Compose and systemd would make of the files in `deploy`: commands, variables, volumes and probes. */
+/**
+ * Derives commands, variables, volumes and probes from the files in `deploy`, as Kubernetes,
+ * Compose and systemd would.
+ */
 import { parse, parseAllDocuments } from 'yaml';
 import { deployFile, type Environment, type Image } from './image.ts';
 
-/** A request from outside, or a command inside. */
+/** An HTTP request from outside, or a command inside the container. */
 export type Probe = { scheme: string; port: number; path: string } | readonly string[];
 
 /** One container or service. */
 export interface Workload {
-  /** Its name in the DNS; up to the first dot, its host name. */
+  /** Its DNS name. The part before the first dot is its host name. */
   readonly name: string;
   readonly command: readonly string[];
   readonly env: Environment;
@@ -25,7 +28,7 @@ export interface Workload {
 /** The workload of node `id`. */
 export type Platform = (id: number, image: Image) => Workload;
 
-/** What the guide has an operator make. */
+/** The secrets that the guide tells an operator to create. */
 export const SECRETS = {
   QUORLITE_SECRET_RAFT: '6f1d0c9be2a84f7d93b5c0a17e48d2f6b3a9c5e1',
   QUORLITE_SECRET_API: 'c47a90e3d15b48f2a6e80d3b79c1f5a2',
@@ -59,7 +62,7 @@ export const kubernetes: Platform = (id, image) => {
   };
 };
 
-/** A service of the Compose file; `dotEnv` is what stands in `.env`. */
+/** A service of the Compose file. `dotEnv` is the content of `.env`. */
 export function composeService(name: string, image: Image, dotEnv: Environment): Workload {
   const text = deployFile('compose/compose.yaml').replace(
     /\$\{(\w+):(?:-(.*?)|\?.*?)\}/g,

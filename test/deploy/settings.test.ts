@@ -1,4 +1,6 @@
-/** Settings in `deploy` whose lack shows only under a running systemd or container engine. */
+/**
+ * Settings in `deploy` whose absence would show only under a running systemd or container engine.
+ */
 import { parse } from 'smol-toml';
 import { expect, test } from 'vitest';
 import { deployFile, type Image } from './image.ts';
@@ -6,18 +8,18 @@ import { composeService, unitSetting } from './platforms.ts';
 
 const guide = (name: string): string => deployFile(`../docs/guides/${name}.md`);
 
-test("the file names the data folder, since an operator's doctor, recover and restore do not see the unit", () => {
+test("the TOML file sets dataDir, because an operator's doctor, recover and restore do not read the unit", () => {
   const { dataDir } = parse(deployFile('systemd/quorlite.toml'));
   expect(dataDir).toBe(`/var/lib/${unitSetting('StateDirectory')}/node`);
   expect(guide('production')).toContain(`dataDir = "${dataDir}"`);
   expect(deployFile('systemd/quorlite.service')).not.toMatch(/^Environment/m);
 });
 
-test('a node that an early reload ends is started again: SIGHUP is no failure to systemd', () => {
+test('the unit always restarts, because systemd treats a node killed by an early SIGHUP as a clean exit', () => {
   expect(unitSetting('Restart')).toBe('always');
 });
 
-test('the unit waits for the shared folder of backups, may write to it, and starts without it', () => {
+test('the unit waits for the shared backup directory, may write to it, and starts without it', () => {
   const [, folder] = /^backup = \{ to = "(.*?)"/m.exec(guide('production'))!;
   expect(unitSetting('ReadWritePaths')).toBe(`-${folder}`);
   expect(unitSetting('After').split(' ')).toContain('remote-fs.target');
@@ -31,7 +33,7 @@ test.each(['containers', 'production'])(
   },
 );
 
-test('QUORLITE_EXPECT_EXISTING gets from .env to the nodes of Compose', () => {
+test('QUORLITE_EXPECT_EXISTING is passed from .env to the Compose nodes', () => {
   const key = 'QUORLITE_EXPECT_EXISTING';
   const image: Image = { root: '', user: '', workdir: '', env: {}, entrypoint: [], cmd: [] };
   expect(composeService('node1', image, {}).env[key]).toBe('false');

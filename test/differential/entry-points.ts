@@ -353,7 +353,6 @@ const ADAPTERS: readonly EntryPoint[] = [
   },
 ];
 
-/** All of them. */
 export const ENTRY_POINTS: readonly EntryPoint[] = [
   ...clientEntryPoints('embedded'),
   ...clientEntryPoints('remote'),

@@ -1,4 +1,4 @@
-/** Takes code out of documents and out of doc comments. */
+/** Extracts code blocks from documents and doc comments. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { listFiles, ROOT } from '../tidy/source.ts';
@@ -8,20 +8,23 @@ export interface Block {
   /** Relative to the package. */
   readonly file: string;
   readonly line: number;
-  /** What stands behind the opening fence: `ts`, `js`, `sh` … */
+  /** The language after the opening fence: `ts`, `js`, `sh` … */
   readonly language: string;
   readonly code: string;
   /** Marked to be run, by `<!-- run -->` on the line before it. */
   readonly run: boolean;
 }
 
-/** The README and everything below `docs` that people read. */
+/** The README, SECURITY.md and all Markdown files under `docs`. */
 export function documents(): string[] {
   const isDocument = (path: string): boolean => path.endsWith('.md');
   return ['README.md', 'SECURITY.md', ...listFiles(['docs'], isDocument)];
 }
 
-/** The fenced blocks of a document. One behind `<!-- run on -->` belongs to the program that the last one to be run begins. */
+/**
+ * The fenced blocks of a document. A block after `<!-- run on -->` is appended to the previous
+ * runnable block.
+ */
 export function fencedBlocks(file: string): Block[] {
   const lines = readFileSync(join(ROOT, file), 'utf8').split('\n');
   const blocks: Block[] = [];
@@ -47,7 +50,7 @@ export function fencedBlocks(file: string): Block[] {
   return blocks;
 }
 
-/** The code behind `@example` in the doc comments of a source file. */
+/** The code after `@example` in the doc comments of a source file. */
 export function commentExamples(file: string): Block[] {
   const text = readFileSync(join(ROOT, file), 'utf8');
   const blocks: Block[] = [];

@@ -1,4 +1,7 @@
-/** Links inside the package lead somewhere: to a file or folder that is there, and to a heading that it has. */
+/**
+ * Checks that every relative link points to an existing file or directory, and to an existing
+ * heading.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -17,7 +20,7 @@ function prose(file: string): string {
   return text.replace(/^```[\s\S]*?^```/gm, '').replace(/`[^`\n]*`/g, (code) => code.slice(1, -1));
 }
 
-/** The names by which GitHub's pages are scrolled to their headings. */
+/** The anchors that GitHub generates for the file's headings. */
 function anchors(file: string): readonly string[] {
   return [...prose(file).matchAll(/^#+ (.+)$/gm)].map(([, heading]) => {
     return heading!
@@ -27,7 +30,7 @@ function anchors(file: string): readonly string[] {
   });
 }
 
-/** What is wrong with a link of `file`, or null. */
+/** Returns the problem with a link in `file`, or null. */
 function problem(file: string, target: string): string | null {
   const [path, anchor] = target.split('#') as [string, string?];
   const found = path === '' ? file : join(dirname(file), path);
@@ -36,7 +39,7 @@ function problem(file: string, target: string): string | null {
   return 'has no such heading';
 }
 
-test('every link of the documents leads somewhere', () => {
+test('every relative link in the documents resolves', () => {
   const links = documents.flatMap((file) => {
     return [...prose(file).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target]) => ({
       file,

@@ -1,7 +1,8 @@
 /**
- * "Run it in production", command by command, on three servers and a desk that are network namespaces. They share a file
- * system, so the page's absolute paths are moved into folders of the test; nothing else is changed. The step for systemd
- * is left out: it would change this machine.
+ * Runs the commands of "Run it in production" on three servers and a workstation, which are network
+ * namespaces. They share a file system, so the page's absolute paths are mapped into test
+ * directories; nothing else is changed. The systemd step is skipped, because it would change this
+ * machine.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +28,7 @@ const [secrets = '', paste, start, ...atDesk] = blocks.filter(
 const missing = whyNoNamespaces();
 const NOTE = 'the first note';
 
-/** Prints the texts that it is given when a packet holds one. */
+/** A packet sniffer that prints each of its arguments that it sees in a packet. */
 const LISTEN = `python3 -uc '
 import socket, sys
 wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
@@ -38,7 +39,7 @@ while True:
         if text.encode() in packet: print("seen:", text)
 '`;
 
-/** What `npm install -g` leaves, and an empty folder to work in. */
+/** Creates the layout of `npm install -g`, and an empty working directory. */
 function install(root: string): Required<Place> {
   const cwd = join(root, 'desk');
   for (const folder of ['desk', 'bin', 'lib/node_modules', 'backups']) {
@@ -53,7 +54,7 @@ function install(root: string): Required<Place> {
   };
 }
 
-/** What the Prometheus of the page answers. */
+/** Queries the Prometheus server that the page starts. */
 async function ask(desk: Machine, query: string): Promise<string> {
   const curl =
     'sleep 0.5; curl -s 127.0.0.1:9091/api/v1/query --data-urlencode "query=$QUERY" || true';
@@ -83,7 +84,7 @@ test.skipIf(missing !== '')(
     }
     const running = await Promise.all([0, 1, 2].map(startServer));
 
-    // The last command does not end.
+    // The last command runs forever.
     const commands = atDesk.join('\n').split('\n');
     const prometheus = commands.pop()!;
     const output = await new Script(desk, commands.join('\n'), place).done();

@@ -18,7 +18,7 @@ import { markdown, TABLES } from './tables.ts';
 
 const MARKED = /<!-- table: (\w+) -->\n([\s\S]*?)\n<!-- end -->/g;
 const METRICS = 'docs/reference/metrics.md';
-/** Documents for users; the others name what is inside, too. */
+/** User documentation. The other documents also name internals. */
 const FOR_USERS = documents().filter((file) => !/^docs\/(decisions|wire)\//.test(file));
 /** Words in capitals with an underscore that name no error code. */
 const OTHER_CAPITALS =
@@ -118,13 +118,13 @@ describe('names', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('metrics are all described, and no other', () => {
+  test('the metrics reference lists exactly the metrics that exist', () => {
     const described = firstColumn(read(METRICS));
     const cluster = new VirtualCluster('the metrics of a node', { size: 1 });
     const live = cluster.elect().service.metrics();
     const names = new Set(live.map(({ name }) => name).concat('quorlite_http_requests_total'));
     expect([...names].filter((name) => !described.includes(name))).toEqual([]);
-    // Some come only with a configuration that this node does not have.
+    // Some metrics exist only with a configuration that this node lacks.
     const source = [
       'node/reports/metric-texts',
       'modules/metric-texts',

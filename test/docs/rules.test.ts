@@ -1,4 +1,7 @@
-/** What comments, tests and transcripts cite stands in the documents, and what docs/consensus.md points to cites it back. */
+/**
+ * Checks that every rule and decision cited in comments, tests and transcripts is documented, and
+ * that each file linked from docs/consensus.md cites its rule.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -9,7 +12,7 @@ const TRANSCRIPTS = 'test/scenarios/raft';
 
 interface Rule {
   readonly id: string;
-  /** Files of the package that it points to, documents aside. */
+  /** The files that the rule links to, except documents. */
   readonly files: readonly string[];
 }
 
@@ -21,14 +24,17 @@ const rules = [...read(PAGE).matchAll(/^- \*\*([A-Z]\d+)\*\* ((?:.|\n(?= {2}))+)
 );
 const known = new Set(rules.map(({ id }) => id));
 const letters = [...new Set(rules.map(({ id }) => id[0]))].join('');
-/** One rule, or a range of them. Words like V8 are none, and neither are numbers such as M0.5. */
+/** Matches a rule id or a range of ids, but not words like V8 or numbers like M0.5. */
 const CITED = new RegExp(`\\b([${letters}])([1-9]\\d?)\\b(?!\\.\\d)(?: to \\1(\\d+)\\b)?`, 'g');
 
 function read(path: string): string {
   return readFileSync(join(ROOT, path), 'utf8');
 }
 
-/** Comments in one line, and of the strings what is said of rules: `'R7: …'` and `(rule R7)`. */
+/**
+ * Returns the comments joined into one line, plus rule citations in strings: `'R7: …'` and `(rule
+ * R7)`.
+ */
 function citingText({ text, code, comments }: Source): string {
   const strings = Array.from(text, (char, at) =>
     code[at] === ' ' && comments[at] === ' ' ? char : '\n',
@@ -44,7 +50,7 @@ function rulesIn(text: string): string[] {
   });
 }
 
-/** The first line of a transcript; what is said in any other file. */
+/** The first line of a transcript, or the citing text of any other file. */
 function textOf(path: string): string {
   return path.endsWith('.txt') ? read(path).split('\n', 1)[0]! : citingText(readSource(path));
 }
@@ -57,7 +63,7 @@ const sources = listFiles(
 const texts = new Map([...sources, ...transcripts].map((path) => [path, textOf(path)]));
 
 describe('rules', () => {
-  test('that are cited are explained', () => {
+  test('every cited rule is documented', () => {
     const wrong = [...texts].flatMap(([path, text]) =>
       rulesIn(text)
         .filter((id) => !known.has(id))
@@ -67,7 +73,7 @@ describe('rules', () => {
     expect(rules.length).toBeGreaterThan(70);
   });
 
-  test('that are explained stand there once, and are cited where their explanation points to', () => {
+  test('each rule is documented once, and cited by every file that it links to', () => {
     expect(known.size).toBe(rules.length);
     const wrong = rules.flatMap(({ id, files }) =>
       files
@@ -77,13 +83,13 @@ describe('rules', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('name what keeps them and what shows it', () => {
+  test('each rule links to both its code and a test', () => {
     const shows = (path: string): boolean => /^test\/|\.test\.ts$/.test(path);
     const wrong = rules.filter(({ files }) => !files.some(shows) || files.every(shows));
     expect(wrong).toEqual([]);
   });
 
-  test('give transcripts their names', () => {
+  test('each transcript is named after its first rule', () => {
     const wrong = transcripts.filter((path) => {
       const first = rulesIn(textOf(path))[0] ?? '';
       const name = `${first.slice(0, 1).toLowerCase()}${first.slice(1).padStart(2, '0')}-`;
@@ -93,7 +99,7 @@ describe('rules', () => {
   });
 });
 
-test('decisions that are cited were taken', () => {
+test('every cited decision exists', () => {
   const taken = new Set(readdirSync(join(ROOT, 'docs/decisions')).map((name) => name.slice(0, 4)));
   const wrong = [...texts].flatMap(([path, text]) =>
     [...text.matchAll(/\bdecisions?[ /](\d{4})\b/g)]

@@ -55,7 +55,7 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
     rmSync(folder, { recursive: true, force: true });
   });
 
-  /** The cluster's own addresses in place of those that the documents use. */
+  /** Replaces the addresses in the documents with those of the cluster. */
   function addressed(code: string): string {
     return cluster.urls.reduce(
       (text, url, i) => text.replaceAll(`127.0.0.1:${FIRST_PORT + i}`, new URL(url).host),
@@ -91,7 +91,7 @@ test('the README has a runnable script', () => {
   expect(samples.some(({ language }) => SCRIPTS.includes(language))).toBe(true);
 });
 
-/** Parses as TypeScript with `await` at the top; null, or what is wrong. */
+/** Parses TypeScript with top-level `await`. Returns the error message, or null. */
 async function defect(code: string): Promise<string | null> {
   // An ellipsis replaces an omitted expression or statement.
   const whole = code.replaceAll('…', '_');

@@ -1,4 +1,7 @@
-/** The support table: how results become cells, and that the installation page shows what is committed. */
+/**
+ * The runtime support table: how test results become cells, and that the installation page matches
+ * the committed summary.
+ */
 import { expect, test } from 'vitest';
 import {
   drift,
@@ -16,18 +19,18 @@ import { proves } from '../kit/proves.ts';
 const FEATURE = 'Catch-up from a snapshot';
 const OTHER = 'Read replicas';
 
-/** A report of tests with these results, each of which shows `FEATURE` on Deno and on Bun. */
+/** A report of tests with these results, each of which proves `FEATURE` on Deno and on Bun. */
 function report(...results: readonly string[]): SupportReport {
   const { meta } = proves(FEATURE, 'Deno', 'Bun');
   const assertionResults = results.map((status) => ({ status, meta }));
   return { testResults: [{ assertionResults: [...assertionResults, { status: 'passed' }] }] };
 }
 
-test('the installation page shows what is committed', () => {
+test('the installation page matches the committed summary', () => {
   expect(readTable()).toBe(marked(readSummary()));
 });
 
-test('a feature is as good as the worst of its tests', () => {
+test('a feature gets the worst result of its tests', () => {
   const resultOf = (...results: readonly string[]): unknown => {
     return summarize([report(...results)])[FEATURE]!['Deno'];
   };
@@ -38,7 +41,7 @@ test('a feature is as good as the worst of its tests', () => {
   expect(summarize([report('passed'), report('failed')])[FEATURE]!['Bun']).toBe('failed');
 });
 
-test('what failed or was not run shows as such', () => {
+test('failed and skipped features are marked', () => {
   const table = markdown({
     [FEATURE]: { Deno: 'passed', Bun: 'failed' },
     [OTHER]: { Deno: 'skipped' },
@@ -51,7 +54,7 @@ test('what failed or was not run shows as such', () => {
   ]);
 });
 
-test('what cannot be shows as a dash, unless a test says otherwise', () => {
+test('an unsupported feature shows as a dash, unless a test has a result for it', () => {
   const threads = 'Long reads in threads';
   expect(markdown({ [threads]: { Deno: 'passed' }, [OTHER]: { workerd: 'passed' } })).toContain(
     `| ${threads} | ✓ | – |`,
@@ -59,7 +62,7 @@ test('what cannot be shows as a dash, unless a test says otherwise', () => {
   expect(markdown({ [threads]: { workerd: 'failed' } })).toContain(`| ${threads} | **failed** |`);
 });
 
-test('a runtime that is not there is no drift; a feature without a test is, and a new one', () => {
+test('a missing runtime is not drift; an untested feature and a new one are', () => {
   const committed = { [FEATURE]: { Deno: 'passed', Bun: 'passed' } } as const;
   expect(drift(committed, summarize([report('passed')]))).toEqual([]);
   expect(drift(committed, summarize([report('skipped')]))).toEqual([]);
@@ -76,7 +79,7 @@ test('a runtime that is not there is no drift; a feature without a test is, and 
   expect(drift({ [FEATURE]: { Deno: 'skipped', Bun: 'passed' } }, committed)).toEqual([]);
 });
 
-test('results of a few files take the place of what was known of them alone', () => {
+test('a partial run replaces only its own results', () => {
   const known = { [FEATURE]: { Deno: 'failed' }, [OTHER]: { Bun: 'passed' } } as const;
   expect(merged(known, { [FEATURE]: { Deno: 'passed' } })).toEqual({
     [FEATURE]: { Deno: 'passed' },
@@ -84,7 +87,7 @@ test('results of a few files take the place of what was known of them alone', ()
   });
 });
 
-test('words that the table does not have are refused', () => {
+test('unknown features and runtimes are rejected', () => {
   expect(() => proves('flies', 'Deno')).toThrow(/knows no 'flies'/);
   expect(() => proves(FEATURE, 'Netscape')).toThrow(/knows no 'Netscape'/);
 });

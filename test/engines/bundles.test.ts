@@ -1,9 +1,9 @@
-/** Nobody ships two engines: what a bundler makes of each entry. */
+/** Checks that no entry point bundles both engines. */
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 import { ROOT } from '../tidy/source.ts';
 
-/** Paths of what ends up in a bundle of `entry`. */
+/** Paths of the files in a bundle of `entry`. */
 async function inputsOf(entry: string): Promise<string[]> {
   const { metafile } = await build({
     entryPoints: [entry],

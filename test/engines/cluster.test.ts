@@ -1,4 +1,4 @@
-/** Whole clusters on the second engine, under the virtual runtime: the suites of the default one. */
+/** Runs the virtual cluster suites on the sql.js engine. */
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
 import { suitesOn } from '../kit/engine.ts';
 

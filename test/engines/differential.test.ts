@@ -1,7 +1,8 @@
 /**
- * The same SQL on both engines: rows, errors with their codes, messages and offsets, and what is left in the tables are
- * equal as long as it uses what both have. The pages may differ: SQLite's own build, which has hooks, replaces a row of a
- * WITHOUT ROWID table by deleting it first. So a cluster runs one engine.
+ * Runs the same SQL on both engines. For features that both have, rows, errors (code, message and
+ * offset) and table contents must be equal. Pages may differ: SQLite's official build has hooks,
+ * and so replaces a row of a WITHOUT ROWID table by deleting it first. That is why a cluster runs
+ * only one engine.
  */
 import { describe, expect, test } from 'vitest';
 import { SqlError, type SqlValue, type Writer } from '../../wasm/engine.ts';
@@ -27,7 +28,7 @@ const FACTORIES: readonly EngineFactory[] = [loadSqliteEngine(), loadSqljsEngine
   }),
 );
 
-/** They tell the engines apart on purpose. */
+/** Functions whose results differ between the engines by design. */
 const ABOUT_THE_BUILD = /^sqlite_compileoption|^sqlite_source_id$|^sqlite_version$/;
 
 interface Side {
@@ -51,7 +52,7 @@ function functionsOf(side: Side): Map<string, SqlFunctionInfo> {
   );
 }
 
-/** What one statement does on one side: everything that can be seen of it. */
+/** Runs one statement on one engine, and returns all its observable effects. */
 function outcome({ writer, host }: Side, sql: string, at: number): unknown {
   host.command = at;
   writer.exec('BEGIN');
@@ -90,7 +91,7 @@ describe('both engines', () => {
   const ours = functionsOf(sqlite);
   const theirs = functionsOf(sqljs);
 
-  test('have the same functions but for those that were compiled in', () => {
+  test('have the same functions, except for compile-time options', () => {
     const only = (a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, unknown>): string[] => [
       ...new Set([...a.keys()].filter((key) => !b.has(key)).map((key) => key.split('/')[0]!)),
     ];
@@ -118,13 +119,13 @@ describe('both engines', () => {
     `);
   });
 
-  test('answer a log of commands with the same results and the same tables', () => {
+  test('give the same results and tables for a log of commands', () => {
     const [a, b] = FACTORIES.map((factory) => play(factory, workload(600, 31, false)));
     expect(b!.results).toEqual(a!.results);
     expect(dump(b!.writer)).toEqual(dump(a!.writer));
   });
 
-  test.each([1, 2, 3, 4])('answer random SQL alike, seed %i', (seed) => {
+  test.each([1, 2, 3, 4])('give the same results for random SQL, seed %i', (seed) => {
     const shared = [...ours]
       .filter(([key, { name }]) => theirs.has(key) && !ABOUT_THE_BUILD.test(name))
       .map(([, info]) => info)

@@ -1,4 +1,4 @@
-/** What the limits of the default engine rest on holds on the second one, too. */
+/** Checks the default engine's memory margin on the sql.js engine. */
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
 import { suitesOn } from '../kit/engine.ts';
 

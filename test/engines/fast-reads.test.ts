@@ -1,6 +1,6 @@
 /**
- * The same reads on SQLite's official build and on ours, over the same pages: rows to the last bit, columns, errors with their
- * messages and offsets, and where limits set in. `SEEDS=100` tries more random SQL.
+ * Runs the same reads over the same pages on SQLite's official build and on the fast read build.
+ * Rows (bit for bit), columns, errors and limits must be equal. `SEEDS=100` tries more random SQL.
  */
 import { describe, expect, test } from 'vitest';
 import { type Reader, SqlError, type SqlValue } from '../../wasm/engine.ts';
@@ -43,7 +43,7 @@ function outcome(reader: Reader, sql: string): Outcome {
   }
 }
 
-/** A database with a reader of each build. `same` asks both; their clocks count the steps. */
+/** A database with a reader of each build. `same` queries both; their clocks count the steps. */
 function open(setup: readonly string[]) {
   const store = createMemoryPageStore({ maxBytes: 256 * 1024 * 1024 });
   const writer = official.openWriter(store, new CommandHost(), limits());
@@ -73,7 +73,7 @@ function open(setup: readonly string[]) {
 }
 
 describe('both builds', () => {
-  test('are two, and say the same of themselves', () => {
+  test('are distinct, and report the same options, functions and source id', () => {
     expect(fast).not.toBe(official);
     const { same } = open([]);
     for (const name of ['compile_options', 'function_list', 'pragma_list', 'module_list']) {
@@ -82,7 +82,7 @@ describe('both builds', () => {
     expect(same('SELECT sqlite_source_id(), fts5_source_id()').rows).toBeDefined();
   });
 
-  test.each(SEEDS)('answer random SQL alike, seed %i', (seed) => {
+  test.each(SEEDS)('give the same results for random SQL, seed %i', (seed) => {
     const { writer, same } = open(TABLES);
     const functions = all(
       writer,
@@ -134,7 +134,7 @@ describe('both builds', () => {
     for (const _ of SEEDS) expect(same(sql).rows).toHaveLength(2000);
   });
 
-  test('copy, compare and search texts of every length alike', () => {
+  test('copy, compare and search strings of every length identically', () => {
     const { writer, same } = open(['CREATE TABLE t (a)']);
     const random = generator(5);
     const letters = (count: number, of: string) => list(count, () => of[random(of.length)]!, '');
@@ -152,7 +152,7 @@ describe('both builds', () => {
     }
   });
 
-  test('charge every function alike for the values that it looks at', () => {
+  test('charge every function the same for the values that it reads', () => {
     const { writer, same } = open([
       `CREATE TABLE t AS ${numbers(9)} SELECT printf('[%30000d]', i) a FROM n`,
     ]);
@@ -162,7 +162,7 @@ describe('both builds', () => {
     }
   });
 
-  test('search full text and boxes alike, and show the same programs', () => {
+  test('give the same FTS5 and R-tree results, and the same EXPLAIN output', () => {
     const { same } = open([
       ...TABLES,
       "CREATE VIRTUAL TABLE f USING fts5(a, tokenize = 'porter unicode61')",
@@ -187,14 +187,15 @@ describe('both builds', () => {
     'DELETE FROM d ORDER i',
     'SELECT zeroblob(3000000)',
     `${numbers(-1)} SELECT count(*) FROM n`,
-    // Large rows: cached pages count only in the official build, so ours has up to 300 KB more room.
+    // Large rows: cached pages count only in the official build, so the fast build has up to 300 KB
+    // more memory.
     `${numbers(-1)} SELECT printf('%1900000d', i) FROM n ORDER BY 1`,
-  ])('refuse %s alike', (sql) => {
+  ])('reject %s with the same error', (sql) => {
     expect(open(TABLES).same(sql).error).toBeDefined();
   });
 
   test.each([...REFUSED, ...ALLOWED].map(([name, setup, sql]) => ({ name, setup, sql })))(
-    'meet a limit alike: $name',
+    'behave the same at a limit: $name',
     ({ setup, sql }) => void open(setup).same(sql),
   );
 
@@ -206,7 +207,7 @@ describe('both builds', () => {
     'SELECT sum(a) OVER () a FROM $',
     'SELECT (SELECT a FROM $) a',
     'SELECT a FROM v0 WHERE a IN $',
-  ])('allow %s inside itself to the same depth', (select) => {
+  ])('allow nesting %s to the same depth', (select) => {
     const level = (i: number) => `v${i + 1} AS (${select.replace('$', `v${i}`)})`;
     const { same } = open(['CREATE TABLE v0 AS SELECT 1 a']);
     firstRefusal(1200, (depth) => same(`WITH ${list(depth, level)} SELECT * FROM v${depth}`));
@@ -216,13 +217,13 @@ describe('both builds', () => {
     const views = list(400, (i) => `CREATE VIEW v${i + 1} AS SELECT DISTINCT a FROM v${i}`, ';');
     const { same, reconnect } = open(['CREATE TABLE v0 AS SELECT 1 a', views]);
     firstRefusal(400, (depth) => {
-      // SQLite itself allows more on a connection that knows the inner views already.
+      // SQLite allows deeper nesting on a connection that has already resolved the inner views.
       reconnect();
       return same(`SELECT * FROM v${depth}`);
     });
   });
 
-  test('come to the end of the stack at the same depth', () => {
+  test('exhaust the stack at the same depth', () => {
     const table = (i: number) =>
       `CREATE TABLE t${i} (a PRIMARY KEY REFERENCES t${i + 1} ON UPDATE CASCADE)`;
     const { same } = open([list(400, table, ';')]);
@@ -232,7 +233,7 @@ describe('both builds', () => {
   });
 });
 
-/** Searches for the least depth below `most` that is refused; gives its error. */
+/** Finds the least depth below `most` that is rejected, and returns its error. */
 function firstRefusal(most: number, ask: (depth: number) => Outcome): Outcome['error'] {
   let [allowed, refused] = [0, most];
   while (refused - allowed > 1) {

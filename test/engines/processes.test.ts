@@ -1,4 +1,4 @@
-/** Real processes on the second engine: the suites of the default one, and a cluster that takes no other engine. */
+/** Runs the process suites on the sql.js engine, and checks that engines cannot be mixed. */
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { sqljs } from '../../src/exports/sqljs.ts';
@@ -20,7 +20,7 @@ describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
     cluster = null;
   });
 
-  test('says so, and refuses a node on the default engine', async () => {
+  test('reports its engine, and rejects a node on the default engine', async () => {
     cluster = await ProcessCluster.create(1);
     await cluster.start();
     const [one] = cluster.nodes;
@@ -37,7 +37,7 @@ describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
     await other.stop();
   });
 
-  test('a folder that another engine wrote is refused at the start', async () => {
+  test('a data directory written by another engine is rejected at startup', async () => {
     cluster = await ProcessCluster.create(1);
     const dataDir = cluster.nodes[0]!.dataDir;
     const node = await startNode({ dataDir, engine: sqljs, log: 'silent' });

@@ -4,7 +4,7 @@ import { generator } from '../conformance/engine-support.ts';
 
 type Random = (below: number) => number;
 
-/** A function of SQL as `PRAGMA function_list` has it. */
+/** An SQL function as `PRAGMA function_list` lists it. */
 export interface SqlFunctionInfo {
   readonly name: string;
   /** Scalar (`s`), window or aggregate (`w`, `a`). */
@@ -87,7 +87,7 @@ export const PARAMETERS: readonly SqlValue[] = [
   new Uint8Array([1, 0, 255]),
 ];
 
-/** The tables that the SQL is about. */
+/** The schema that the generated SQL uses. */
 export const TABLES: readonly string[] = [
   `CREATE TABLE d(id INTEGER PRIMARY KEY, i INT, r REAL, t TEXT COLLATE NOCASE, b BLOB, n NUMERIC,
      g AS (i + 1), CHECK (i IS NOT 666))`,
@@ -101,7 +101,7 @@ export const TABLES: readonly string[] = [
    END`,
 ];
 
-/** Makes SQL: the same for the same seed and functions. */
+/** Generates SQL deterministically from a seed and a list of functions. */
 export class RandomSql {
   readonly #random: Random;
   readonly #scalars: readonly SqlFunctionInfo[];
@@ -154,7 +154,7 @@ export class RandomSql {
     return this.#pick(makers)();
   }
 
-  /** A random expression; `columns`: of the table `d`, too. */
+  /** A random expression. With `columns` it may refer to columns of the table `d`. */
   expression(depth: number, columns: boolean): string {
     const inner = (): string => this.expression(depth - 1, columns);
     if (depth === 0) return this.#pick(columns && this.#random(2) ? COLUMNS : LITERALS);

@@ -1,4 +1,7 @@
-/** The state machine on the second engine: the suites of the default one, less the limits that are measured on that alone. */
+/**
+ * Runs the state machine suites on the sql.js engine, except for limits that are measured only on
+ * the default engine.
+ */
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
 import { suitesOn } from '../kit/engine.ts';
 

@@ -1,9 +1,9 @@
-/** `quorlite export`, `.dump` and `.backup`: which files they leave, and which they leave alone. */
+/** `quorlite export`, `.dump` and `.backup`: the files that they create and preserve. */
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { nodeWith, numbers, scratch } from './kit.ts';
 
-test('the name tells the format, and names of tables stay inside their folder', async () => {
+test('the file name selects the format, and table names cannot escape the directory', async () => {
   const { ok } = await nodeWith(`CREATE TABLE "../a,b" AS SELECT 1 AS x; CREATE TABLE con (y)`);
   const path = scratch();
   await ok('export', path('a.jsonl'), '--table', '"../a,b"');
@@ -21,7 +21,7 @@ test('the name tells the format, and names of tables stay inside their folder', 
   expect(readFileSync(path('a copy')).equals(readFileSync(path('a.db')))).toBe(true);
 });
 
-test('an export that fails leaves no file, and the one that was there as it was', async () => {
+test('a failed export leaves no new file, and preserves an existing one', async () => {
   const { cli, ok } = await nodeWith(`CREATE TABLE t AS ${numbers(5000)} SELECT i FROM n;
     ALTER TABLE t ADD fails AS (json(iif(i = 4000, '{', '1')))`);
   const path = scratch();

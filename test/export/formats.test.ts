@@ -1,12 +1,12 @@
-/** What each format of an export holds, and that all of it is of one moment. */
+/** The content of each export format, and its snapshot consistency. */
 import { readFileSync, truncateSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { AWKWARD, contentOf, NO_SQLITE, nodeWith, numbers, scratch, sqlite3 } from './kit.ts';
 
-describe.skipIf(NO_SQLITE)('as SQLite reads it (needs sqlite3)', () => {
-  test('a dump, and a file of all tables by their names, equal the database', async () => {
+describe.skipIf(NO_SQLITE)('checked with SQLite (needs sqlite3)', () => {
+  test('a dump, and a file with all tables selected by name, equal the database', async () => {
     const { db } = await nodeWith(`${AWKWARD} INSERT INTO single VALUES (CAST(x'61ff' AS TEXT));
       CREATE TABLE reals AS ${numbers(20_000)} SELECT sqrt(i) * pow(10, i % 60 - 30) AS r FROM n`);
     const path = scratch();
@@ -23,7 +23,7 @@ describe.skipIf(NO_SQLITE)('as SQLite reads it (needs sqlite3)', () => {
     }
   });
 
-  test('a file of some tables has cells of every length, and nothing of other tables', async () => {
+  test('a file of selected tables holds cells of every length, and no data of other tables', async () => {
     const { db } = await nodeWith(`CREATE TABLE hidden (a);
       ${numbers(3000)} INSERT INTO hidden SELECT replace(hex(zeroblob(99)), '00', 'SECRET') FROM n;
       DELETE FROM hidden WHERE rowid > 5;
@@ -47,7 +47,7 @@ describe.skipIf(NO_SQLITE)('as SQLite reads it (needs sqlite3)', () => {
 });
 
 test.each([{ format: 'sql' }, { format: 'csv', folder: true }, { tables: ['a', 'b'] }] as const)(
-  '%j does not see what is written meanwhile',
+  '%j does not include concurrent writes',
   async (form) => {
     const { db } = await nodeWith(`CREATE TABLE a AS ${numbers(5000)} SELECT i FROM n;
       CREATE TABLE b AS SELECT * FROM a`);
@@ -78,7 +78,7 @@ test('values keep their types in CSV, TSV and JSON lines', async () => {
   ]);
 });
 
-test('for a spreadsheet no text begins a formula, wherever it cuts the line', async () => {
+test('spreadsheet mode escapes formulas, at whatever separator a line is split', async () => {
   const { url } = await nodeWith(`CREATE TABLE "t""" ("=a");
     INSERT INTO "t""" VALUES (-1), ('-1'), (' +A1'), ('@SUM(A1)'), ('x;=A1'), ('x' || char(10) || '=A1'), ('a=b')`);
   const response = await fetch(`${url}/v1/export?format=csv&table=t%22&spreadsheet=true`);
@@ -88,7 +88,7 @@ test('for a spreadsheet no text begins a formula, wherever it cuts the line', as
   );
 });
 
-test('what cannot be exported is refused before the first byte', async () => {
+test('an invalid export is rejected before the first byte', async () => {
   const { url } = await nodeWith('CREATE TABLE users (a); CREATE VIEW v AS SELECT 1');
   for (const [query, status, detail] of [
     ['table=user', 404, /no table "user".*users/],

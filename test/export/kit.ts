@@ -1,4 +1,7 @@
-/** What tests of exports share: a node, a scratch folder, and the `sqlite3` of this machine as the judge. */
+/**
+ * Shared helpers for the export tests: a node, a temporary directory, and the local `sqlite3` as
+ * the reference.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,19 +10,22 @@ import { expect, onTestFinished } from 'vitest';
 import { type Client, startNode } from '../../src/exports/index.ts';
 import { type CommandResult, runHere } from '../support/cli.ts';
 
-/** Whether tests that need the judge are left out. */
+/** Whether `sqlite3` is missing, so that tests that need it are skipped. */
 export const NO_SQLITE: boolean = spawnSync('sqlite3', ['--version']).status !== 0;
 
-/** What `sqlite3` prints for a script. */
+/** Runs a script in `sqlite3` and returns its output. */
 export function sqlite3(file: string, input: string | Uint8Array): string {
   const options = { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 28 } as const;
   const ended = spawnSync('sqlite3', ['-bail', '-cmd', 'PRAGMA synchronous=OFF', file], options);
-  // Its own words first: when it gives up before it has read, the pipe breaks, too.
+  // Prefer its stderr: if it exits before reading its input, the pipe breaks too.
   if (ended.status !== 0 || ended.error) throw new Error(ended.stderr || String(ended.error));
   return ended.stdout.trim();
 }
 
-/** Schema, counters, and for each table a hash of all values with their types. Fails for a file that is not sound. */
+/**
+ * Returns the schema, the counters, and a hash of each table's values and types. Fails for a
+ * corrupt file.
+ */
 export function contentOf(file: string): string[] {
   expect(sqlite3(file, 'PRAGMA integrity_check')).toBe('ok');
   const counts = sqlite3(file, "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'");
@@ -28,24 +34,24 @@ export function contentOf(file: string): string[] {
   return sqlite3(file, script).split(/\r?\n/);
 }
 
-/** Gives paths in a folder that lasts as long as the test. */
+/** Returns a function that builds paths in a directory that is removed after the test. */
 export function scratch(): (name?: string) => string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-export-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return (name = '') => join(folder, name);
 }
 
-/** A node that lasts as long as the test. */
+/** A node that is shut down after the test. */
 export interface TestNode {
   readonly db: Client;
   readonly url: string;
   /** Runs a command against it. */
   cli(...args: string[]): Promise<CommandResult>;
-  /** The same for one that has to succeed; gives all that it printed. */
+  /** Runs a command that must succeed, and returns all its output. */
   ok(...args: string[]): Promise<string>;
 }
 
-/** Starts one with `sql` applied. */
+/** Starts a node with `sql` applied. */
 export async function nodeWith(sql: string = ''): Promise<TestNode> {
   const node = await startNode({ dataDir: scratch()(), log: 'silent', listen: '127.0.0.1:0' });
   onTestFinished(() => node.shutdown());
@@ -64,7 +70,7 @@ export function numbers(count: number): string {
   return `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
 }
 
-/** What is hard to get out and in again. */
+/** Schema and data that are hard to export and import. */
 export const AWKWARD: string = `
 CREATE TABLE child (id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES parent, twice AS (id * 2), seen TEXT);
 CREATE TABLE parent (name TEXT PRIMARY KEY, favourite REFERENCES child) WITHOUT ROWID;

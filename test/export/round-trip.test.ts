@@ -1,6 +1,7 @@
 /**
- * Databases go in and out equal, by file, dump and CSV, as `sqlite3` sees it. `SAMPLE_DATABASES` names a folder with further
- * ones as `*.db`, such as Northwind, Chinook and Sakila.
+ * Databases are unchanged by import and export as a file, a dump or CSV, according to `sqlite3`.
+ * `SAMPLE_DATABASES` names a directory with more `*.db` files, such as Northwind, Chinook and
+ * Sakila.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import { AWKWARD, contentOf, NO_SQLITE, nodeWith, scratch, sqlite3 } from './kit
 const FOLDER = process.env['SAMPLE_DATABASES'];
 const SAMPLES = FOLDER ? readdirSync(FOLDER).filter((name) => name.endsWith('.db')) : [];
 
-/** Imports into a new node; gives the folder of its exports, which has `out.db` among them. */
+/** Imports into a new node, and returns the directory of its exports, which include `out.db`. */
 async function through(input: string, ...outputs: string[]): Promise<ReturnType<typeof scratch>> {
   const { ok } = await nodeWith();
   const path = scratch();
@@ -31,8 +32,8 @@ async function expectEqualByAll(original: string): Promise<void> {
   }
 }
 
-describe.skipIf(NO_SQLITE)('in and out (needs sqlite3)', { timeout: 120_000 }, () => {
-  test('awkward names, values and tables', async () => {
+describe.skipIf(NO_SQLITE)('round trip (needs sqlite3)', { timeout: 120_000 }, () => {
+  test('preserves awkward names, values and tables', async () => {
     const original = scratch()('awkward.db');
     sqlite3(original, AWKWARD);
     await expectEqualByAll(original);
@@ -48,7 +49,7 @@ describe.skipIf(NO_SQLITE)('in and out (needs sqlite3)', { timeout: 120_000 }, (
 });
 
 test.each(['csv', 'tsv', 'jsonl'])(
-  'single %s files come back equal into their tables',
+  'single %s files reimport into their tables unchanged',
   async (format) => {
     const { ok, db } = await nodeWith(
       `${AWKWARD} DROP TRIGGER stamp; UPDATE parent SET favourite = NULL`,
@@ -66,7 +67,7 @@ test.each(['csv', 'tsv', 'jsonl'])(
 );
 
 test.each(['out.sql', 'csv/'])(
-  '%s keeps rowids that a trigger has handed on, and a table without a name',
+  '%s preserves rowids that a trigger has copied, and a table with an empty name',
   async (name) => {
     const from =
       await nodeWith(`CREATE TABLE posts (id TEXT PRIMARY KEY, body); CREATE TABLE "" (a);
@@ -83,7 +84,7 @@ test.each(['out.sql', 'csv/'])(
   },
 );
 
-test('a folder of JSON Lines comes back equal, with its generated columns', async () => {
+test('a directory of JSON Lines round-trips, with its generated columns', async () => {
   const [from, to] = [await nodeWith(AWKWARD), await nodeWith()];
   const path = scratch()('tables/');
   await from.ok('export', path, '--format', 'jsonl');
@@ -92,7 +93,7 @@ test('a folder of JSON Lines comes back equal, with its generated columns', asyn
   expect(await dump(to)).toBe(await dump(from));
 });
 
-test('a folder that lacks a table is refused; a whole one brings the migrations along', async () => {
+test('a directory that lacks a table is rejected; a complete one includes the migrations', async () => {
   const [from, to] = [
     await nodeWith('CREATE TABLE a (x); CREATE TABLE b (y UNIQUE)'),
     await nodeWith(),
@@ -107,7 +108,7 @@ test('a folder that lacks a table is refused; a whole one brings the migrations 
   expect(await to.db.query('SELECT name FROM quorlite_migrations')).toEqual([{ name: 'first' }]);
 });
 
-test('.import takes the words of sqlite3, and shows the types that it guessed', async () => {
+test('.import accepts the options of sqlite3, and shows the inferred types', async () => {
   const { ok, db } = await nodeWith();
   const file = scratch()('some rows');
   writeFileSync(file, 'id,zip\n1,01067\n');

@@ -1,4 +1,7 @@
-/** Durable caches on three real processes: full, idle, and with a caller that dies while others wait for its value. */
+/**
+ * Durable caches on three real processes: eviction, expiry while idle, and a crash during
+ * `getOrSet`.
+ */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startApp } from '../kit/app-process.ts';
@@ -21,7 +24,7 @@ afterEach(async () => {
 });
 
 test(
-  'all nodes evict the same entries, and end them while nobody writes and the leader dies',
+  'all nodes evict the same entries, and expire them without writes and across a failover',
   LONG,
   async () => {
     await db.settings.set({ cacheEntries: 3 });
@@ -42,7 +45,7 @@ test(
 );
 
 test(
-  'when the process that makes a value is killed, one of those that wait makes it',
+  'when the process that computes a value is killed, one waiter computes it instead',
   LONG,
   async () => {
     const maker = startApp(

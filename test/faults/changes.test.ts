@@ -40,7 +40,7 @@ async function hooked(table: string): Promise<Receiver> {
   return receiver;
 }
 
-/** As an `EventSource` behind a balancer. */
+/** Follows changes like an `EventSource` behind a load balancer. */
 async function* overHttp(table: string): AsyncGenerator<ChangeEvent> {
   for (let turn = 0, last = '0'; ; turn++) {
     try {
@@ -81,7 +81,7 @@ test(
           .then(() => sleep(5));
     });
     for (let kills = 0; kills < 2; kills++) {
-      // The leader dies with a request under way.
+      // Kill the leader while a webhook request is in flight.
       const { length } = receiver.requests;
       receiver.status = null;
       await eventually(() => receiver.requests.length > length);
@@ -94,7 +94,7 @@ test(
       );
       await leader.start();
     }
-    // So many steps that a thread takes the entry over, after rows were heard of here.
+    // So many steps that the entry moves to a thread after the main thread has captured some rows.
     await db.execute(`WITH RECURSIVE c(x) AS (SELECT 100 UNION ALL SELECT x + 1 FROM c WHERE x < 60000)
     INSERT INTO t SELECT x, x FROM c WHERE x % 100 = 0`);
     isOver = true;
@@ -123,7 +123,7 @@ test(
 );
 
 test(
-  'who goes on behind the retention is told the same oldest index by every node',
+  'every node reports the same oldest index to a client that resumes before the retained changes',
   LONG,
   async () => {
     const { changeBytes } = await db.settings.get();
@@ -149,7 +149,7 @@ test(
 );
 
 describe('a webhook', LONG, () => {
-  test('is tried again, follows no redirect, says a gap, and shows no secret', async () => {
+  test('is retried, follows no redirect, reports a gap, and exposes no secret', async () => {
     const receiver = await hooked('w');
     receiver.status = 307;
     await db.execute('CREATE TABLE w (v)');
@@ -180,7 +180,7 @@ describe('a webhook', LONG, () => {
     expect([...shown, ...cluster.nodes.map(({ output }) => output)].join()).not.toContain('hidden');
   });
 
-  test('is set over HTTP and in the shell, by admins, and refused when it makes no sense', async () => {
+  test('is set by admins over HTTP and in the shell, and rejected if invalid', async () => {
     const { target, requests } = await startReceiver();
     const send = (method: string, body?: object): Promise<Response> =>
       fetch(`${cluster.urls[1]}/v1/webhooks/h`, {
@@ -227,7 +227,10 @@ describe('a webhook', LONG, () => {
 });
 
 describe('the job queue of the guide', LONG, () => {
-  /** A process with the guide's code and a short lease. `waits`: its handler goes on when a line comes in. */
+  /**
+   * Starts a process with the guide's code and a short lease. With `waits`, its handler blocks
+   * until a line arrives on stdin.
+   */
   function startWorker(name: string, waits: boolean): ChildProcess {
     const [queue] = fencedBlocks('docs/guides/jobs.md')[0]!.code.split(
       "await db.execute('CREATE TABLE greeted",

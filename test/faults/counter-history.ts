@@ -1,7 +1,7 @@
-/** What clients of a counter asked and heard, and what must be true of it in the end. */
+/** Records the calls on a counter, and checks that they are linearizable. */
 import { expect } from 'vitest';
 
-/** What was asked of the counter and what came back. */
+/** One call and its outcome. */
 export interface CounterCall {
   readonly kind: 'add' | 'read';
   readonly from: number;

@@ -1,6 +1,6 @@
 /**
- * Nodes whose data is damaged or gone in parts: one among others sets it aside and is filled again, one that is alone, or
- * needed, stops and says what is left to do.
+ * Nodes with damaged or missing files. A node with a quorum of peers moves its data aside and
+ * auto-heals. A single node, or one that the quorum needs, stops and reports the remedy.
  */
 import {
   closeSync,
@@ -81,7 +81,10 @@ async function rowsAt(node: NodeProcess): Promise<number> {
   return n;
 }
 
-/** Resolves when the leader counts the replica that `node` is now as a voter, and nobody else under its number. */
+/**
+ * Resolves when the leader lists the current replica of `node` as a voter, and no other replica
+ * with its node id.
+ */
 async function untilVoter(node: NodeProcess): Promise<void> {
   const { replica } = await eventually(() => node.status());
   await eventually(async () => {
@@ -91,7 +94,7 @@ async function untilVoter(node: NodeProcess): Promise<void> {
   });
 }
 
-test('a node alone whose log is gone ends, says what is missing, and promises no peers', async () => {
+test('a single node whose log is missing exits, names the missing files, and does not suggest peers', async () => {
   await startCluster(1);
   const [node] = cluster.nodes;
   await client.snapshot();
@@ -108,7 +111,7 @@ test('a node alone whose log is gone ends, says what is missing, and promises no
   }
 }, 120_000);
 
-test('damage among others heals: flipped bytes, a file that was cut, a log, checkpoints, an identity', async () => {
+test('auto-heal repairs flipped bytes, a truncated file, and a lost log, checkpoints or identity', async () => {
   await startCluster(3);
   const [node] = await cluster.followers();
   const damages: readonly ((node: NodeProcess) => void)[] = [
@@ -139,14 +142,14 @@ test('damage among others heals: flipped bytes, a file that was cut, a log, chec
     expect(members.find(({ id }) => id === node!.id)!.note).toMatch(/restarted without its data/);
     const metrics = await (await fetch(`${node!.url}/metrics`)).text();
     expect(metrics).toMatch(/^quorlite_damage_set_aside 1$/m);
-    // The newest damage is kept, and only that.
+    // Only the most recent damaged data is retained.
     const kept = readdirSync(node!.dataDir).filter((name) => name.startsWith('damaged-'));
     expect(kept).toHaveLength(1);
     expect(readdirSync(join(node!.dataDir, kept[0]!))).toContain('reason.txt');
   }
 }, 240_000);
 
-test('without autoHeal it stops, with what to do about it', async () => {
+test('without autoHeal a damaged node stops and reports the remedy', async () => {
   await startCluster(3, ['--no-auto-heal']);
   const [node] = await cluster.followers();
   await node!.stop();
@@ -157,7 +160,7 @@ test('without autoHeal it stops, with what to do about it', async () => {
   expect(node!.output).toMatch(/it rejoins as a new replica/);
 }, 120_000);
 
-test('two of three damaged at once: both stop, and nothing is touched', async () => {
+test('when two of three nodes are damaged, both stop and leave their files untouched', async () => {
   await startCluster(3);
   const two = await cluster.followers();
   await Promise.all(two.map((node) => node.stop()));

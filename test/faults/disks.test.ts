@@ -1,4 +1,4 @@
-/** Folders that are lost, or that come back from an old copy (rules M6, D13). */
+/** Data directories that are lost, or restored from an old copy (rules M6, D13). */
 import { cpSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -42,7 +42,7 @@ async function replicaOf(node: NodeProcess): Promise<string> {
   return (await eventually(() => node.status())).replica;
 }
 
-/** Waits until the leader counts `node`'s current replica as a voter, and none besides the three. */
+/** Waits until the cluster has three members, and the current replica of `node` is a voter. */
 async function untilVoter(node: NodeProcess): Promise<void> {
   const replica = await replicaOf(node);
   await eventually(async () => {
@@ -74,18 +74,18 @@ test('wiped nodes come back as new replicas: a follower, the leader, node 1', as
   for (const node of cluster.nodes) expect((await node.status())!.clusterId).toBe(clusterId);
 }, 120_000);
 
-test('a folder restored from an old copy is refused by whoever remembers, and joins anew once wiped', async () => {
+test('a data directory restored from an old copy is rejected by a leader that knows its later state, and rejoins once wiped', async () => {
   await startCluster();
   await write(1);
   const leader = await cluster.leader();
   const [node] = await cluster.followers();
-  // As a backup of the disk would be made: while the node runs.
+  // Copy while the node runs, as a disk backup would.
   cpSync(node!.dataDir, `${node!.dataDir}-copy`, { recursive: true });
   for (let n = 2; n <= 50; n++) await write(n);
-  // The leader remembers what a follower has acknowledged with its next look at its peers.
+  // The leader records a follower's acknowledged index at its next check of its peers.
   await eventually(async () => {
     const status = (await leader.status())!;
-    // Only a leader knows, and on a busy machine another may have been elected.
+    // Only the leader has match indexes, and on a busy machine another node may have been elected.
     if (status.role !== 'leader') await client.cluster.transfer(leader.id);
     const { matchIndex } = status.members.find(({ id }) => id === node!.id)!;
     return matchIndex === status.index;
@@ -98,9 +98,9 @@ test('a folder restored from an old copy is refused by whoever remembers, and jo
   node!.launch();
   const [said] = await node!.says(/its disk was restored from an old copy[^"]*/);
   expect(said).toContain('empty its data directory');
-  // The leader writes its own line after it has told the node.
+  // The leader logs its own line after it has notified the node.
   await leader.says(/its disk was restored from an old copy/);
-  // It serves nothing meanwhile, and the others go on.
+  // The rejected node serves nothing meanwhile, and the others continue.
   await write(52);
   expect(node!.output).not.toMatch(/"role":"leader"/);
   await node!.stop('SIGKILL');
@@ -111,7 +111,7 @@ test('a folder restored from an old copy is refused by whoever remembers, and jo
   expect(await rowsAt(node!)).toEqual(Array.from({ length: 52 }, (_, i) => i + 1));
 }, 120_000);
 
-test('a removed node with an empty folder stays out until it is added', async () => {
+test('a removed node with an empty data directory stays out until it is added', async () => {
   await startCluster();
   const [node] = await cluster.followers();
   await client.cluster.remove(node!.id);

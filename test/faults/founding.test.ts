@@ -1,4 +1,7 @@
-/** How a cluster of real processes begins: in any order, with deaths on the way, and never twice (rule M14). */
+/**
+ * Bootstrap of a cluster of real processes: in any start order, with crashes, and never twice (rule
+ * M14).
+ */
 import { afterEach, expect, test } from 'vitest';
 import {
   eventually,
@@ -24,7 +27,7 @@ function waits(node: NodeProcess, pattern: RegExp): Promise<string> {
   });
 }
 
-/** Everybody is a voter of one cluster, which takes writes. */
+/** Expects all nodes to be voters of one cluster that accepts writes. */
 async function expectOneCluster(): Promise<string> {
   const client = patientClient(cluster.urls);
   await client.execute('CREATE TABLE IF NOT EXISTS t (n)');
@@ -42,7 +45,7 @@ async function expectOneCluster(): Promise<string> {
   return [...ids][0]!;
 }
 
-test('node 1 waits for the others, says for whom, and a founder that dies on the way founds later', async () => {
+test('node 1 reports which nodes it waits for, and completes the bootstrap after a crash', async () => {
   cluster = await ProcessCluster.create(3);
   const [one, two, three] = cluster.nodes;
   one!.launch();
@@ -53,13 +56,14 @@ test('node 1 waits for the others, says for whom, and a founder that dies on the
   await one!.stop('SIGKILL');
   three!.launch();
   one!.launch();
-  // As soon as it has decided, and with luck before anybody has heard of it.
+  // Kill it as soon as it has decided, ideally before any peer knows.
   await one!.says(/bootstrapping cluster/);
   await one!.stop('SIGKILL');
   one!.launch();
   const id = await expectOneCluster();
 
-  // Founded is founded: whoever starts later joins, also a node 1 without its folder.
+  // Bootstrap happens once: a node that starts later joins, even node 1 with an empty data
+  // directory.
   await one!.stop('SIGKILL');
   one!.wipe();
   one!.launch();
@@ -70,7 +74,7 @@ test('node 1 waits for the others, says for whom, and a founder that dies on the
   expect(await expectOneCluster()).toBe(id);
 }, 120_000);
 
-test('a node that expects a cluster founds none', async () => {
+test('a node with --expect-existing never bootstraps', async () => {
   cluster = await ProcessCluster.create(1);
   const [node] = cluster.nodes;
   node!.launch({ args: ['--expect-existing'] });

@@ -1,7 +1,7 @@
 /**
- * A disk that is full: the node stops accepting and says why, nothing acknowledged is lost, and it goes on when there is
- * space again (rule D3). Once with a limit on the size of files, which every Linux can set on a running process, once
- * with a real, small file system, where one may be mounted.
+ * On a full disk the node stops and reports the cause, loses no acknowledged write, and resumes
+ * when there is space again (rule D3). One test uses a file size limit, which any Linux can set on
+ * a running process. The other uses a small file system, where one can be mounted.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ afterEach(async () => {
   for (const run of cleanUp.splice(0).reverse()) run();
 });
 
-/** Writes rows at `url` until the node refuses; returns what was acknowledged and the error. */
+/** Writes rows at `url` until a write fails. Returns the acknowledged rows and the error. */
 async function fill(url: string): Promise<{ acknowledged: number[]; error: QuorliteError }> {
   const client = patientClient(url, { followLeader: false });
   const acknowledged: number[] = [];
@@ -48,7 +48,7 @@ async function fill(url: string): Promise<{ acknowledged: number[]; error: Quorl
   }
 }
 
-/** Everything acknowledged is there; at most the one write in doubt is there besides. */
+/** Expects all acknowledged rows, plus at most the one write with an unknown outcome. */
 async function expectRows(url: string, acknowledged: readonly number[]): Promise<void> {
   const client = patientClient(url, { followLeader: false });
   const rows = await client.query<{ n: number }>('SELECT n FROM t ORDER BY n');
@@ -59,17 +59,17 @@ async function expectRows(url: string, acknowledged: readonly number[]): Promise
   await client.close();
 }
 
-/** The node ended by itself, and said that its disk is full and what to do. */
+/** Expects the node to have exited and logged that its disk is full. */
 async function expectStopped(node: NodeProcess, error: QuorliteError): Promise<void> {
   expect(await node.ended, node.output).toBe(FAILED);
   expect(node.output).toMatch(/"event":"node has stopped".*(ENOSPC|EFBIG)/);
-  // Written and perhaps not: only a node that had not begun may say that nothing happened.
+  // The write may be on disk. Only a node that had not started it may report `not-applied`.
   expect(['unknown', 'not-applied']).toContain(error.outcome);
   expect(error.code).not.toBe('CORRUPT');
 }
 
 test.skipIf(!works('prlimit', ['--version']))(
-  'no room in the log: one node of three stops, the others go on, and it comes back (needs prlimit)',
+  'a node whose log cannot grow stops, the other two continue, and it rejoins (needs prlimit)',
   async () => {
     cluster = await ProcessCluster.create(3);
     await cluster.start();
@@ -110,7 +110,8 @@ test.skipIf(!canMount())(
     await expectStopped(node, error);
     expect(acknowledged.length).toBeGreaterThan(10);
 
-    // While the disk is full it says so at start, too, or serves what it has; it never forgets anything.
+    // While the disk is full, a restart either fails with the same error or serves the stored data.
+    // No data is lost.
     disk.resize(400);
     await node.start({ through });
     await expectRows(url, acknowledged);

@@ -27,7 +27,7 @@ function clientOf(urls: string | string[]): Client {
   return client;
 }
 
-test('the leader dies: each row comes once, and all replicas are equal', {
+test('an import survives a leader crash: each row is imported once, and all replicas are equal', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const cluster = await clusterOf(3);
@@ -52,7 +52,7 @@ test('the leader dies: each row comes once, and all replicas are equal', {
 });
 
 test.skipIf(!canMount())(
-  'the disk fills: nothing shows, and the same command goes on (needs user namespaces)',
+  'an import onto a full disk publishes nothing, and the same command resumes it (needs user namespaces)',
   { timeout: TIMEOUT_MS },
   async () => {
     const cluster = await clusterOf(1);
@@ -79,7 +79,7 @@ test.skipIf(!canMount())(
   },
 );
 
-test('beside a node of 0.1 it is refused with a sentence', { timeout: TIMEOUT_MS }, async () => {
+test('an import is rejected while a node of 0.1 is a member', { timeout: TIMEOUT_MS }, async () => {
   const cluster = await clusterOf(2, [], [releasedCommand(RELEASES[0]!)]);
   await cluster.start();
   for (const url of cluster.urls) {

@@ -1,6 +1,7 @@
 /**
- * Durability over real processes: clients write while leaders are killed with SIGKILL, then all nodes at once. Every
- * acknowledged write is there exactly once, nothing refused is there, and the exported databases are equal (rules C1 to C3).
+ * Durability on real processes: clients write while leaders, and then all nodes together, are
+ * killed with SIGKILL. Every acknowledged write is present exactly once, no rejected write is
+ * present, and the exported databases are equal (rules C1 to C3).
  */
 import { createHash } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
@@ -20,14 +21,14 @@ afterEach(async () => {
   cluster = null;
 });
 
-/** What one client knows of its writes, by sequence. */
+/** The outcomes of one client's writes, by sequence number. */
 interface History {
   readonly acknowledged: Set<number>;
   readonly refused: Set<number>;
   readonly unknown: Set<number>;
 }
 
-/** Writes one row after the other until told to stop. */
+/** Writes rows sequentially until stopped. */
 async function writeRows(
   client: Client,
   id: number,
@@ -68,7 +69,7 @@ async function exportHash(url: string, index: number): Promise<{ index: number; 
   }
 }
 
-test('no acknowledged write is lost or doubled when leaders and then all nodes are killed', {
+test('no acknowledged write is lost or duplicated when leaders and then all nodes are killed', {
   timeout: 90_000,
   ...proves(['Acknowledged writes survive a crash', 'Leader failover'], 'Node 20'),
 }, async () => {
@@ -85,7 +86,7 @@ test('no acknowledged write is lost or doubled when leaders and then all nodes a
   const writing = clients.map((client, i) => writeRows(client, i, histories[i]!, () => stopped));
   const acknowledged = (): number =>
     histories.reduce((sum, history) => sum + history.acknowledged.size, 0);
-  /** Faults come while writes are being acknowledged, not between them. */
+  /** Ensures that each fault happens while writes are being acknowledged. */
   async function untilMoreAcknowledged(): Promise<void> {
     const before = acknowledged();
     while (acknowledged() < before + 50) await new Promise((resolve) => setTimeout(resolve, 5));

@@ -1,4 +1,7 @@
-/** Three real processes under listeners that come by the thousand, crawl or vanish, and under members of a group that are killed. */
+/**
+ * Topics on three real processes, with many, slow and vanishing listeners, and with consumer group
+ * members that are killed.
+ */
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -28,13 +31,13 @@ function opened(urls: readonly string[] = cluster.urls): Client {
   return clients.at(-1)!;
 }
 
-test('a thousand listeners at the leader get every event once while it dies', LONG, async () => {
+test('a thousand listeners on the leader get every event once across its crash', LONG, async () => {
   const leader = await cluster.leader();
   const publisher = opened();
   const heard = Array.from({ length: LISTENERS }, (): number[] => []);
   const listening = heard.map(async (numbers, i) => {
     const client = opened([leader.url, ...cluster.urls]);
-    // Those that do more than listen follow the leader.
+    // Clients that do more than listen follow the leader.
     if (i % 2 === 0) await client.ready();
     for await (const { value } of client.listen<number>('t', { after: 0 })) {
       if (value < 0) break;
@@ -61,7 +64,7 @@ test('a thousand listeners at the leader get every event once while it dies', LO
 });
 
 test(
-  'who reads a byte a second or is frozen holds up nobody, and who vanishes leaves nothing',
+  'slow and frozen listeners block no other client, and vanished ones leak nothing',
   LONG,
   async () => {
     const { url } = await cluster.leader();
@@ -79,7 +82,7 @@ test(
     const crawling = setInterval(() => crawler.read(1), 1000).unref();
     const quick = db.listen<string>('t', { after: 0 });
     await quick.next();
-    // More than what sockets have room for.
+    // More than the socket buffers can hold.
     for (let i = 0; i < 50; i++) {
       const { index } = await db.notify('t', 'x'.repeat(400_000));
       expect((await quick.next()).value.index).toBe(index);

@@ -1,4 +1,7 @@
-/** Live and cached queries over three real processes that are killed and paused: results are whole, never go back, and reach the end. */
+/**
+ * Live and cached queries on three real processes that are killed and paused. Results must be
+ * consistent, never go back in time, and reach the final state.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { LiveQuery } from '../../src/client/live/contract.ts';
@@ -14,7 +17,9 @@ interface Account {
   readonly moves: number;
 }
 
-/** Keeps the accounts by the differences alone, until there are none. Returns what was wrong. */
+/**
+ * Maintains the accounts from the diffs alone, until no account is left. Returns the violations.
+ */
 async function follow(live: LiveQuery<Account>, first: readonly Account[]): Promise<string[]> {
   const accounts = new Map(first.map((row) => [row.id, row]));
   const sum = (name: keyof Account): number =>
@@ -33,7 +38,9 @@ async function follow(live: LiveQuery<Account>, first: readonly Account[]): Prom
   return ['ended early'];
 }
 
-test('a thousand followers while leaders are killed and paused', { timeout: 120_000 }, async () => {
+test('a thousand live queries stay consistent while leaders are killed and paused', {
+  timeout: 120_000,
+}, async () => {
   const cluster = await ProcessCluster.create(3);
   onTestFinished(() => cluster.dispose());
   await cluster.start();
@@ -90,7 +97,7 @@ test('a thousand followers while leaders are killed and paused', { timeout: 120_
   expect((await reader.queryCache.stats()).hits).toBeGreaterThan(0);
 });
 
-test('writes and queries that take so long that they run in threads', {
+test('results stay current when writes and queries run in threads', {
   timeout: 120_000,
 }, async () => {
   const cluster = await ProcessCluster.create(1);

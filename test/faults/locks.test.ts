@@ -1,6 +1,6 @@
 /**
- * Locks over real processes: their holders are killed, frozen, cut off or hang, and so do the nodes. Who waits gets the lock, and what was written under
- * locks is what a single writer would have written.
+ * Locks on real processes, with holders and nodes that are killed, paused, partitioned or hung. A
+ * waiter must get the lock, and writes under a lock must be equivalent to those of a single writer.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,7 +40,7 @@ function opened(urls: readonly string[]): Client {
   return client;
 }
 
-test('a killed holder makes way, also when the leader is killed with it', {
+test('the lock of a killed holder passes to a waiter, even if the leader is killed too', {
   timeout: 90_000,
 }, async () => {
   const { urls } = await started();
@@ -59,7 +59,7 @@ test('a killed holder makes way, also when the leader is killed with it', {
   expect(lock.signal.aborted).toBe(false);
 });
 
-test('a node that stops frees the locks of its own client, and sends away who waits', {
+test('a node that shuts down releases the locks of its embedded client, and disconnects waiters', {
   timeout: 90_000,
 }, async () => {
   cluster = await ProcessCluster.create(3);
@@ -89,7 +89,7 @@ test('a node that stops frees the locks of its own client, and sends away who wa
   expect((await waiting).signal.aborted).toBe(false);
 });
 
-test('holders that are frozen or cut off make way, are told, and write nothing', {
+test('paused or partitioned holders lose the lock, are notified, and cannot write', {
   timeout: 90_000,
 }, async () => {
   const { urls } = await started();
@@ -124,7 +124,7 @@ test('holders that are frozen or cut off make way, are told, and write nothing',
   expect(await client.query('SELECT * FROM t')).toEqual([]);
 });
 
-test('clocks that jump an hour ahead and back neither end a lease nor prolong it', {
+test('clock jumps of an hour in either direction neither shorten nor extend a lease', {
   timeout: 90_000,
 }, async () => {
   cluster = await ProcessCluster.create(3);
@@ -154,7 +154,7 @@ test('clocks that jump an hour ahead and back neither end a lease nor prolong it
   expect(at - Date.now() / 1000, 'SQL saw the jump').toBeGreaterThan(3000);
 });
 
-/** Adds to a counter and reads it in turn. */
+/** Alternately increments and reads a counter. */
 async function count(client: Client, history: History, isOver: () => boolean): Promise<void> {
   const counter = client.counter('n');
   for (let adds = true; !isOver(); adds = !adds) {
@@ -165,7 +165,7 @@ async function count(client: Client, history: History, isOver: () => boolean): P
   }
 }
 
-/** Adds one under a lock, with a read and a write of their own: without the lock others would come between them. */
+/** Increments a row with a separate read and write, which would race without the lock. */
 async function addUnderLock(client: Client, hangs: boolean): Promise<number> {
   const how = hangs ? { ttlMs: 300, maxHoldMs: 1 } : { ttlMs: 2000 };
   await using lock = await client.lock('n', { ...how, waitMs: 60_000 });
@@ -175,7 +175,7 @@ async function addUnderLock(client: Client, hangs: boolean): Promise<number> {
   return n + 1;
 }
 
-test('counters and what is written under a lock are linearizable, whoever hangs or dies', {
+test('counters and writes under a lock are linearizable despite hangs and crashes', {
   timeout: 120_000,
 }, async () => {
   const { urls } = await started();

@@ -1,4 +1,7 @@
-/** Two of three disks are gone for good: one survivor becomes a new cluster, the others join it anew. */
+/**
+ * Recovery from the loss of two of three disks: the survivor becomes a new cluster, and the others
+ * join it.
+ */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -16,7 +19,7 @@ function recoverArguments(cluster: ProcessCluster, node: NodeProcess): string[] 
   return ['cluster', 'recover', ...flags];
 }
 
-test('two of three disks are lost: recover goes on with the third', async () => {
+test('cluster recover continues with the third node after two disks are lost', async () => {
   const cluster = await ProcessCluster.create(3);
   try {
     await cluster.start();
@@ -75,7 +78,7 @@ test('two of three disks are lost: recover goes on with the third', async () => 
     ).resolves.toHaveLength(1);
     await after.close();
 
-    // A disk of the old cluster that turns up again is refused; the new cluster goes on.
+    // A disk of the old cluster that reappears is rejected, and the new cluster continues.
     await lost!.stop();
     rmSync(lost!.dataDir, { recursive: true });
     cpSync(old, lost!.dataDir, { recursive: true });

@@ -1,6 +1,6 @@
 /**
- * A host that falls silent: the leader is suspended with SIGSTOP while clients write, so that nothing closes and nobody
- * is told. Then it wakes up (rules T1, T2).
+ * A node is suspended with SIGSTOP while clients write, so no connection closes and no peer is
+ * notified. Then it resumes (rules T1, T2).
  */
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -26,7 +26,7 @@ async function read(url: string): Promise<number | string> {
   return body.rows?.[0][0] ?? body.code!;
 }
 
-test('a silent leader is replaced, and reads nothing old when it wakes up', async () => {
+test('a paused leader is replaced, and serves no stale read when it resumes', async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
   const leader = await cluster.leader();
@@ -37,22 +37,22 @@ test('a silent leader is replaced, and reads nothing old when it wakes up', asyn
   const before = (await leader.status())!.term;
 
   leader.signal('SIGSTOP');
-  // This client follows the leader: its connection leads to a host that does not answer.
+  // This client follows the leader, so it is connected to the unresponsive node.
   await client.execute('INSERT INTO t VALUES (2)');
   const successor = await cluster.leader(leader);
   expect(successor).not.toBe(leader);
 
-  // They reach the sleeping host's sockets and are the first thing it sees.
+  // These reads wait in the paused node's sockets, and are the first thing that it sees.
   const buffered = [read(leader.url), read(leader.url)];
   await client.execute('INSERT INTO t VALUES (3)');
   leader.signal('SIGCONT');
   for (const answer of await Promise.all(buffered)) {
-    // An error would be honest; the old value would not.
+    // An error is acceptable; the old value is not.
     if (typeof answer === 'number') expect(answer).toBe(3);
     else expect(['NOT_LEADER', 'NO_QUORUM', 'LEADER_CHANGED', 'TIMEOUT']).toContain(answer);
   }
 
-  // It follows whoever leads by now: on a busy machine the successor may have been replaced, too.
+  // It follows the current leader. On a busy machine the successor may have been replaced too.
   const status = await eventually(async () => {
     const [seen, other] = await Promise.all([leader.status(), successor.status()]);
     return seen?.leader && seen.leader === other?.leader ? seen : null;
@@ -61,7 +61,7 @@ test('a silent leader is replaced, and reads nothing old when it wakes up', asyn
   expect(await read(leader.url)).toBe(3);
 }, 120_000);
 
-test('a silent follower disturbs nobody, and catches up', async () => {
+test('a paused follower does not disturb the cluster, and catches up', async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
   const client = patientClient(cluster.urls);

@@ -1,6 +1,6 @@
 /**
- * What hostile or broken clients and strangers send to a running cluster: each gets an error or a closed connection,
- * nothing of it is applied, and another client's writes go on (issue: bad input and bad luck).
+ * Malicious or broken clients against a running cluster. Each gets an error or a closed connection,
+ * nothing that it sent is applied, and another client's writes continue.
  */
 import { randomBytes } from 'node:crypto';
 import { connect as connectTcp, type Socket } from 'node:net';
@@ -10,7 +10,7 @@ import type { Client } from '../../src/client/contract.ts';
 import { type NodeProcess, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
-/** What a slow sender has for the headers of a request. */
+/** The time that a client has to send its request headers. */
 const HEADERS_MS = 2000;
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -34,7 +34,10 @@ afterAll(async () => {
   await cluster?.dispose();
 });
 
-/** Runs `poison` while another client writes; afterwards nothing of it is there, and no process has ended or restarted. */
+/**
+ * Runs `poison` while another client writes. Expects that none of it was applied, and that no
+ * process exited or restarted.
+ */
 async function withWritesGoingOn(poison: () => Promise<void>): Promise<void> {
   let over = false;
   const poisoning = poison().finally(() => {
@@ -142,7 +145,7 @@ describe('statements', () => {
     await withWritesGoingOn(async () => {
       const answer = await post(path, body);
       expect(answer.code).toMatch(code);
-      // Nothing is wrong with the node; only a request's own deadline is a status of the 500s.
+      // The node is healthy, so only the request's own deadline may cause a 5xx status.
       if (answer.code === 'TIMEOUT') expect(answer.status).toBe(504);
       else expect(answer.status).toBeLessThan(500);
     });
@@ -157,7 +160,7 @@ function closedByNode(socket: WebSocket): Promise<void> {
   });
 }
 
-/** Opens a WebSocket, sends `messages` and waits until the node has had enough. */
+/** Opens a WebSocket, sends `messages` and waits until the node closes it. */
 async function sendGarbage(path: string, messages: readonly Uint8Array[]): Promise<void> {
   const socket = new WebSocket(target.url.replace('http', 'ws') + path);
   const closed = closedByNode(socket);
@@ -167,24 +170,27 @@ async function sendGarbage(path: string, messages: readonly Uint8Array[]): Promi
   await closed;
 }
 
-/** What the node's own first answer to a dialler looks like may be sent back to it, bit by bit wrong. */
+/** Random messages of several sizes. */
 function garbage(): Uint8Array[] {
   const sizes = [1, 36, 100, 3000];
   return sizes.map((size) => new Uint8Array(randomBytes(size)));
 }
 
 describe('frames', () => {
-  test.each(['/raft', '/v1/stream'])('random bytes on %s', async (path) => {
+  test.each(['/raft', '/v1/stream'])('random bytes on %s close the connection', async (path) => {
     await withWritesGoingOn(async () => {
       for (const message of garbage()) await sendGarbage(path, [message]);
     });
   });
 
-  test.each(['/raft', '/v1/stream'])('a message beyond every limit on %s', async (path) => {
-    await withWritesGoingOn(() => sendGarbage(path, [new Uint8Array(40 * 1024 * 1024)]));
-  });
+  test.each(['/raft', '/v1/stream'])(
+    'an oversized message on %s closes the connection',
+    async (path) => {
+      await withWritesGoingOn(() => sendGarbage(path, [new Uint8Array(40 * 1024 * 1024)]));
+    },
+  );
 
-  test('many strangers that connect to /raft and say nothing keep no peer out', async () => {
+  test('many idle unauthenticated connections to /raft do not lock out peers', async () => {
     const strangers = Array.from(
       { length: 100 },
       () => new WebSocket(`${target.url.replace('http', 'ws')}/raft`),
@@ -215,7 +221,7 @@ function openTcp(): Promise<Socket> {
 }
 
 describe('connections', () => {
-  test('slow senders do not keep anybody waiting, and lose their connection', async () => {
+  test('slow senders block no other client, and are disconnected', async () => {
     const sockets = await Promise.all(Array.from({ length: 50 }, openTcp));
     await withWritesGoingOn(async () => {
       const closed = sockets.map(
@@ -227,7 +233,7 @@ describe('connections', () => {
               answer += String(bytes);
             });
             socket.once('close', () => resolve(answer));
-            // A request that never ends.
+            // An incomplete request.
             socket.write('POST /v1/execute HTTP/1.1\r\nhost: 127.0.0.1\r\nx-slow: ');
           }),
       );
@@ -238,7 +244,7 @@ describe('connections', () => {
     });
   }, 120_000);
 
-  test('what is no HTTP at all', async () => {
+  test('input that is not HTTP gets a 400', async () => {
     await withWritesGoingOn(async () => {
       const socket = await openTcp();
       const answer = new Promise<string>((resolve) => {
@@ -251,7 +257,7 @@ describe('connections', () => {
     });
   });
 
-  test('clients that ask for much and read nothing', async () => {
+  test('clients that never read their large responses block no other client', async () => {
     const sockets = await Promise.all(Array.from({ length: 10 }, openTcp));
     const body = JSON.stringify({ sql: `${ENDLESS} SELECT zeroblob(10000) FROM n LIMIT 1000` });
     const request = `POST /v1/query HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`;

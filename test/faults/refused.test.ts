@@ -1,4 +1,7 @@
-/** Mistakes of operators: refused at start or at the connection, with what to do about it, and without harm to the others. */
+/**
+ * Operator mistakes are rejected at startup or on connection, with a remedy, and without harm to
+ * the other nodes.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -11,9 +14,9 @@ import {
 } from '../kit/process-cluster.ts';
 import { approach, newcomer, type Reception } from '../kit/stranger.ts';
 
-/** Exit code of wrong usage, which a wrong configuration is. */
+/** Exit code of a usage error, which includes invalid configuration. */
 const USAGE = 2;
-/** Exit code of everything else that fails. */
+/** Exit code of any other failure. */
 const FAILED = 1;
 const RAFT_SECRET = 'the Raft secret of this cluster';
 
@@ -32,7 +35,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster?.dispose());
 
-/** Runs a node that is to be refused at start. */
+/** Starts a node that must fail at startup, and returns its output. */
 async function refusedAtStart(node: NodeProcess, code: number): Promise<string> {
   node.launch();
   expect(await node.ended, node.output).toBe(code);
@@ -41,7 +44,7 @@ async function refusedAtStart(node: NodeProcess, code: number): Promise<string> 
   return node.output;
 }
 
-/** The cluster is none the worse: all three nodes take writes. */
+/** Expects all three nodes to accept writes. */
 async function expectHealthy(): Promise<void> {
   await cluster.start();
   for (const url of cluster.urls) {
@@ -51,8 +54,8 @@ async function expectHealthy(): Promise<void> {
   }
 }
 
-describe('at start', () => {
-  test('a data folder that cannot be', async () => {
+describe('startup rejects', () => {
+  test('a data directory that cannot be created', async () => {
     const file = join(cluster.directory, 'file');
     writeFileSync(file, '');
     const args = ['--data-dir', join(file, 'data'), '--listen', '127.0.0.1:0'];
@@ -61,7 +64,7 @@ describe('at start', () => {
     expect(output).toMatch(/check dataDir/);
   });
 
-  test('a second process on a port that is in use', async () => {
+  test('a port that is in use', async () => {
     const { id, url, dataDir } = cluster.nodes[1]!;
     const args = ['--data-dir', `${dataDir}-twin`, '--listen', new URL(url).host];
     const output = await refusedAtStart(cluster.guest(id, url, dataDir, args), USAGE);
@@ -69,7 +72,7 @@ describe('at start', () => {
     await expectHealthy();
   });
 
-  test('a folder under another id', async () => {
+  test('the data directory of another node id', async () => {
     const two = cluster.nodes[1]!;
     await two.stop();
     const args = ['--id', '3', '--nodes', cluster.nodesFlag, '--data-dir', two.dataDir];
@@ -81,7 +84,7 @@ describe('at start', () => {
     await expectHealthy();
   });
 
-  test('a mistyped key', async () => {
+  test('a mistyped configuration key', async () => {
     const file = join(cluster.directory, 'mistyped.toml');
     writeFileSync(file, 'id = 1\ndataDri = "data"\n');
     const output = await refusedAtStart(
@@ -91,7 +94,7 @@ describe('at start', () => {
     expect(output).toMatch(/unknown key "dataDri" in .*mistyped\.toml:2; did you mean dataDir\?/);
   });
 
-  test('other interfaces without secrets', async () => {
+  test('listening beyond loopback without secrets', async () => {
     const output = await refusedAtStart(
       cluster.guest(1, '', '', ['--listen', '0.0.0.0:0', '--secret-raft', RAFT_SECRET]),
       USAGE,
@@ -101,8 +104,8 @@ describe('at start', () => {
   });
 });
 
-describe('at the connection', () => {
-  /** Knocks at node 1 and tells what came of it; node 1's log must say the same. */
+describe('the peer handshake', () => {
+  /** Connects to node 1 and returns the result. Node 1 must log the same reason. */
   async function knock(hello: Hello, secret: string | null = RAFT_SECRET): Promise<Reception> {
     const [one] = cluster.nodes;
     const stranger = approach(one!.url, 1, hello, secret);
@@ -118,44 +121,44 @@ describe('at the connection', () => {
     }
   }
 
-  test('somebody with the secret and nothing wrong is let in: the cases below differ in one thing each', async () => {
+  test('admits a valid peer, from which each case below differs in one respect', async () => {
     expect((await knock(newcomer(9, engine))).by?.node).toBe(1);
   });
 
-  test('another secret, or none', async () => {
+  test('rejects a wrong or missing secret', async () => {
     for (const secret of ['the Raft secret of another cluster', null]) {
       const { refused } = await knock(newcomer(10, engine), secret);
       expect(refused).toMatch(/the Raft secrets differ: set the same secretRaft on all nodes/);
     }
   });
 
-  test('another cluster', async () => {
+  test('rejects another cluster', async () => {
     const { refused } = await knock({ ...newcomer(11, engine), cluster: 4711, pristine: false });
     expect(refused).toMatch(/cluster ID mismatch: node 1 belongs to [0-9a-f]{14}, node 11 to/);
     expect(refused).toMatch(/delete the data directory of the node that is in the wrong cluster/);
   });
 
-  test('another engine', async () => {
+  test('rejects another engine', async () => {
     const { refused } = await knock(newcomer(12, `${engine}0`));
     expect(refused).toMatch(/ENGINE_MISMATCH: node 12 runs .*: run the same release on all nodes/);
   });
 
-  test('another protocol version', async () => {
+  test('rejects an incompatible protocol version', async () => {
     const { refused } = await knock({ ...newcomer(13, engine), protocol: [7, 9] });
     expect(refused).toMatch(/protocol version mismatch: .*; upgrade the older one/);
   });
 
-  test('a release that cannot apply what the cluster does', async () => {
+  test("rejects a release that lacks the cluster's feature level", async () => {
     const { refused } = await knock({ ...newcomer(14, engine), levels: undefined });
     expect(refused).toMatch(/the cluster has feature level \d, but node 14 supports level 1: run/);
   });
 
-  test('the number of a live replica', async () => {
+  test('rejects the node id of a live replica', async () => {
     const { refused } = await knock(newcomer(2, engine));
     expect(refused).toMatch(/CONFIG_INVALID: node id 2 is in use/);
   });
 
-  test('a node of another cluster that is configured into this one', async () => {
+  test('rejects a node of another cluster that is configured into this one', async () => {
     const two = cluster.nodes[1]!;
     const other = join(cluster.directory, 'other');
     const founder = cluster.guest(2, two.url, other, ['--data-dir', other, '--id', '2']);

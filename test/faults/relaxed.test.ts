@@ -1,6 +1,6 @@
 /**
- * The relaxed sync modes: what was acknowledged survives the death of processes, since the operating system has it. A
- * boot of the operating system that may have lost writes makes a replica recover (rule D12).
+ * The relaxed sync modes. Acknowledged writes survive a process crash, because the operating system
+ * has them. After a reboot, which may have lost writes, a replica must recover (rule D12).
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -17,7 +17,7 @@ import {
 let cluster: ProcessCluster;
 let client: Client;
 
-/** One cluster for a group of tests; each leaves it whole. */
+/** Shares one cluster within a group of tests. Each test must leave it healthy. */
 function useCluster(mode: string): void {
   beforeAll(async () => {
     cluster = await ProcessCluster.create(3, ['--sync', mode]);
@@ -37,7 +37,7 @@ function identityOf(node: NodeProcess): Identity {
   return createIdentityStore(openNodeFolder(node.dataDir)).load()!;
 }
 
-/** Makes a stopped node believe that its machine was started anew since. */
+/** Makes a stopped node believe that its machine has rebooted. */
 function forgetBoot(node: NodeProcess): void {
   const identity = identityOf(node);
   const store = createIdentityStore(openNodeFolder(node.dataDir));
@@ -64,7 +64,7 @@ describe('sync os', () => {
   useCluster('os');
   test('acknowledged writes survive kill -9 of all processes', survivesProcesses, 120_000);
 
-  test('a replica of another boot recovers from the others, and then votes again', async () => {
+  test('a replica recovers from its peers after a reboot, and then votes again', async () => {
     const [lost, other] = await cluster.followers();
     const leader = await cluster.leader();
     await lost!.stop('SIGKILL');
@@ -72,11 +72,12 @@ describe('sync os', () => {
     forgetBoot(lost!);
 
     await lost!.start();
-    // Only the end of the recovery stores the new boot: the log is durable up to an entry of this leader by then.
+    // The new boot id is stored only when recovery finishes. The log is then durable up to an entry
+    // of this leader.
     await eventually(() => identityOf(lost!).osBootId === osBootId);
     await client.execute('INSERT INTO t VALUES (1)');
 
-    // Now the leader dies, and the third one too: the recovered one is needed for the next majority.
+    // Kill the leader, so that the next majority needs the recovered replica.
     await leader.stop('SIGKILL');
     await client.execute('INSERT INTO t VALUES (2)');
     expect((await other!.status())!.leader).not.toBe(leader.id);
@@ -84,14 +85,14 @@ describe('sync os', () => {
     await leader.start();
   }, 120_000);
 
-  test('a recovering replica gives no vote', async () => {
+  test('a recovering replica does not vote', async () => {
     await client.execute('INSERT INTO t VALUES (1)');
     const leader = await cluster.leader();
     const [one, two] = await cluster.followers();
     await cluster.stop('SIGKILL');
     forgetBoot(one!);
 
-    // One that knows what it has and one that does not: no majority that could be trusted.
+    // One intact replica and one recovering replica do not form a trustworthy majority.
     one!.launch();
     two!.launch();
     await Promise.all([one, two].map((node) => node!.says(/node starts/)));
@@ -105,7 +106,7 @@ describe('sync os', () => {
   }, 120_000);
 });
 
-/** The code with which a write fails that waits for longer than two elections take. */
+/** Returns the error code of a write whose timeout is longer than two elections. */
 async function fetchWrite(url: string): Promise<string> {
   const body = JSON.stringify({ sql: 'INSERT INTO t VALUES (9)', timeoutMs: 4500 });
   const post = { method: 'POST', headers: { 'content-type': 'application/json' }, body };

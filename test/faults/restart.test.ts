@@ -1,4 +1,7 @@
-/** Graceful ends: SIGTERM hands leadership over and exits with 0; a rolling restart refuses no write. */
+/**
+ * Graceful shutdown: SIGTERM transfers leadership and exits with code 0, and a rolling restart
+ * fails no write.
+ */
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
@@ -7,14 +10,17 @@ let cluster: ProcessCluster;
 const clients: Client[] = [];
 
 beforeAll(async () => {
-  // So long that nobody stands for election by itself: who leads next has been told to.
+  // The timeout is so long that no node campaigns by itself, so a new leader proves a transfer.
   cluster = await ProcessCluster.create(3, ['--election-ms', '10000']);
   await cluster.start();
 }, 120_000);
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 afterAll(() => cluster?.dispose());
 
-/** Clients that write one row after the other; `acknowledged` grows, and `stop` ends them or throws what they met. */
+/**
+ * Starts clients that write rows sequentially. `stop` stops them, or throws the error that one of
+ * them got.
+ */
 function startWriters(urls: readonly string[], count: number) {
   let stopped = false;
   const acknowledged = new Set<string>();
@@ -40,7 +46,7 @@ function startWriters(urls: readonly string[], count: number) {
   };
 }
 
-test('a leader that is asked to stop hands leadership over', async () => {
+test('a leader transfers leadership on SIGTERM', async () => {
   const { nodes } = cluster;
   const leader = await cluster.leader();
   const others = nodes.filter((node) => node !== leader);
@@ -51,12 +57,12 @@ test('a leader that is asked to stop hands leadership over', async () => {
     const status = await others[0]!.status();
     return status?.leader !== null && status?.leader !== leader.id ? status : null;
   });
-  // One term further: the successor was told to stand (TimeoutNow), nobody waited for a timeout.
+  // Exactly one term later: the successor received TimeoutNow, and no election timeout elapsed.
   expect(seen.term).toBe(term + 1);
   await leader.start();
 }, 120_000);
 
-test('a rolling restart refuses no write and loses none', async () => {
+test('a rolling restart fails no write and loses none', async () => {
   const { nodes, urls } = cluster;
   const reader = patientClient(urls);
   clients.push(reader);

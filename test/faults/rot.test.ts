@@ -1,4 +1,4 @@
-/** Bytes of a stopped node that changed on its disk: noticed at start, never served (rule D5). */
+/** Corruption in the files of a stopped node is detected at startup, and never served (rule D5). */
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -52,7 +52,7 @@ async function rowsAt(node: NodeProcess): Promise<number> {
   return n;
 }
 
-test('rot in the middle of the log: refused, with what to do about it, which then helps', async () => {
+test('corruption in the middle of the log stops the node, and the suggested remedy works', async () => {
   const node = await stoppedFollower('SIGTERM');
   spoil(node, MARK);
   node.launch();
@@ -65,11 +65,12 @@ test('rot in the middle of the log: refused, with what to do about it, which the
   expect(await rowsAt(node)).toBe(ROWS);
 }, 120_000);
 
-test('a newest write that is torn is dropped, and the node goes on', async () => {
+test('a torn last write is discarded, and the node continues', async () => {
   const node = await stoppedFollower('SIGKILL');
   spoil(node, `row ${ROWS - 1}`);
   node.launch();
-  // The last batch may or may not be claimed as synced by a record behind it: both are named, neither is served.
+  // A later record may or may not mark the last batch as synced. Both cases are reported, and the
+  // damaged data is never served.
   const [said] = await node.says(/discarded an incomplete write|CORRUPT/);
   if (said === 'CORRUPT') {
     expect(await node.ended).toBe(FAILED);

@@ -1,16 +1,19 @@
-/** A new member whose disk has no room for the database: asked seldom, told on both sides, let in when there is room. */
+/**
+ * A new member whose disk is too small for the snapshot. The leader retries with backoff, both
+ * sides report the problem, and the member joins once there is space.
+ */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { forgetLog } from '../kit/forget-log.ts';
 import { eventually, freePorts, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
 
-/** Rows of a megabyte each that nothing can shorten. */
+/** Number of incompressible rows of one megabyte each. */
 const ROWS = 40;
 const REFUSED = /needs \d+ MB, [\d.]+ MB free/;
 
 test.skipIf(!canMount())(
-  'a disk that is too small for the snapshot (needs user namespaces)',
+  'a snapshot that does not fit on the disk is retried with backoff until it does (needs user namespaces)',
   async () => {
     const cluster = await ProcessCluster.create(1);
     const folder = join(cluster.directory, 'disk');
@@ -37,7 +40,7 @@ test.skipIf(!canMount())(
       });
       expect(leader!.output).toMatch(REFUSED);
       expect(node.output).toMatch(REFUSED);
-      // Each is twice the one before, give or take a quarter.
+      // Each pause is twice the previous one, with 25% jitter.
       expect(pauses[2]! / pauses[0]!).toBeGreaterThan(2);
       await eventually(async () => {
         const { members = [] } = (await leader!.status()) ?? {};

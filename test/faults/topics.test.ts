@@ -1,4 +1,7 @@
-/** Topics over three real processes: nodes are killed under those who listen and publish, and nobody misses an event or gets one twice. */
+/**
+ * Topics on three real processes. No event is lost or duplicated when the nodes of listeners and
+ * publishers are killed.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -22,7 +25,7 @@ function opened(urls: readonly string[]): Client {
   return client;
 }
 
-/** Hears what a client publishes, until its last word. */
+/** Collects events until the `end` event. */
 async function hear(client: Client): Promise<number[]> {
   const heard: number[] = [];
   for await (const { value } of client.listen<number | 'end'>('numbers', { after: 0 })) {
@@ -32,7 +35,9 @@ async function hear(client: Client): Promise<number[]> {
   return heard;
 }
 
-/** The same over HTTP, at whatever node answers, as an `EventSource` behind a balancer does. */
+/**
+ * Collects events over HTTP from any available node, like an `EventSource` behind a load balancer.
+ */
 async function hearOverHttp(urls: readonly string[]): Promise<number[]> {
   const heard: number[] = [];
   let last = '0';
@@ -58,7 +63,7 @@ async function hearOverHttp(urls: readonly string[]): Promise<number[]> {
   }
 }
 
-test('nothing is lost or doubled while the nodes of listeners and publishers are killed', {
+test('no event is lost or duplicated while the nodes of listeners and publishers are killed', {
   timeout: 120_000,
 }, async () => {
   cluster = await ProcessCluster.create(3);
@@ -73,7 +78,7 @@ test('nothing is lost or doubled while the nodes of listeners and publishers are
   const sent: number[] = [];
   const publish = async (first: number): Promise<void> => {
     for (let n = first; !stopped; n += PUBLISHERS) {
-      // Every other one in a transaction of two.
+      // Every second call publishes two events in one transaction.
       if (n % 2 === 0) await publisher.notify('numbers', n);
       else await publisher.txn([n, n + 0.5].map((notify) => ({ topic: 'numbers', notify })));
       sent.push(...(n % 2 === 0 ? [n] : [n, n + 0.5]));

@@ -1,4 +1,7 @@
-/** Volatile caches over three real processes, on as many runtimes as are here: nodes are killed one by one, and all at once. */
+/**
+ * Volatile caches on three real processes, on the installed runtimes. Nodes are killed one by one,
+ * and all together.
+ */
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { metricOf } from '../kit/forget-log.ts';
@@ -67,7 +70,7 @@ test('each node leads and is killed under load: every swap takes effect once, an
   expect(new Set((await cache.get('large 7')) as Uint8Array)).toEqual(new Set([7]));
 });
 
-test('after all were killed two are enough: empty, with higher versions; limits and ends hold', {
+test('after all nodes are killed, two restart the cache empty with higher versions; limits and TTLs still apply', {
   timeout: 120_000,
 }, async () => {
   const db = await started();

@@ -1,4 +1,4 @@
-/** Dumps and scripts: the database ends as `sqlite3` ends when it runs them. */
+/** Importing a dump or script gives the same database as running it in `sqlite3`. */
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -36,7 +36,7 @@ COMMIT;`,
     PRAGMA foreign_keys = ON; DELETE FROM t WHERE a = 2; PRAGMA user_version = 4;`,
 };
 
-describe.skipIf(NO_SQLITE)('as sqlite3 has it', () => {
+describe.skipIf(NO_SQLITE)('an import matches sqlite3', () => {
   test.each(['.dump', '.dump --preserve-rowids --newlines', 'VACUUM; ANALYZE;\n.dump'])(
     '%j',
     async (command) => {
@@ -57,7 +57,7 @@ describe.skipIf(NO_SQLITE)('as sqlite3 has it', () => {
     await expectEqual(db, fileWith(`.dbconfig dqs_dml on\n${script}`));
   });
 
-  test('with the rows of a virtual table and of its own tables, as rqlite has it', async () => {
+  test('a dump with rows of both a virtual table and its shadow tables, as rqlite writes it', async () => {
     const sql = "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('once');";
     const file = fileWith(sql);
     const { db } = await nodeWith();
@@ -67,7 +67,7 @@ describe.skipIf(NO_SQLITE)('as sqlite3 has it', () => {
     await expectEqual(db, file);
   });
 
-  test('saved on Windows, and compressed', async () => {
+  test('a compressed dump with Windows encoding and line endings', async () => {
     const script = SCRIPTS["D1's dump, children first"];
     const { db } = await nodeWith();
     await db.import(gzipSync(Buffer.from(`\ufeff${script.replaceAll('\n', '\r\n')}`, 'utf16le')));
@@ -75,7 +75,7 @@ describe.skipIf(NO_SQLITE)('as sqlite3 has it', () => {
   });
 });
 
-test('values are those that SQLite reads, wherever the text is cut', async () => {
+test('literals parse as in SQLite, wherever the input is split into chunks', async () => {
   const text = fc
     .string({ unit: fc.constantFrom(...`a;'"\n\\-/*(),é😀`), maxLength: 60 })
     .map((one) => `'${one.replaceAll("'", "''")}'`);
@@ -113,7 +113,7 @@ test('values are those that SQLite reads, wherever the text is cut', async () =>
   );
 });
 
-test("libSQL's virtual tables, whose quotes are not doubled", async () => {
+test("imports libSQL's virtual tables, whose quotes are not doubled", async () => {
   const { db } = await nodeWith();
   const sql = "CREATE VIRTUAL TABLE f USING fts5(a, content='', tokenize='porter')";
   await db.import(
@@ -124,7 +124,7 @@ test("libSQL's virtual tables, whose quotes are not doubled", async () => {
   expect(await values(db, "SELECT sql FROM sqlite_schema WHERE name = 'f'")).toEqual([sql]);
 });
 
-test('what fails is named by its line, and leaves nothing', async () => {
+test('a failure reports its line, and imports nothing', async () => {
   const { db } = await nodeWith();
   const failures = {
     'BEGIN;': 'x.sql:3: the file ends before the COMMIT',
@@ -148,7 +148,7 @@ test('what fails is named by its line, and leaves nothing', async () => {
     'CREATE TABLE quorlite_x (a);': 'SQL_NOT_ALLOWED',
     'CREATE TEMP TABLE x (a);': 'TEMP objects are not allowed',
     "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = '';": 'SQL_NOT_ALLOWED',
-    // A definition that cannot be put aside stops the import, not the node.
+    // A definition that cannot be staged fails the import, not the node.
     'CREATE TABLE \u00a0x (a CHECK (\u00a0x.a));': 'SQL_ERROR',
   };
   for (const [rest, said] of Object.entries(failures)) {
@@ -163,7 +163,7 @@ test('what fails is named by its line, and leaves nothing', async () => {
   expect(await values(db, 'SELECT * FROM c')).toEqual([7]);
 });
 
-test('what does not fit is said first, with the settings that make it fit', async () => {
+test('exceeded limits are reported up front, with the settings that would raise them', async () => {
   const { db } = await nodeWith();
   await db.settings.set({ maxPageCount: 100, entryBytes: 2 ** 21 });
   const input = bytes(`CREATE TABLE t (a, b CHECK (b NOT LIKE '${'p'.repeat(300)}'));

@@ -1,4 +1,4 @@
-/** SQLite files as they are found, made by `sqlite3`. */
+/** Imports of SQLite database files created by `sqlite3`. */
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { AWKWARD, NO_SQLITE, nodeWith, numbers, scratch, sqlite3 } from '../export/kit.ts';
@@ -33,7 +33,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     ],
     ['in UTF-16le', "PRAGMA encoding = 'UTF-16le';", ''],
     ['in UTF-16be', "PRAGMA encoding = 'UTF-16be';", ''],
-  ])('%s comes out equal', async (_, before, after) => {
+  ])('%s imports unchanged', async (_, before, after) => {
     const file = fileWith(before + AWKWARD + TREES + after);
     const { db, ok } = await nodeWith();
     const said = await ok('import', file);
@@ -53,7 +53,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await values(db, 'SELECT max(id), seen FROM child')).toEqual([71, 'again']);
   });
 
-  test('keeps statistics, application_id and texts that are no UTF-8', async () => {
+  test('preserves statistics, application_id and strings that are not UTF-8', async () => {
     const file = fileWith(
       "CREATE TABLE t (a UNIQUE); INSERT INTO t VALUES (CAST(x'e4ff' AS TEXT)); ANALYZE; PRAGMA application_id = -5;",
     );
@@ -64,14 +64,14 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(sqlite3(await exported(db), asked)).toBe(sqlite3(file, asked));
   });
 
-  test('from another cluster brings its migrations along', async () => {
+  test('from another cluster includes its migrations', async () => {
     const sql = 'CREATE TABLE t (a)';
     const [from, { db }] = [await nodeWith(sql), await nodeWith()];
     await db.import(from.db.export());
     expect(await db.migrate([{ id: 1, name: 'first', sql }])).toEqual({ applied: [], current: 1 });
   });
 
-  test('takes the commits of a -wal beside it, and nothing of an open transaction', async () => {
+  test('includes the commits in its -wal file, but not an open transaction', async () => {
     const path = scratch();
     sqlite3(
       path('live'),
@@ -93,7 +93,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await values(db, 'SELECT * FROM t')).toEqual([1]);
   });
 
-  test('names what belongs to extensions', async () => {
+  test('with objects that need extensions reports them by name', async () => {
     const file =
       fileWith(`CREATE TABLE t (a); CREATE VIRTUAL TABLE old USING fts4(a); CREATE VIEW v AS SELECT sha3(a) FROM t;
       CREATE TRIGGER feed AFTER INSERT ON t BEGIN INSERT INTO old VALUES (new.a); END; INSERT INTO t VALUES ('x');
@@ -109,7 +109,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await values(db, 'SELECT * FROM old_content')).toEqual([1, 'x']);
   });
 
-  test('that is damaged, cut off or half written is refused', async () => {
+  test('that is damaged, truncated or half written is rejected', async () => {
     const file = fileWith(
       `CREATE TABLE good (a); CREATE TABLE t (a); ${numbers(3000)} INSERT INTO t SELECT i FROM n;`,
     );
@@ -128,7 +128,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await names(db)).toEqual(['good']);
   });
 
-  test('runs nothing but definitions', async () => {
+  test('cannot run anything but definitions from its schema', async () => {
     const { db } = await nodeWith('CREATE TABLE mine (a)');
     for (const sql of ['DELETE FROM mine', 'CREATE TABLE t AS SELECT * FROM mine']) {
       const file = bytesWith(

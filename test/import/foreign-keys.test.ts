@@ -50,7 +50,7 @@ describe.skipIf(NO_SQLITE)('as in sqlite3', () => {
     }
   });
 
-  test('a SQLite file and a CSV file keep the children of the rows that they replace', async () => {
+  test('a SQLite file and a CSV file preserve the children of the rows that they replace', async () => {
     const { db } = await nodeWith(schema('ON CONFLICT REPLACE'));
     await db.import(bytes('id,name\n1,csv\n'), { name: 'teams.csv' });
     const file = bytesWith("CREATE TABLE teams (id, name); INSERT INTO teams VALUES (2, 'file')");

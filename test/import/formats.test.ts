@@ -10,7 +10,7 @@ test.each<[string, Uint8Array, unknown[]]>([
   ['a.xlsx', WORKBOOK, [1, 2, 3]],
   ['a.json', bytes('[{"id": 1}, {"id": 2}]'), [1, 2]],
   ['a.txt', Buffer.from('\ufeffid\tname\r\n1,5\tMüller\r\n', 'utf16le'), [1.5]],
-])('%s through the client, the command, the shell and HTTP', async (name, content, ids) => {
+])('%s imports through the client, the CLI, the shell and HTTP', async (name, content, ids) => {
   const { db, ok, url } = await nodeWith();
   const path = scratch()(name);
   writeFileSync(path, content);
@@ -21,7 +21,7 @@ test.each<[string, Uint8Array, unknown[]]>([
   for (const table of 'abcd') expect(await values(db, `SELECT id FROM ${table}`)).toEqual(ids);
 });
 
-test('the command names its flags, and they take effect', async () => {
+test('CLI errors name the relevant flags, and the flags take effect', async () => {
   const { db, ok, cli } = await nodeWith();
   const path = scratch()('t.tsv');
   writeFileSync(path, 'a\tb\nx\\ny\t\\N\nz\n');

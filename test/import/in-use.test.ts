@@ -1,4 +1,4 @@
-/** Imports into a database that is in use, and those that break off. */
+/** Imports into a database that is in use, and interrupted imports. */
 import { describe, expect, test } from 'vitest';
 import { NO_SQLITE, nodeWith, numbers } from '../export/kit.ts';
 import { atShare, bigDump, breakOff, bytes, bytesWith, names, refusal, values } from './kit.ts';
@@ -8,12 +8,12 @@ const LIVE = `CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, name UNI
 const OWN = ['posts', 'quorlite_migrations', 'users'];
 const BIG = bigDump(45_000);
 
-describe.skipIf(NO_SQLITE)('tables that are there already', () => {
+describe.skipIf(NO_SQLITE)('existing tables', () => {
   const other = (id: number): Uint8Array =>
     bytesWith(`CREATE TABLE tags (user REFERENCES users); CREATE TABLE Users (name, id INTEGER PRIMARY KEY AUTOINCREMENT);
       INSERT INTO users VALUES ('bob', ${id}), ('gone', 50); DELETE FROM users WHERE id = 50; INSERT INTO tags VALUES (${id});`);
 
-  test('are refused, unless others are chosen', async () => {
+  test('cause a conflict, unless the import selects other tables', async () => {
     const { db } = await nodeWith(LIVE);
     expect(await refusal(db.import(other(1)))).toContain(
       'CONFLICT the database already has table users',
@@ -26,7 +26,7 @@ describe.skipIf(NO_SQLITE)('tables that are there already', () => {
     ).toEqual(['ada', 1]);
   });
 
-  test('are appended to by the names of columns, all or nothing', async () => {
+  test('are appended to atomically, by column name', async () => {
     const { db } = await nodeWith(LIVE);
     expect(await refusal(db.import(other(1), { existing: 'append' }))).toContain(
       'input, row 1: table Users: UNIQUE',
@@ -49,7 +49,7 @@ describe.skipIf(NO_SQLITE)('tables that are there already', () => {
     expect(await refusal(db.execute('INSERT INTO posts VALUES (3)'))).toContain('FOREIGN KEY');
   });
 
-  test('are replaced, while the rows that refer to them stay and hold', async () => {
+  test('are replaced, while rows that refer to them remain and must stay valid', async () => {
     const { db } = await nodeWith(LIVE);
     expect(await refusal(db.import(other(2), { existing: 'replace' }))).toContain(
       'posts(author) = 1 refers to no row',
@@ -74,7 +74,7 @@ describe.skipIf(NO_SQLITE)('tables that are there already', () => {
     }
   });
 
-  test('are deleted in parts, however large', async () => {
+  test('are deleted in batches, however large', async () => {
     const schema =
       'CREATE TABLE k (a, b, c, PRIMARY KEY (a, b)) WITHOUT ROWID; CREATE VIRTUAL TABLE f USING fts5(a);';
     const { db } = await nodeWith();
@@ -96,8 +96,8 @@ describe.skipIf(NO_SQLITE)('tables that are there already', () => {
   });
 });
 
-describe('an import that broke off', () => {
-  test('shows nothing, hinders nothing, and goes on', async () => {
+describe('an interrupted import', () => {
+  test('is invisible, blocks nothing, and can be resumed', async () => {
     const { db } = await nodeWith(LIVE);
     await breakOff(db, BIG, 0.8);
     expect(await refusal(db.query('SELECT * FROM big'))).toContain('no such table');
@@ -117,7 +117,7 @@ describe('an import that broke off', () => {
     ).toEqual(['ok', 45_000]);
   });
 
-  test('is not mixed with another one', async () => {
+  test('cannot be resumed with different input or options', async () => {
     const { db, ok } = await nodeWith(LIVE);
     await breakOff(db, BIG, 0.1, { name: 'big.sql' });
     expect(await refusal(db.import(bigDump(3)))).toMatch(/^CONFLICT .* unfinished: big.sql/);
@@ -132,7 +132,7 @@ describe('an import that broke off', () => {
     expect(await names(db)).toEqual(OWN);
   });
 
-  test('while it was published appends nothing twice', async () => {
+  test('appends nothing twice if it was interrupted while publishing', async () => {
     const { db } = await nodeWith(LIVE);
     const input = bytes('INSERT INTO posts VALUES (1)');
     const stop = new AbortController();
@@ -145,7 +145,7 @@ describe('an import that broke off', () => {
     expect(await values(db, 'SELECT * FROM posts')).toEqual([1, 1]);
   });
 
-  test('at the largest size of the database goes on when that is raised', async () => {
+  test('resumes after maxPageCount is raised', async () => {
     const { db } = await nodeWith();
     await db.settings.set({ maxPageCount: 300 });
     expect(await refusal(db.import(BIG))).toMatch(/maximum size.*maxPageCount.*to resume/);
@@ -154,7 +154,7 @@ describe('an import that broke off', () => {
   });
 });
 
-test('others write meanwhile, and a name that they take stays theirs', async () => {
+test('an import fails if a concurrent write takes its table name', async () => {
   const { db } = await nodeWith();
   const call = db.import(
     BIG,
@@ -164,7 +164,7 @@ test('others write meanwhile, and a name that they take stays theirs', async () 
   expect(await values(db, 'SELECT count(mine) FROM big')).toEqual([0]);
 });
 
-test('a file that changes while it is read is refused', async () => {
+test('a file that changes while it is read is rejected', async () => {
   const { db } = await nodeWith();
   const input = bytes('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
   expect(

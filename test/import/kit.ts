@@ -1,35 +1,36 @@
-/** What tests of imports share. `sqlite3` makes their files, and judges what comes out. */
+/**
+ * Shared helpers for the import tests. `sqlite3` creates the input files and checks the results.
+ */
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { expect } from 'vitest';
 import type { Client, ImportOptions, QuorliteError } from '../../src/exports/index.ts';
 import { contentOf, scratch, sqlite3 } from '../export/kit.ts';
 
-/** A text as an input. */
 export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** The path of a new SQLite file. */
+/** Creates a SQLite file from `sql` and returns its path. */
 export function fileWith(sql: string): string {
   const path = scratch()('app.db');
   sqlite3(path, sql);
   return path;
 }
 
-/** Its bytes. */
+/** Creates a SQLite file from `sql` and returns its bytes. */
 export function bytesWith(sql: string): Uint8Array {
   return readFileSync(fileWith(sql));
 }
 
-/** The path of an export. */
+/** Exports the database to a file and returns its path. */
 export async function exported(db: Client): Promise<string> {
   const path = scratch()('out.db');
   await writeFile(path, db.export());
   return path;
 }
 
-/** The database has what the file has, and nothing else. */
+/** Expects the database to have exactly the content of the file. */
 export async function expectEqual(db: Client, file: string): Promise<void> {
   expect(contentOf(await exported(db))).toEqual(contentOf(file));
 }
@@ -39,7 +40,7 @@ export async function values(db: Client, sql: string): Promise<unknown[]> {
   return (await db.queryRaw(sql)).rows.flat();
 }
 
-/** What is in the schema, but for SQLite's own. */
+/** Names in the schema, except SQLite's internal ones. */
 export function names(db: Client): Promise<unknown[]> {
   return values(db, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY 1");
 }
@@ -63,7 +64,7 @@ export function bigDump(rows: number, width: number = 8): Uint8Array {
   );
 }
 
-/** Options that do something once, when a share of the rows is loaded. */
+/** Options that call `act` once, when the given fraction of the rows is loaded. */
 export function atShare(share: number, act: () => void): ImportOptions {
   let isDone = false;
   return {

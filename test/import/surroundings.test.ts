@@ -1,4 +1,7 @@
-/** What an import must leave working around its tables, and values that depend on what stands before them. */
+/**
+ * Effects of an import on related tables, indexes and triggers, and values that depend on earlier
+ * statements.
+ */
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { NO_SQLITE, nodeWith, scratch } from '../export/kit.ts';
@@ -11,7 +14,7 @@ const USERS = `CREATE TABLE users (id INTEGER PRIMARY KEY, name); INSERT INTO us
 const SEARCH = `CREATE VIRTUAL TABLE search USING fts5(name, content=users, content_rowid=id);
   INSERT INTO search (search) VALUES ('rebuild');`;
 
-test('a parent is not replaced by a table without its key', async () => {
+test('a parent table cannot be replaced by a table without the referenced key', async () => {
   const { db } = await nodeWith(USERS);
   const csv = db.import(bytes('id,name\n1,bob\n'), { table: 'users', ...REPLACE });
   expect(await refusal(csv)).toContain('posts(author) does not refer to a unique key of users');
@@ -20,7 +23,7 @@ test('a parent is not replaced by a table without its key', async () => {
   await db.execute('INSERT INTO posts VALUES (1)');
 });
 
-test('only DROP TABLE drops a table, and the plan says so', async () => {
+test('only DROP TABLE drops a table, and the plan reports it', async () => {
   const { db } = await nodeWith(USERS);
   await db.import(bytes('DROP INDEX IF EXISTS posts; DROP VIEW IF EXISTS posts'), REPLACE);
   expect(await names(db)).toContain('posts');
@@ -28,7 +31,7 @@ test('only DROP TABLE drops a table, and the plan says so', async () => {
   expect(notes).toEqual(['table posts is dropped, and the input does not recreate it']);
 });
 
-test('a full-text index follows its replaced content, and keeps its own tables', async () => {
+test('a full-text index follows its replaced content, and its shadow tables are protected', async () => {
   const { db } = await nodeWith(USERS + SEARCH);
   await db.import(bytes(USERS.replace('ada', 'bob')), REPLACE);
   expect(await values(db, "SELECT name FROM search('bob NOT ada')")).toEqual(['bob']);
@@ -37,7 +40,7 @@ test('a full-text index follows its replaced content, and keeps its own tables',
   );
 });
 
-test('appended rows may dangle when that is allowed', async () => {
+test('appended rows may violate foreign keys with allowDangling', async () => {
   const { db } = await nodeWith(USERS);
   await db.import(bytes('author\n7\n'), { table: 'posts', allowDangling: true });
   expect(await values(db, 'SELECT * FROM posts')).toEqual([7]);
@@ -67,7 +70,7 @@ test.each([
   expect(await values(db, 'SELECT count(*) FROM a')).toEqual([rows]);
 });
 
-test('triggers that fail here are named', async () => {
+test('triggers that would fail in Quorlite are reported', async () => {
   const { db } = await nodeWith();
   const { notes } = await db.import(
     bytes(`CREATE TABLE t (a, b, c AS (1));
@@ -81,7 +84,7 @@ test('triggers that fail here are named', async () => {
   ]);
 });
 
-test('quorlite sql --json answers each statement of a script that fits a transaction', async () => {
+test('quorlite sql --json prints a result for each statement of a script that fits in a transaction', async () => {
   const { ok } = await nodeWith();
   const path = scratch()('schema.sql');
   const rows = `INSERT INTO t VALUES ('${'x'.repeat(400_000)}');\n`.repeat(3);
@@ -92,8 +95,8 @@ test('quorlite sql --json answers each statement of a script that fits a transac
   expect((await ok('sql', '--json', '-f', path)).match(/^{"rowsAffected"/gm)).toHaveLength(5);
 });
 
-describe.skipIf(NO_SQLITE)('a file that is appended', () => {
-  test('gives no row a default that it did not have', async () => {
+describe.skipIf(NO_SQLITE)('an appended file', () => {
+  test('never gives a row a different default value', async () => {
     const { db } = await nodeWith("CREATE TABLE t (a, role DEFAULT 'admin')");
     const file = (role: string): Uint8Array =>
       bytesWith(
@@ -104,7 +107,7 @@ describe.skipIf(NO_SQLITE)('a file that is appended', () => {
     expect(await values(db, 'SELECT * FROM t')).toEqual([1, 'admin']);
   });
 
-  test('brings a full-text index that finds the rows of both', async () => {
+  test('creates a full-text index that covers old and new rows', async () => {
     const { db } = await nodeWith(USERS);
     await db.import(bytesWith(USERS.replace("1, 'ada'", "2, 'bob'") + SEARCH), APPEND);
     expect(await values(db, "SELECT name FROM search('ada OR bob')")).toEqual(['ada', 'bob']);

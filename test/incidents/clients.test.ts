@@ -1,4 +1,4 @@
-/** Incidents 57 to 60: what clients are told, and SQL that could make replicas differ. */
+/** Incidents 57 to 60: outcomes reported to clients, and SQL that could make replicas diverge. */
 import { expect, onTestFinished, test } from 'vitest';
 import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
 import { engineLimits } from '../../src/state-machine/settings-state.ts';
@@ -20,7 +20,7 @@ function served(seed: string): ServedCluster {
   return cluster;
 }
 
-test('57 the answer to a write is lost with its node, and the client asks another → it is applied once, and the result is the first (rqlite #1628)', async () => {
+test('57 the response to a write is lost with its node, and the client retries on another → it is applied once, and returns the first result (rqlite #1628)', async () => {
   const cluster = served('57');
   const { world } = cluster;
   const [leader, follower] = roles(cluster);
@@ -38,8 +38,8 @@ test('57 the answer to a write is lost with its node, and the client asks anothe
   expect(cluster.rows(follower.id, 'SELECT id, v FROM t')).toEqual([first]);
 });
 
-test('58 a second leader cuts a write from the log of the first, and a third commits it → its outcome is unknown, and it is applied once (openraft #2095)', () => {
-  /** Who may send to whom, and entries too. */
+test('58 a second leader truncates a write from the log of the first, and a third commits it → its outcome is unknown, and it is applied once (openraft #2095)', () => {
+  /** Decides which frames are delivered, by sender, receiver and lane. */
   let passes = (_from: number, _to: number, _lane: Lane): boolean => true;
   const transport = tampering(({ from, to, lane }, parts) =>
     passes(from, to, lane) ? parts : null,
@@ -59,7 +59,7 @@ test('58 a second leader cuts a write from the log of the first, and a third com
   const write = startWrite(cluster, first.service, INSERT, { timeoutMs: 8000 });
   cluster.until(() => termAt(third!) === term, 500, 'the write does not reach the third');
 
-  // The voters elect the second, whose entries reach the first alone.
+  // The voters elect the second node, whose entries reach only the first.
   passes = (from, to, lane) => lane === Lane.control && links(second!, from, to);
   cluster.until(() => cluster.leader() === second, 5000, 'the second does not lead');
   passes = (from, to) => [from, to].every((id) => id === first.id || id === second!.id);
@@ -78,7 +78,7 @@ test('58 a second leader cuts a write from the log of the first, and a third com
   expect(rowsAt(cluster, first.id)).toBe(1);
 });
 
-test('59 the leader is cut off amid a transaction → nothing of it stays, those who waited are answered, and its client goes on (dqlite #46, #354)', async () => {
+test('59 the leader is partitioned during a transaction → it is rolled back, waiting writes complete, and its client continues (dqlite #46, #354)', async () => {
   const cluster = served('59');
   const [leader, follower] = roles(cluster);
   onTestFinished(keepDriving(cluster.world));
@@ -102,7 +102,7 @@ test('59 the leader is cut off amid a transaction → nothing of it stays, those
   expect(await db.queryColumn('SELECT v FROM t ORDER BY id')).toEqual(['waited', 'next']);
 });
 
-test('59 a snapshot takes away the entry for which a write waits → the write is sent again, and answered (rule S9, openraft #1761)', () => {
+test('59 a snapshot replaces the entry that a write waits for → the write is resent, and completes (rule S9, openraft #1761)', () => {
   const cluster = founded('59', { checkpoint: { bytes: 2000, ms: 500 } });
   const [old] = roles(cluster);
   cluster.world.network.isolate(old.process.name);
@@ -126,7 +126,7 @@ const SCHEMA = `CREATE TABLE a (id INTEGER PRIMARY KEY, v UNIQUE, r DEFAULT (ran
     INSERT INTO t (v) VALUES (hex(randomblob(8)) || strftime('%f', 'now') || last_insert_rowid());
   END`;
 const SOFT_BYTES = 4 * 1024 * 1024;
-/** Settings under which memory ends before steps do. */
+/** Settings under which the memory budget runs out before the step budget. */
 const LITTLE_MEMORY = {
   softSteps: 100_000,
   hardSteps: 200_000,
@@ -137,7 +137,9 @@ const LITTLE_MEMORY = {
 const NUMBERS = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 400)';
 const VALUES = [-0, new Uint8Array([0, 255]), 2n ** 63n - 1n, -(2n ** 63n), 2 ** 63];
 
-/** Operations whose results could depend on who runs them, and the error that each must end with. */
+/**
+ * Operations whose results could differ between replicas, and the error code that each must return.
+ */
 const TREACHEROUS: readonly (readonly [Operation, string | null])[] = [
   [{ op: 'execute', sql: 'INSERT INTO a (v) VALUES (last_insert_rowid() + changes())' }, null],
   [{ op: 'execute', sql: 'UPDATE a SET r = random() RETURNING id, r' }, null],
@@ -170,7 +172,7 @@ const TREACHEROUS: readonly (readonly [Operation, string | null])[] = [
   [{ op: 'execute', sql: 'INSERT INTO a (v) SELECT random() FROM a ORDER BY random()' }, null],
 ];
 
-test('60 chance, time, counters, odd values, failing parts and too much memory, on a replica fresh from a snapshot and on old ones → equal pages after each', () => {
+test('60 randomness, time, counters, unusual values, partial failures and memory exhaustion, on old replicas and one restored from a snapshot → equal pages after each', () => {
   const cluster = founded('60', ON_DEMAND);
   const [leader, restored] = roles(cluster);
   expect(cluster.write(leader.id, { op: 'settings', patch: LITTLE_MEMORY }).ok).toBe(true);
@@ -190,7 +192,7 @@ test('60 chance, time, counters, odd values, failing parts and too much memory, 
   expect(cluster.rows(restored.id, "SELECT v FROM a WHERE v IN ('one', 'two')")).toEqual([['one']]);
 });
 
-/** `real`, whose instance ends amid a statement that asks for chance while `isDue`. */
+/** Wraps `real` so that its instance traps when a statement requests randomness while `isDue`. */
 function trapping(real: Engine, isDue: () => boolean): Engine {
   const trapped = (host: EngineHost): EngineHost =>
     new Proxy(host, {
@@ -216,7 +218,7 @@ test.each([
   ['once', 1, true],
   ['again and again', Number.POSITIVE_INFINITY, false],
 ])(
-  '60 the engine of one replica traps %s → it ends with the pages of the others, or halts',
+  '60 the engine of one replica traps %s → it reaches the same pages as the others, or halts',
   (_, times, survives) => {
     let victim = 0;
     let traps = 0;

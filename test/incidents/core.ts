@@ -1,10 +1,16 @@
-/** Incidents of the consensus core, message by message, in the world of the transcripts. */
+/**
+ * Helpers for incidents of the Raft core, which run message by message in the transcripts'
+ * `RaftWorld`.
+ */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { RaftWorld } from '../scenarios/raft-world.ts';
 import { replay } from '../scenarios/transcript.ts';
 
-/** Runs commands of `RaftWorld`, parted by `;` or lines; returns what they printed. A broken invariant fails the test. */
+/**
+ * Runs `RaftWorld` commands, separated by `;` or newlines, and returns their output. A violated
+ * invariant fails the test.
+ */
 export type Run = (commands: string) => string;
 
 /** A new world, in which `commands` have run. */
@@ -21,9 +27,10 @@ export function core(commands: string = ''): Run {
 }
 
 /**
- * Plays a transcript of `test/scenarios/raft` that has the incident in it, and expects `passages` in this order: the
- * trigger, then what must hold. They hold also when the transcript is written afresh. Returns the world, to go on in;
- * with `last` the transcript ends before that command.
+ * Replays a transcript of `test/scenarios/raft` that contains the incident, and expects `passages`
+ * in order: the trigger, then the required property. The passages must survive a regeneration of
+ * the transcript. With `last`, the replay stops before that command. Returns the world, for further
+ * commands.
  */
 export function played(name: string, passages: readonly string[], last?: string): Run {
   const run = core();

@@ -9,7 +9,7 @@ vi.setConfig({ testTimeout: 180_000 });
 const HOUR_MS = 3_600_000;
 
 test.each(['from', 'to'])(
-  '21 every link %s the leader is dead, one way → it steps down, and the others elect one of themselves',
+  '21 every link %s the leader fails in one direction → it steps down, and the others elect a new leader',
   (way) => {
     const cluster = founded('21');
     const [leader, ...followers] = roles(cluster);
@@ -28,14 +28,14 @@ test.each(['from', 'to'])(
   },
 );
 
-test('22 the leader and one follower do not see each other, and the third sees both → the leader stays, and commits', () => {
+test('22 the leader and one follower cannot reach each other, and the third node reaches both → the leader stays, and commits', () => {
   const cluster = founded('22');
   const [leader, far, bridge] = roles(cluster);
   const { term } = cluster.status(leader.id);
   cluster.converge();
   cluster.world.network.cut(leader.process.name, far.process.name);
   cluster.world.network.cut(far.process.name, leader.process.name);
-  // While nothing is written, the log of the far one is good enough to win.
+  // While nothing is written, the partitioned follower's log is recent enough to win.
   cluster.world.run(20 * ELECTION_MS);
   cluster.execute(bridge.id, 'INSERT INTO t (v) VALUES (1)');
   expect(cluster.status(far.id)).toMatchObject({ leader: null, term });
@@ -43,13 +43,13 @@ test('22 the leader and one follower do not see each other, and the third sees b
   expect(cluster.status(bridge.id)).toMatchObject({ leader: leader.id, term });
 });
 
-test('23 a replica campaigns in vain while it is cut off, and returns → its term has not grown, and the leader stays', () => {
+test('23 a partitioned replica campaigns without success, and returns → its term has not grown, and the leader stays', () => {
   const run = core('cluster 1 2 3; elect 1; cut 3-1 3-2; run 100');
   expect(run('status 3')).toContain('3 preCandidate t2 ');
   expect(run('heal; campaign 3; settle; run 1; status 3')).toContain('3 follower t2 leader=1 ');
 });
 
-// Pre-votes cannot be switched off: the term that a replica without them would reach is put on its disk.
+// Pre-vote cannot be disabled, so write the term that a replica would reach without it to its disk.
 test('23 a replica returns with a huge term and a short log → one election follows, which it loses', () => {
   const run = core('cluster 1 2 3; elect 1; cut 3-1 3-2; propose 1 kept; settle');
   run('past 3 term=1000000 vote=3 commit=2 log 2');
@@ -59,8 +59,8 @@ test('23 a replica returns with a huge term and a short log → one election fol
   expect(run('log 3')).toContain('3/2 "kept"');
 });
 
-// Pre-votes cannot be switched off; the successor in a transfer is who campaigns without them.
-test('24 one replica has raised its term without a pre-vote, and the only other has the longer log → they elect (raft-rs #42)', () => {
+// Pre-vote cannot be disabled, but the target of a leadership transfer campaigns without it.
+test('24 one replica has raised its term without a pre-vote, and the only other has the longer log → they elect a leader (raft-rs #42)', () => {
   const run = core('cluster 1 2 3; elect 1; transfer 1 3; deliver timeoutNow; cut 3-1 3-2');
   run('run 15; propose 1 kept; settle; crash 1');
   expect(run('status 2 3')).toMatch(/^2 follower t2 .* last=3\/2 .*\n3 \w+ t3 .* last=2\/2 /);
@@ -69,7 +69,7 @@ test('24 one replica has raised its term without a pre-vote, and the only other 
   expect(run('log 3')).toContain('3/2 "kept"');
 });
 
-test('25 pre-votes of a replica in a lower term are refused → the refusal brings it to the higher one, and it is elected (openraft #1796)', () => {
+test('25 pre-votes of a replica in a lower term are rejected → the rejection raises its term, and it is elected (openraft #1796)', () => {
   const run = core('cluster 1 2 3; elect 1; cut 3-1 3-2; propose 1 kept; settle; crash 1; heal');
   run('past 3 term=5 vote=3 commit=2 log 2; lost 2; drop');
   expect(run('campaign 2')).toContain('2>3 preVote t3 ');
@@ -79,7 +79,7 @@ test('25 pre-votes of a replica in a lower term are refused → the refusal brin
   expect(leaders(run)).toEqual([2]);
 });
 
-test('26 a replica never heard of its removal, and campaigns → it is told, and no term moves', () => {
+test('26 a replica missed its own removal, and campaigns → it is notified, and no term changes', () => {
   const run = played('m09-a-removed-follower', [
     '3 is preCandidate t2',
     '1>3 removed t2 index=4',
@@ -93,7 +93,7 @@ test('27 a leader is asked to campaign → nothing happens', () => {
   expect(run('flight')).toBe('');
 });
 
-test('28 grants of an earlier round of pre-votes come after the win, and in the next campaign → they begin no election', () => {
+test('28 grants from an earlier pre-vote round arrive after the win, and in the next campaign → they start no election', () => {
   const run = core('cluster 1 2 3; campaign 1; deliver preVote');
   expect(run('flight')).toBe('2>1 preVoteReply t2 yes\n3>1 preVoteReply t2 yes');
   expect(run('hold; campaign 1; settle')).toContain('1 is leader t2');
@@ -103,11 +103,11 @@ test('28 grants of an earlier round of pre-votes come after the win, and in the 
   expect(run('deliver; flight')).toBe('');
 });
 
-test('29 a leader is paused for two election timeouts and more, and wakes to old answers, reads and writes → no stale read, no commit in its old term', () => {
+test('29 a leader is paused for over two election timeouts, and resumes to old responses, reads and writes → no stale read, no commit in its old term', () => {
   const cluster = founded('29', { world: { path: { latencyMs: [5, 5] } } });
   const [old, follower] = roles(cluster);
   const { term, index } = cluster.status(old.id);
-  // Its round is on the way, and the answers will wait in its sockets.
+  // Its heartbeat round is in flight, and the responses will wait in its sockets.
   const early = startRead(old);
   cluster.world.run(1);
   old.process.pause();
@@ -127,9 +127,9 @@ test('29 a leader is paused for two election timeouts and more, and wakes to old
   expect(Math.min(...entries.map((entry) => entry.term))).toBeGreaterThan(term);
 });
 
-// No read relies on a lease: every one asks a quorum, whatever the clocks say.
+// No read relies on a lease: each one asks a quorum, regardless of the clocks.
 test.each([HOUR_MS, -HOUR_MS])(
-  '30 each wall clock jumps by %i ms in turn, and the leader’s clock runs a tenth slow → reads are fresh or refused',
+  '30 each wall clock in turn jumps by %i ms, and the leader’s clock runs a tenth slower → reads are fresh or rejected',
   (jumpMs) => {
     const cluster = founded('30');
     const { network } = cluster.world;
@@ -153,7 +153,7 @@ test.each([HOUR_MS, -HOUR_MS])(
   },
 );
 
-test('31 all nodes restart at the same instant, with equal clocks and paths → one leads within three election timeouts, time after time', () => {
+test('31 all nodes restart at the same instant, with equal clocks and latencies → one leads within three election timeouts, every time', () => {
   const cluster = founded('31', { size: 5, world: { path: { latencyMs: [5, 5] } } });
   const winners = new Set<number>();
   for (let round = 0; round < 10; round++) {

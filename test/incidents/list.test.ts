@@ -1,6 +1,7 @@
 /**
- * Sixty ways in which replicated databases have failed, each a test in this folder: `NN trigger → what must hold`, and the
- * public report where there is one. `npx vitest run test/incidents` runs them all, `-t '^07 '` one of them.
+ * Sixty ways in which replicated databases have failed. Each is a test in this directory, named `NN
+ * trigger → required property`, with the public report if there is one. `npx vitest run
+ * test/incidents` runs them all, and `-t '^07 '` selects one.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Incidents 1 to 13: votes and entries on disks that lose power, fail, fill up, rot and hang. */
+/**
+ * Incidents 1 to 13: votes and entries on disks that lose power, fail, fill up, corrupt data or
+ * hang.
+ */
 import { expect, test, vi } from 'vitest';
 import { createRaft } from '../../src/raft/raft.ts';
 import { createFaultyFolder, SimulatedCrash } from '../../src/storage/faulty-folder.ts';
@@ -38,7 +41,7 @@ test.each([
     const run = core(`cluster 1 2 3; elect 1; kill 1; start 1; apply 1; lost 2; lost 3; drop
       campaign 1; campaign 3; deliver preVote; deliver preVoteReply; sync 1; sync 3`);
     expect(run('status 1 3')).toMatch(/^1 candidate t3 .*\n3 candidate t3 /);
-    // The voter knows the term already: the vote alone is what it has to store.
+    // The voter already knows the term, so it has to store only the vote.
     run('campaign 2; deliver 2>1 preVote; deliver 1>2 preVoteReply; sync 2; drop 2>*');
     expect(run('disk 2')).toContain('term=3 vote=0 ');
     expect(run('deliver 1>2 vote')).toContain('2 write term=3 vote=1');
@@ -51,7 +54,7 @@ test.each([
   },
 );
 
-test('02 the sectors of a new term and its entries reach the disk in any order → no entry is there without its term', () => {
+test('02 the sectors of a new term and its entries reach the disk in any order → no entry is stored without its term', () => {
   const entries = [1, 2, 3].map((i) => makeEntry(2, i, EntryKind.commands, new Uint8Array(500)));
   const outcomes = new Set<string>();
   let sectors = 0;
@@ -82,7 +85,7 @@ test('02 the sectors of a new term and its entries reach the disk in any order �
   expect([...outcomes]).toEqual(['term 1, 0 entries', 'term 2, 3 entries']);
 });
 
-test('03 all machines lose power amid writes, and all that was not synced → every acknowledged write is there (etcd #14143)', () => {
+test('03 all machines lose power and all unsynced data during writes → every acknowledged write survives (etcd #14143)', () => {
   const cluster = founded('03', SLOW_DISK);
   const writes: Started[] = [];
   for (let i = 0; i < 100; i++) {
@@ -106,7 +109,7 @@ test.each([
   ['quick', {}],
   ['slow', SLOW_DISK],
 ])(
-  '04 the only voter, with a %s disk, loses power as it acknowledges → it serves that write again, with no new one (etcd #14370, openraft #1246)',
+  '04 the only voter, with a %s disk, loses power as it acknowledges → it serves that write after the restart, without needing a new write (etcd #14370, openraft #1246)',
   (_, disk) => {
     const cluster = founded('04', { size: 1, ...disk });
     const { service, process } = cluster.member(1);
@@ -126,7 +129,7 @@ test.each([
 );
 
 test.each(['leader', 'follower'])(
-  '05 one sync of a %s fails, and the next would succeed → it stops, and its copy counts for no acknowledgement',
+  '05 one sync of a %s fails, and the next would succeed → it stops, and its copy does not count towards a commit',
   (role) => {
     const cluster = founded('05');
     const [leader, follower, third] = roles(cluster);
@@ -143,7 +146,7 @@ test.each(['leader', 'follower'])(
   },
 );
 
-test('06 the disk is full from an append, a new segment, a checkpoint or a rename on → the node starts again with all it acknowledged (dqlite #309)', () => {
+test('06 the disk fills up at an append, a new segment, a checkpoint or a rename → the node restarts with all acknowledged writes (dqlite #309)', () => {
   const large = `INSERT INTO t (v) VALUES (length('${'x'.repeat(100_000)}'))`;
   const segments = new Set<string>();
   const met = atEveryOperation((isDue) => {
@@ -200,8 +203,9 @@ test('07 the last record of a follower is torn → it is dropped, and the node r
   expect(rowsAt(cluster, id)).toBe(1);
 });
 
-// Setting the damaged files aside is the work of a runtime: `test/faults/damaged.test.ts` shows that it happens by itself.
-test('08 a bit flips in the middle of a log that a quorum needs → that node helps nobody to be elected, and is filled again by its peers', () => {
+// The runtime moves damaged files aside. `test/faults/damaged.test.ts` shows that this is
+// automatic.
+test('08 a bit flips in the middle of a log that a quorum needs → that node helps elect no leader, and recovers from its peers', () => {
   const cluster = founded('08');
   const [leader, damaged, behind] = roles(cluster);
   behind.process.kill();
@@ -233,7 +237,7 @@ test.each([
   ['ones', () => new Uint8Array(120).fill(0xff)],
   ['a header that claims 4 GiB', (last: Uint8Array) => last.slice(0, 120).fill(0xf8, 8, 12)],
 ])(
-  '09 %s behind the last record → the log ends there, and nothing of that length is read (etcd #14098)',
+  '09 %s after the last record → the log ends there, and nothing of that length is read (etcd #14098)',
   (_, tail) => {
     const cluster = founded('09', { size: 1 });
     const { process } = cluster.member(1);
@@ -263,7 +267,7 @@ test.each([
   ['holds up its process', 0],
   ['leaves its process running', 60],
 ])(
-  '10 the disk of the leader hangs, which %s → another one leads within three election timeouts (hashicorp/raft #503)',
+  '10 the disk of the leader hangs, which %s → another node leads within three election timeouts (hashicorp/raft #503)',
   (_, syncMs) => {
     const cluster = founded('10');
     const [leader, follower] = roles(cluster);
@@ -323,7 +327,7 @@ test('12 the second of two appends completes first → neither counts before bot
   expect(raft.commit).toBe(before + 2);
 });
 
-test('13 an entry is replaced and comes back while its first write is under way → only the last write vouches for it (etcd, async_storage_writes_append_aba_race)', () => {
+test('13 an entry is replaced and restored while its first write is in flight → only the last write makes it durable (etcd, async_storage_writes_append_aba_race)', () => {
   const run = played(
     'd11-aba-race-of-overlapping-writes',
     [

@@ -1,4 +1,4 @@
-/** Incidents 48 to 56: changes of the membership. */
+/** Incidents 48 to 56: membership changes. */
 import { expect, test, vi } from 'vitest';
 import { administer, founded } from '../kit/founded.ts';
 import { urlOf } from '../kit/virtual-cluster.ts';
@@ -8,7 +8,7 @@ import { checkpoint, ELECTION_MS, insert, metric, roles, rowsAt, tampering } fro
 vi.setConfig({ testTimeout: 180_000 });
 
 test.each(['leader', 'follower'])(
-  '48 of two voters the %s is removed while a third of all frames is lost → the other goes on alone',
+  '48 of two voters the %s is removed while a third of all frames is lost → the other continues alone',
   (role) => {
     let lost = 0;
     for (let seed = 0; seed < 8; seed++) {
@@ -36,7 +36,7 @@ test.each(['leader', 'follower'])(
   },
 );
 
-test('49 a snapshot replaces a log whose last change of members was never committed → the change is gone with it (openraft #1808)', () => {
+test('49 a snapshot replaces a log whose last membership change was never committed → the change is discarded (openraft #1808)', () => {
   const run = played('s03-a-snapshot-discards-a-stale-tail', [
     '3/2 change learner:4',
     '1 follower t3 leader=2 last=8/3 first=9 commit=8 applied=8 voters 1 2 3\n',
@@ -44,7 +44,7 @@ test('49 a snapshot replaces a log whose last change of members was never commit
   expect(run('kill 1; start 1; run 1; status 1')).toMatch(/ voters 1 2 3$/);
 });
 
-test('50 the leader dies before a learner hears of its promotion, and its vote is needed → it votes', () => {
+test('50 the leader dies before a learner learns of its promotion, and its vote is needed → it votes', () => {
   played('e10-a-learner-votes-when-asked', [
     'applied=5 voters 1 2 3 4\n4 follower t2 leader=1 last=3/2 commit=3 applied=3 voters 1 2 3 learners 4',
     '> crash 1',
@@ -52,7 +52,7 @@ test('50 the leader dies before a learner hears of its promotion, and its vote i
   ]);
 });
 
-test('51 leadership is handed to a voter that still takes itself for a learner → it campaigns once it knows better (openraft #1805)', () => {
+test('51 leadership is transferred to a voter that still considers itself a learner → it campaigns once it has applied its promotion (openraft #1805)', () => {
   played('m10-transfer-to-a-new-voter', [
     '1>4 timeoutNow t2',
     '4 follower t2 leader=1 last=5/2 commit=5 applied=3 voters 1 2 3 learners 4',
@@ -60,7 +60,7 @@ test('51 leadership is handed to a voter that still takes itself for a learner �
   ]);
 });
 
-test('52 the leader demotes itself, and the halves of the joint membership are parted → nobody leads until they meet, then a new voter does (Scylla #10618)', () => {
+test('52 the leader demotes itself, and the halves of the joint membership are partitioned → there is no leader until they reconnect, then a new voter leads (Scylla #10618)', () => {
   const run = core(`cluster 1 2 3; elect 1; pristine 4; pristine 5; change 1 learner:4 learner:5
     settle; change 1 learner:1 remove:2 voter:4 voter:5; sync 1; deliver append
     sync 2; sync 3; sync 4; sync 5; deliver appendReply; deliver heartbeat
@@ -72,7 +72,7 @@ test('52 the leader demotes itself, and the halves of the joint membership are p
   expect(run(`status ${leader}`)).toMatch(/^[345] leader .* voters 3 4 5 learners 1$/);
 });
 
-test('53 a voter comes back under its number with an empty disk → it is a new replica without a vote, until a leader takes it in (etcd #21178)', () => {
+test('53 a voter returns with its node id and an empty disk → it is a new replica without a vote, until a leader admits it (etcd #21178)', () => {
   const cluster = founded('53');
   const [leader, wiped, behind] = roles(cluster);
   const old = cluster.status(wiped.id).replica;
@@ -97,7 +97,7 @@ test('53 a voter comes back under its number with an empty disk → it is a new 
   expect(rowsAt(cluster, wiped.id)).toBe(2);
 });
 
-test('54 a learner is added while it cannot be reached, and the leader forgets all its log → it gets a snapshot when it answers (openraft #1828)', () => {
+test('54 a learner is added while unreachable, and the leader compacts its whole log → it gets a snapshot when it responds (openraft #1828)', () => {
   played('r14-the-log-is-compacted', [
     '4 probe match=0 next=9 inactive learner',
     '4 installs checkpoint 8',
@@ -107,7 +107,7 @@ test('54 a learner is added while it cannot be reached, and the leader forgets a
   ]);
 });
 
-test('55 members come and go for ten thousand steps, with a checkpoint every ten entries → no row is lost, and all end alike', () => {
+test('55 members join and leave for ten thousand steps, with a checkpoint every ten entries → no row is lost, and all replicas converge', () => {
   const cluster = founded('55', { size: 4 });
   const { random } = cluster.world;
   let steps = 0;
@@ -137,7 +137,7 @@ test('55 members come and go for ten thousand steps, with a checkpoint every ten
   }
 });
 
-test('56 the leader dies while the membership is joint → the next one leaves it', () => {
+test('56 the leader dies while the membership is joint → the next leader completes the change', () => {
   played('m03-crash-while-joint', [
     '1 down\n2 follower t2 leader=1 last=4/2 commit=4 applied=4 voters 1 2 4 & 1 2 3',
     '2 leader t3 leader=2 last=6/3 commit=6 applied=6 voters 1 2 4\n',

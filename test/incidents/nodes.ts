@@ -1,4 +1,4 @@
-/** What incidents of whole nodes in virtual time share. */
+/** Shared helpers for incidents that run whole nodes in virtual time. */
 import type { QueryResult } from '../../src/node/contract.ts';
 import type { Fault, FileOperation } from '../../src/storage/faulty-folder.ts';
 import type { Lane, Transport } from '../../src/transport/contract.ts';
@@ -10,7 +10,7 @@ import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 export const ELECTION_MS = 1000;
 /** Checkpoints are taken when a test asks for them. */
 export const ON_DEMAND = { checkpoint: { bytes: 1e9, ms: 1e9 } } as const;
-/** A disk fails. */
+/** An I/O error. */
 export const EIO: Fault = { type: 'error', kind: 'io' };
 
 /** The leader and two followers. */
@@ -33,12 +33,12 @@ export function insert(cluster: VirtualCluster, count: number, bytes: number = 1
   }
 }
 
-/** How many rows of `t` a node has, without asking anybody. */
+/** The number of rows in `t` on a node, by a stale read. */
 export function rowsAt(cluster: VirtualCluster, id: number): number {
   return cluster.rows(id, 'SELECT count(*) FROM t', 'stale')[0]![0] as number;
 }
 
-/** Takes a checkpoint; returns its index, or null when that failed or the process died of it. */
+/** Takes a checkpoint and returns its index, or null if it failed or the process crashed. */
 export function checkpoint(
   cluster: VirtualCluster,
   { service, process }: VirtualMember,
@@ -53,7 +53,10 @@ export function checkpoint(
   return index ?? null;
 }
 
-/** Lets `write` go on without a member, which is killed, until the leader has forgotten the log that it lacks. */
+/**
+ * Kills a member, and repeats `write` until the leader has compacted the entries that the member
+ * lacks.
+ */
 export function leaveBehind(cluster: VirtualCluster, late: VirtualMember, write: () => void): void {
   late.process.kill();
   for (let round = 0; round < 3; round++) {
@@ -63,7 +66,7 @@ export function leaveBehind(cluster: VirtualCluster, late: VirtualMember, write:
   }
 }
 
-/** A linearizable read under way. */
+/** A pending linearizable read. */
 export interface Reading {
   answer: QueryResult | QuorliteError | null;
 }
@@ -81,9 +84,10 @@ export function startRead({ service, process }: VirtualMember): Reading {
 }
 
 /**
- * Runs `attempt` with a fault at its first operation on a disk, then at the second, and so on until one meets no fault.
- * `attempt` asks `isDue` about each operation that counts: it is true from the chosen one on. Returns the operations that
- * were chosen, as `rename manifest-N.tmp`.
+ * Runs `attempt` with a fault at its first disk operation, then at the second, and so on until a
+ * run meets no fault.
+ * `attempt` calls `isDue` for each operation that counts, which returns true from the chosen one
+ * on. Returns the chosen operations, such as `rename manifest-N.tmp`.
  */
 export function atEveryOperation(
   attempt: (isDue: (operation: FileOperation) => boolean) => void,
@@ -99,13 +103,16 @@ export function atEveryOperation(
   return met;
 }
 
-/** What a node sends in the place of a frame; null loses it. */
+/** Returns the parts to send in place of a frame, or null to drop it. */
 export type Tamper = (
   frame: { readonly from: number; readonly to: number; readonly lane: Lane },
   parts: readonly Uint8Array[],
 ) => readonly Uint8Array[] | null;
 
-/** The option `transport` of a cluster whose frames pass `tamper`. Connections stay up whatever it does. */
+/**
+ * A cluster's `transport` option that passes every frame through `tamper`. Connections stay up
+ * regardless.
+ */
 export function tampering(tamper: Tamper): (real: Transport, from: number) => Transport {
   return (real, from) => {
     const send = real.send.bind(real);

@@ -4,7 +4,7 @@ import { founded } from '../kit/founded.ts';
 import { core, played } from './core.ts';
 import { roles, rowsAt, startRead } from './nodes.ts';
 
-test('32 a new leader does not know yet what its predecessor acknowledged, and a read comes → it waits for the leader’s own entry (etcd #7331)', () => {
+test('32 a read reaches a new leader that does not yet know its predecessor’s commit index → it waits for the leader’s own entry (etcd #7331)', () => {
   const run = core(`cluster 1 2 3; elect 1; propose 1 a; deliver append; sync 1; sync 2; sync 3
     deliver appendReply`);
   expect(run('apply 1')).toContain('1 applies 3/2 "a"');
@@ -17,7 +17,7 @@ test('32 a new leader does not know yet what its predecessor acknowledged, and a
   expect(run('settle')).toContain('2 reads 7 at 4');
 });
 
-test('33 a read is asked again under its old id, and late answers to the first round come after a new leader has written → they do not confirm it (etcd #20418)', () => {
+test('33 a read is retried with its old id, and delayed responses to the first round arrive after a new leader has written → they do not confirm it (etcd #20418)', () => {
   const run = core('cluster 1 2 3; elect 1; read 1 7; deliver heartbeat; hold heartbeatReply');
   run('elect 2 2 3; propose 2 news; settle 2 3; read 1 7; drop');
   expect(run('status 1 2')).toMatch(/^1 leader t2 .*\n2 leader t3 .* commit=4 /);
@@ -28,7 +28,7 @@ test('33 a read is asked again under its old id, and late answers to the first r
   expect(rest).not.toContain('reads');
 });
 
-test('34 a leader is cut off, and another one has written while it still believes to lead → it answers no read', () => {
+test('34 a partitioned leader still believes that it leads after a new leader has written → it serves no read', () => {
   const cluster = founded('34');
   const [old, follower] = roles(cluster);
   cluster.converge();
@@ -43,7 +43,7 @@ test('34 a leader is cut off, and another one has written while it still believe
   expect(read.answer).toMatchObject({ code: 'NO_QUORUM' });
 });
 
-test('35 reads come while leadership is handed over → they are refused at once', () => {
+test('35 reads arrive during a leadership transfer → they are rejected immediately', () => {
   played('l05-no-reads-during-a-transfer', [
     '> transfer 1 3\n> read 1 1\n1 drops read 1',
     '2 drops read 2',
@@ -51,8 +51,8 @@ test('35 reads come while leadership is handed over → they are refused at once
   ]);
 });
 
-// No read relies on a lease; the followers' lease, which a successor passes, is why none may.
-test('35 the successor wins within the lease and unheard by the old leader, which gives the transfer up → it confirms no read', () => {
+// No read may rely on a lease, because the target of a transfer bypasses the followers' lease.
+test('35 the successor wins within the lease, unnoticed by the old leader, which aborts the transfer → the old leader confirms no read', () => {
   const run = core('cluster 1 2 3; elect 1; transfer 1 3; hold timeoutNow');
   run('tick 1; deliver heartbeat; deliver heartbeatReply; drop;'.repeat(10));
   run('release; deliver timeoutNow; cut 1-2 1-3; settle; propose 3 news; settle');
@@ -63,7 +63,7 @@ test('35 the successor wins within the lease and unheard by the old leader, whic
   expect(rest).not.toContain('reads');
 });
 
-test('36 a follower learns the index of a read before it has the entry → it answers when that is applied', () => {
+test('36 a follower learns the index of a read before it has the entry → it responds once that entry is applied', () => {
   const cluster = founded('36', { world: { disk: { syncMs: [60, 80] } } });
   const [leader, lagging] = roles(cluster);
   cluster.converge();

@@ -1,4 +1,4 @@
-/** Incidents 38 to 47: appends that are late, lost, large or in conflict, and what commits. */
+/** Incidents 38 to 47: delayed, lost, large and conflicting appends, and the commit rules. */
 import { expect, test, vi } from 'vitest';
 import { founded } from '../kit/founded.ts';
 import { core, played } from './core.ts';
@@ -6,7 +6,7 @@ import { EIO, insert, leaveBehind, metric, ON_DEMAND, roles, rowsAt } from './no
 
 vi.setConfig({ testTimeout: 180_000 });
 
-test('38 an old, short append comes after a longer one → nothing is deleted', () => {
+test('38 an old, short append arrives after a longer one → nothing is deleted', () => {
   played('r01-a-short-append-deletes-nothing', [
     '1>2 append t2 prev=2/2 [3/2]',
     '1>2 append t2 prev=2/2 [3..5/2]',
@@ -14,7 +14,7 @@ test('38 an old, short append comes after a longer one → nothing is deleted', 
   ]);
 });
 
-test('39 a new leader’s heartbeat comes before the append that replaces a stale tail → nothing of that tail is committed (openraft)', () => {
+test('39 a new leader’s heartbeat arrives before the append that replaces a stale tail → nothing of that tail is committed (openraft)', () => {
   played('r02-a-stale-tail-is-not-committed', [
     '4/2 "stale"',
     '2>3 heartbeat t3 commit=4',
@@ -23,7 +23,7 @@ test('39 a new leader’s heartbeat comes before the append that replaces a stal
   ]);
 });
 
-test('40 two logs diverge over 100,000 entries → at most one probe for each term finds where', () => {
+test('40 two logs diverge over 100,000 entries → at most one probe per term finds the divergence', () => {
   const tail = (terms: readonly number[]): string =>
     terms.map((term) => `${term} `.repeat(100_000 / terms.length)).join('');
   const run = core(`cluster 1 2 3
@@ -42,7 +42,7 @@ test('40 two logs diverge over 100,000 entries → at most one probe for each te
   expect(run('settle; status 2')).toContain('last=100002/10 commit=100002 ');
 });
 
-test('41 a refusal comes after the follower has caught up → nothing moves back', () => {
+test('41 a rejection arrives after the follower has caught up → its progress does not move back', () => {
   played('r06-stale-responses', [
     '2>1 appendReply t2 no=3',
     '2 replicate match=4 next=5',
@@ -51,7 +51,7 @@ test('41 a refusal comes after the follower has caught up → nothing moves back
   ]);
 });
 
-test('41 acknowledgements come after a snapshot has replaced the log → no second snapshot is sent', () => {
+test('41 acknowledgements arrive after a snapshot has replaced the log → no second snapshot is sent', () => {
   const run = played('s07-a-delayed-response-causes-no-second-snapshot', [
     '3 installs checkpoint 6',
     '> release\n> deliver 3>1 must nothing',
@@ -59,7 +59,7 @@ test('41 acknowledgements come after a snapshot has replaced the log → no seco
   expect(run('progress 1 3')).toBe('3 replicate match=6 next=7');
 });
 
-test('41 an acknowledgement comes after its sender restarted → it commits nothing', () => {
+test('41 an acknowledgement arrives after its sender restarted → it commits nothing', () => {
   played('r08-acknowledgements-of-an-earlier-boot', [
     '2>1 appendReply t2 ok=3',
     '> crash 2',
@@ -78,7 +78,7 @@ test('42 all appends of a full window are lost → replication resumes', () => {
 });
 
 // Entries are sent from memory: a snapshot is all that a leader reads from its disk for a follower.
-test('43 the leader cannot read what it is to send for a moment → it says so, leads on, and sends it when it can (openraft #1795)', () => {
+test('43 the leader temporarily cannot read the snapshot that it must send → it reports that, stays leader, and sends it later (openraft #1795)', () => {
   const cluster = founded('43', ON_DEMAND);
   const [leader, late] = roles(cluster);
   const { term } = cluster.status(leader.id);
@@ -104,7 +104,7 @@ test.each([
   ['1 2 3 4', '1 2 3'],
   ['1 2 3 4', '3 4 5 6'],
 ])(
-  '44 each set of replicas in turn holds an entry while the voters go from %s to %s → it commits just when a naive count of both halves says so (openraft #1802)',
+  '44 each set of replicas in turn holds an entry while the voters change from %s to %s → it commits exactly when a naive count finds a majority in both halves (openraft #1802)',
   (from, to) => {
     const [before, after] = [from.split(' '), to.split(' ')];
     const added = after.filter((id) => !before.includes(id));
@@ -135,14 +135,14 @@ test('45 one entry is larger than every limit, and one has no bytes → both are
   expect(run('log 2')).toMatch(/^3\/2 ".{60,}"\n4\/2 ""$/m);
 });
 
-test('46 a follower hears of a commit before its own sync, and then of nothing → it applies after the sync (Redpanda #31642)', () => {
+test('46 a follower learns of a commit before its own sync, and then receives nothing → it applies after the sync (Redpanda #31642)', () => {
   played('r13-commit-index-before-the-sync', [
     'commit=3 applied=2 voters 1 2 3\n> apply 2\n> drop\n> sync 2 1',
     '2 applies 3/2 "a"',
   ]);
 });
 
-test('47 a majority holds an entry of an earlier term → it commits only with one of the leader’s own (the Raft paper, figure 8)', () => {
+test('47 a majority holds an entry of an earlier term → it commits only with an entry of the leader’s own term (the Raft paper, figure 8)', () => {
   played('e09-only-entries-of-the-current-term-commit', [
     '3 replicate match=3 next=5\n4 replicate match=3 next=5',
     '1 leader t4 leader=1 last=4/4 commit=2 ',

@@ -1,4 +1,4 @@
-/** Incidents 14 to 20: checkpoints, snapshots, and what a node starts from. */
+/** Incidents 14 to 20: checkpoints, snapshots and restarts. */
 import { readdirSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { snapshotBeginFrame } from '../../src/node/peers/frames.ts';
@@ -23,15 +23,15 @@ import {
 
 vi.setConfig({ testTimeout: 180_000 });
 
-/** A cluster that gets one row with each entry, so that an index says how many rows there must be. */
+/** A cluster that gets one row per entry, so that an index determines the number of rows. */
 class Counted {
   readonly cluster: VirtualCluster;
-  /** Of each row that was acknowledged. */
+  /** The log index of each acknowledged row. */
   readonly #indexes: number[] = [];
 
   constructor(size: number) {
     this.cluster = founded('counted', { size, ...ON_DEMAND });
-    // From here on every start has the table.
+    // Checkpoint now, so that every later start has the table.
     this.cluster.converge();
     for (const member of this.cluster.members) checkpoint(this.cluster, member);
   }
@@ -42,7 +42,10 @@ class Counted {
     this.#indexes.push(this.cluster.execute(id, 'INSERT INTO t (v) VALUES (random())').index);
   }
 
-  /** Starts a member on a sound disk: from the first moment to the last it has the rows of the index that it claims. */
+  /**
+   * Restarts a member on a healthy disk. Before and after catching up, it must have exactly the
+   * rows of the index that it reports.
+   */
   expectSoundStart({ id, process }: VirtualMember): void {
     process.disk.plan = null;
     process.restart();
@@ -95,7 +98,7 @@ const STEPS = [
 ] as const;
 
 test.each(STEPS)(
-  '14 a node is killed at each operation while it %s → it has exactly the rows of the index that it claims (rqlite #2747)',
+  '14 a node is killed at each operation while it %s → it has exactly the rows of the index that it reports (rqlite #2747)',
   (_, during) => {
     const met = atEveryOperation((isDue) => {
       during(
@@ -113,7 +116,7 @@ test.each(STEPS)(
   },
 );
 
-test('15 the newest checkpoint is damaged → the node starts from the one before it and the log (hiqlite #250)', () => {
+test('15 the newest checkpoint is damaged → the node starts from the previous checkpoint and the log (hiqlite #250)', () => {
   const cluster = founded('15', { size: 1, ...ON_DEMAND });
   const member = cluster.member(1);
   const folder = member.process.disk.folder('data');
@@ -134,7 +137,7 @@ test('15 the newest checkpoint is damaged → the node starts from the one befor
   expect(rowsAt(cluster, cluster.elect().id)).toBe(30);
 });
 
-test('16 one operation fails after a snapshot was switched to → the node halts or finishes, and applies nothing twice (rqlite #2759)', () => {
+test('16 one operation fails after the switch to a snapshot → the node halts or finishes, and applies nothing twice (rqlite #2759)', () => {
   const ends = new Set<string>();
   atEveryOperation((isDue) => {
     let state: 'receiving' | 'switched' | 'failed' = 'receiving';
@@ -160,7 +163,7 @@ test('16 one operation fails after a snapshot was switched to → the node halts
 });
 
 test.each([0, 16])(
-  '17 a snapshot comes with %i bytes of its manifest → it is refused, and the node keeps what it has',
+  '17 a snapshot arrives with %i bytes of its manifest → it is rejected, and the node retains its data',
   (length) => {
     let cut = 0;
     let isFaulty = true;
@@ -191,7 +194,7 @@ test.each([0, 16])(
   },
 );
 
-test('18 nodes restart with a tail that they do not know to be committed → none is ready before it shows that tail', () => {
+test('18 nodes restart with a tail that they do not know to be committed → none is ready before it has applied that tail', () => {
   const cluster = founded('18', { world: { path: { latencyMs: [5, 20] } } });
   insert(cluster, 5);
   for (const { process } of cluster.members) process.crash({ survives: () => false });
@@ -231,7 +234,7 @@ test.each(STEPS)(
   },
 );
 
-test('20 a killed process leaves its lock behind, and two more want the folder → the first takes it over, the second is refused (hiqlite)', async () => {
+test('20 a killed process leaves its lock file, and two more open the data directory → the first takes it over, the second is rejected (hiqlite)', async () => {
   const cluster = await ProcessCluster.create(1);
   onTestFinished(() => cluster.dispose());
   const node = cluster.nodes[0]!;
