@@ -498,7 +498,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.received).toEqual([]);
       });
 
-      test('are closed on a wrong or reflected proof', async () => {
+      test('are closed on a wrong proof', async () => {
         const one = await start(1);
         const events = await stranger(one);
         const template = frameTemplate(0, 77, 5, 0);

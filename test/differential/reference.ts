@@ -50,7 +50,7 @@ export type Caveat =
   | 'bare rebuild'
   | 'unusual copy name';
 
-/** What a client can observe of a script. */
+/** The observable outcome of a script. */
 export interface Outcome {
   readonly failed: boolean;
   /** The values that the script's queries returned. */

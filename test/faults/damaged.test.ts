@@ -111,7 +111,7 @@ test('a single node whose log is missing exits, names the missing files, and doe
   }
 }, 120_000);
 
-test('auto-heal repairs flipped bytes, a truncated file, and a lost log, checkpoints or identity', async () => {
+test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing log, and a missing identity', async () => {
   await startCluster(3);
   const [node] = await cluster.followers();
   const damages: readonly ((node: NodeProcess) => void)[] = [

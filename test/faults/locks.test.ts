@@ -59,7 +59,7 @@ test('the lock of a killed holder passes to a waiter, even if the leader is kill
   expect(lock.signal.aborted).toBe(false);
 });
 
-test('a node that shuts down releases the locks of its embedded client, and disconnects waiters', {
+test('a node that shuts down releases the locks of its embedded client, and waiters move to another node', {
   timeout: 90_000,
 }, async () => {
   cluster = await ProcessCluster.create(3);
