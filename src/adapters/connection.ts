@@ -85,7 +85,10 @@ export function checkAdapterOptions(
 }
 
 /** Throws `NOT_SUPPORTED` if the client lacks the method `call`. */
-export function requireMethod<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
+export function requireMethod<K extends keyof AnyClient>(
+  client: AnyClient,
+  call: K,
+): Pick<Client, K> {
   if (client[call] !== undefined) return client as Client;
   throw new QuorliteError('NOT_SUPPORTED', `this client does not support ${call}()`, {
     hint: "use connect() from 'quorlite/client'",

@@ -11,8 +11,8 @@ import { DEFAULT_LIMITS } from '../config/limits.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
-import { isBuffered } from './responses.ts';
 import { type ApiOptions, ROUTES } from './app.ts';
+import { isBuffered } from './responses.ts';
 
 let service: Recorder;
 let app: AskedApi;

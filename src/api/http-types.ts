@@ -27,7 +27,11 @@ export class BufferedResponse {
   readonly body: string | Uint8Array<ArrayBuffer>;
   readonly headers: Record<string, string>;
 
-  constructor(body: BufferedResponse['body'], headers: Record<string, string>, status: number = 200) {
+  constructor(
+    body: BufferedResponse['body'],
+    headers: Record<string, string>,
+    status: number = 200,
+  ) {
     this.status = status;
     this.body = body;
     this.headers = headers;

@@ -6,7 +6,7 @@ import { type ByteWriter, type EncodedTexts, SQL_TEXT } from '../wire/bytes.ts';
 import { encodeLongText, LONG_TEXT_UNITS } from '../wire/long-text.ts';
 import { beginStatement, beginTransaction, type Operation } from '../wire/operation.ts';
 import { type Params, writeParams } from '../wire/value.ts';
-import { type Clock, TimeSlice, runInSlices } from './time-slice.ts';
+import { type Clock, runInSlices, TimeSlice } from './time-slice.ts';
 
 /** An operation with more parameter lists is encoded in time slices. */
 const MANY_LISTS = 1000;

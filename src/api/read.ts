@@ -1,7 +1,7 @@
 /** Runs a read for the HTTP API and waits for its whole result. */
 import type { QueryRequest, QueryResult } from '../node/contract.ts';
-import { untilDone } from './responses.ts';
 import type { Call } from './context.ts';
+import { untilDone } from './responses.ts';
 
 /** Mutates `request`. Rejects with the node's error. */
 export function readOnce(

@@ -6,8 +6,8 @@ import { NODE_LIMITS } from '../config/limits.ts';
 import type { ClusterSummary } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext, Call } from './context.ts';
+import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
 import { bodyOf, type JsonText, joined } from './json/streaming.ts';
-import { type ApiResponse, onHangUp, BufferedResponse } from './http-types.ts';
 import { integer, type JsonSchema, type Shape } from './shape.ts';
 
 /** The cluster id and leader, as currently known to this node. */

@@ -11,16 +11,16 @@ import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
 import { bearerToken } from './access/credentials/bearer.ts';
-import { responseHeaders, setNodeHeaders } from './responses.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
+import { type ApiRequest, type ApiResponse, BufferedResponse, toResponse } from './http-types.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
-import { type ApiResponse, type ApiRequest, toResponse, BufferedResponse } from './http-types.ts';
 import { problemResponse } from './problem.ts';
 import { HRANA, HRANA_1_FIELDS, loaderOf } from './protocols.ts';
+import { responseHeaders, setNodeHeaders } from './responses.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor, TICKET, takesTicket } from './route-description.ts';
 import { isObject, unknownField } from './shape.ts';
-import { TimeSlice, runInSlices } from './time-slice.ts';
+import { runInSlices, TimeSlice } from './time-slice.ts';
 
 /** The context for each combination of caller and endpoint. */
 const apis = new WeakMap<ApiContext['service'], ApiContext>();
@@ -100,7 +100,11 @@ function cachedRefusals(
     let cached = cache.get(error);
     if (cached === undefined) {
       const made = refuse(error);
-      cached = new BufferedResponse(await made.text(), Object.fromEntries(made.headers), made.status);
+      cached = new BufferedResponse(
+        await made.text(),
+        Object.fromEntries(made.headers),
+        made.status,
+      );
       cache.set(error, cached);
     }
     return new BufferedResponse(

@@ -3,8 +3,8 @@
  * ones, so a slow listener blocks nothing and buffers nothing.
  */
 import { QuorliteError } from '../wire/error.ts';
-import { setNodeHeaders } from './responses.ts';
 import type { Call } from './context.ts';
+import { setNodeHeaders } from './responses.ts';
 
 export const EVENT_STREAM = 'text/event-stream';
 /** Keep-alive interval of a stream without events. */

@@ -2,9 +2,10 @@
  * Shapes: validators of JSON bodies that also describe them in OpenAPI. Validation converts the
  * parsed JSON in place, so that hot routes allocate only on error.
  */
+
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { Steps } from '../wire/long-result.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
 import { WholeReal } from './json/exact-numbers.ts';
 
 /** A JSON Schema (2020-12, as in OpenAPI 3.1). */

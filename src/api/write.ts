@@ -5,7 +5,6 @@ import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import type { OperationResult } from '../wire/result.ts';
-import { untilDone } from './responses.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
 import {
@@ -15,6 +14,7 @@ import {
   type LongTexts,
   writeInSlices,
 } from './long-write.ts';
+import { untilDone } from './responses.ts';
 
 export const MAX_KEY_LENGTH = 255;
 /** Allowance for the bytes between long values. */

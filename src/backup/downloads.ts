@@ -6,8 +6,8 @@ import { join } from './bytes.ts';
 import { storedBase } from './format/base.ts';
 import { readChain } from './format/catalog.ts';
 import { storedPieces } from './format/log.ts';
-import { headKey } from './format/object-keys.ts';
 import { encodeObject, type HeadHeader } from './format/object.ts';
+import { headKey } from './format/object-keys.ts';
 import type { BackupStore } from './stores/contract.ts';
 
 const MAX_DOWNLOADS = 4;

@@ -8,6 +8,7 @@ import type { TimerHandle, Timers } from '../platform/contract.ts';
 import { must } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { within } from './async-helpers.ts';
 import { Downloads } from './downloads.ts';
 import { describeChain, listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
@@ -19,7 +20,6 @@ import { Shipper } from './shipping/shipper.ts';
 import { Spool } from './shipping/spool.ts';
 import { Standby } from './shipping/standby.ts';
 import type { BackupStore } from './stores/contract.ts';
-import { within } from './async-helpers.ts';
 
 /** Intervals of the check for due work, and of a follower's status request to the leader. */
 const STEP_MS = 100;
@@ -62,7 +62,13 @@ export class NodeBackups implements BackupPart {
     this.#standby = new Standby(this.#store, node.options.platform.clock);
     const ask = this.ask.bind(this);
     const writing = this.#fetchLeaderStatus.bind(this);
-    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, leaderStatus: writing });
+    this.#restores = new NodeRestores({
+      node,
+      setup,
+      signal: this.#stop.signal,
+      ask,
+      leaderStatus: writing,
+    });
     this.#timer = this.#scheduleStep();
     node.watchers.watch(() => (node.replica.stopped ? this.#close() : this.#record()));
     setup.codec.then(

@@ -46,7 +46,11 @@ export interface ScriptLocation {
 }
 
 /** Prints code, location, message and hint on stderr, and the stack trace with `--debug`. */
-export function printError(error: unknown, output: Output, location: ScriptLocation | null = null): void {
+export function printError(
+  error: unknown,
+  output: Output,
+  location: ScriptLocation | null = null,
+): void {
   if (output.json) {
     output.note(JSON.stringify({ error: { ...describe(error), ...location } }));
   } else {

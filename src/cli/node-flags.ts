@@ -1,9 +1,10 @@
 /** Node configuration flags, and loading a configuration from flags, environment and file. */
+
+import type { Origins } from '../config/config-error.ts';
 import { flagName, KEY_SYNTAX } from '../config/key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../config/keys.ts';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from '../config/layers.ts';
 import type { NodeConfig } from '../config/node-config.ts';
-import type { Origins } from '../config/config-error.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { readTextFile } from '../runtime/servers/text-file.ts';

@@ -1,7 +1,7 @@
 /** `quorlite cluster recover`: forces a new cluster from one surviving data directory. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
-import type { LostEntries } from '../node/recovery/salvage.ts';
 import type { ClusterRecovery, ClusterRecoveryReport } from '../node/recovery/force-new-cluster.ts';
+import type { LostEntries } from '../node/recovery/salvage.ts';
 import { openFolderForRecovery } from '../runtime/servers/open-for-recovery.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';

@@ -1,8 +1,8 @@
 /** Loads and flushes the user's tracing module for `quorlite serve`. */
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import type { NodeConfig } from '../config/node-config.ts';
 import { configError } from '../config/config-error.ts';
+import type { NodeConfig } from '../config/node-config.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
 

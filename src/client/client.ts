@@ -21,9 +21,9 @@ import { ClientTransactions } from './interactive/begin.ts';
 import { createLiveQueries } from './live/client.ts';
 import { CachedReads } from './live/query-cache.ts';
 import { createModuleCalls } from './module-calls.ts';
+import { createTransactions } from './optimistic-transaction.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
-import { createTransactions } from './optimistic-transaction.ts';
 import { createWrites } from './writes.ts';
 
 /** Default timeout of creating, verifying and restoring a backup. */

@@ -7,7 +7,6 @@ import { callOfPart, type ModulePart } from '../modules/transaction-parts.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { EXPECTATIONS } from '../wire/expectation.ts';
-import { errorAtStatement } from '../wire/parameter-input.ts';
 import {
   type Guard,
   type Migration,
@@ -16,6 +15,7 @@ import {
   writeExecute,
   writeOperation,
 } from '../wire/operation.ts';
+import { errorAtStatement } from '../wire/parameter-input.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { holdsDate, type Params } from '../wire/value.ts';
 import { type FillLimits, statementText } from './call-options.ts';

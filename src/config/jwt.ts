@@ -1,9 +1,10 @@
 /** Validation and defaults of the `jwt` option. */
-import { RIGHTS, type Right } from '../wire/grant.ts';
+
 import { didYouMean } from '../wire/did-you-mean.ts';
+import { RIGHTS, type Right } from '../wire/grant.ts';
 import { isLoopback } from './address.ts';
-import type { JwtConfig, ResolvedJwt, VerifyJwt } from './jwt-config.ts';
 import { configError } from './config-error.ts';
+import type { JwtConfig, ResolvedJwt, VerifyJwt } from './jwt-config.ts';
 import type { ResolveContext } from './resolved-config.ts';
 
 const TEXTS = ['jwksUrl', 'issuer', 'audience', 'claim'] as const;

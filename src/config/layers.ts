@@ -3,13 +3,13 @@
  * defaults. Unknown keys and variables are rejected.
  */
 import { parse, TomlError } from 'smol-toml';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { lookalikeIn } from '../wire/lookalikes.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { configError, type Origins } from './config-error.ts';
 import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey, isConfigKey, KEY_CHECKS } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
-import { configError, type Origins } from './config-error.ts';
 import { isRecord } from './validators.ts';
 
 /** The values of one source. */

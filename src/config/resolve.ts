@@ -1,8 +1,8 @@
 /** Validates a node's configuration, fills in defaults, and collects warnings. */
 import type { SyncMode } from '../storage/contract.ts';
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
 import {
   addressOfUrl,
   DEFAULT_LISTEN,
@@ -12,10 +12,10 @@ import {
   parseHostPort,
   parseNodeUrl,
 } from './address.ts';
+import { configError, type Origins } from './config-error.ts';
 import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS, MIN_SECRET_LENGTH } from './keys.ts';
 import { resolveLimits } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
-import { configError, type Origins } from './config-error.ts';
 import type {
   ConfiguredNode,
   ObserveConfig,

@@ -6,10 +6,10 @@ import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { HostPort } from './address.ts';
 import type { ResolvedBackup } from './backup-config.ts';
+import type { Origins } from './config-error.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig, ResolvedJwt } from './jwt-config.ts';
 import type { NodeLimits } from './limits.ts';
-import type { Origins } from './config-error.ts';
 import type { ResolvedTls } from './tls-config.ts';
 
 export interface ConfiguredNode {

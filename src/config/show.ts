@@ -1,10 +1,10 @@
 /** The output of `quorlite config show`, with secrets redacted. */
 import { formatHostPort } from './address.ts';
 import { BACKUP_SECRETS } from './backup.ts';
+import type { Origins } from './config-error.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { isTable } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
-import type { Origins } from './config-error.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
 import { redactedTls } from './tls.ts';
 

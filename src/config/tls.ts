@@ -1,7 +1,7 @@
 /** Validation of the `tls` option, including its consistency with the node URLs. */
 import { didYouMean } from '../wire/did-you-mean.ts';
-import type { NodeConfig } from './node-config.ts';
 import { configError } from './config-error.ts';
+import type { NodeConfig } from './node-config.ts';
 import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';
 import type { ResolvedTls, TlsConfig } from './tls-config.ts';
 import { isRecord } from './validators.ts';

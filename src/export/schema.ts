@@ -1,8 +1,8 @@
 /** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
+import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
@@ -91,7 +91,9 @@ export function columnsOf(
 /** Whether a trigger or an external-content virtual table uses the rowids of `table`. */
 function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   if (kind === 'trigger')
-    return foldCase(owner) === foldCase(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
+    return (
+      foldCase(owner) === foldCase(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!)
+    );
   if (kind !== 'virtual') return false;
   const key = fullTextOption(sql!, 'content_rowid') ?? 'rowid';
   return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === foldCase(table);

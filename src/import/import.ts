@@ -8,8 +8,8 @@ import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
 import type { ImportFile, ImportInput, ImportOptions, ImportResult } from './contract.ts';
 import { Inputs } from './input.ts';
 import { Job } from './job.ts';
+import { identify, openInput, yieldingFile } from './open-source.ts';
 import { checkOptions } from './options.ts';
-import { identify, yieldingFile, openInput } from './open-source.ts';
 
 /** The same input would fail again with these errors, so its staged data is deleted. */
 const FINAL = /^(BAD_REQUEST|SQL_ERROR|SQL_CONSTRAINT|SQL_NOT_ALLOWED)$/;
@@ -29,11 +29,16 @@ export async function runImport(
       options.name ?? (input as Partial<ImportFile> | null)?.name ?? 'input',
     );
     const wal = options.wal && (await inputs.open(options.wal, `${file.name}-wal`));
-    return await importFile(cluster, yieldingFile(cluster, file), wal && yieldingFile(cluster, wal), {
-      ...options,
-      name: file.name,
-      tableFiles: options.tableFiles?.map((one) => yieldingFile(cluster, one)),
-    });
+    return await importFile(
+      cluster,
+      yieldingFile(cluster, file),
+      wal && yieldingFile(cluster, wal),
+      {
+        ...options,
+        name: file.name,
+        tableFiles: options.tableFiles?.map((one) => yieldingFile(cluster, one)),
+      },
+    );
   } catch (error) {
     throw asQuorliteError(error, 'not-applied');
   } finally {

@@ -8,10 +8,10 @@ import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.t
 import { probe } from './load/probe-views-and-triggers.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
-import { doesNotFit, limitsOf, type ClusterCapacity } from './plan/required-settings.ts';
-import { Plan } from './plan/plan.ts';
-import { type LiveSchema, Survey } from './plan/survey.ts';
 import type { OpenInput } from './open-source.ts';
+import { Plan } from './plan/plan.ts';
+import { type ClusterCapacity, doesNotFit, limitsOf } from './plan/required-settings.ts';
+import { type LiveSchema, Survey } from './plan/survey.ts';
 
 /** Appending this many rows adds a note that other writes will wait. */
 const MANY_APPENDED = 100_000;
@@ -53,7 +53,12 @@ export class Job {
     });
   }
 
-  private constructor(parts: JobOptions, plan: Plan, pragmas: readonly string[], capacity: ClusterCapacity) {
+  private constructor(
+    parts: JobOptions,
+    plan: Plan,
+    pragmas: readonly string[],
+    capacity: ClusterCapacity,
+  ) {
     const { name, format, preview, notes = [] } = parts.reading;
     this.#parts = parts;
     this.#plan = plan;
@@ -82,7 +87,13 @@ export class Job {
       );
     }
     const limits = limitsOf(plan, capacity, (line) => this.#placeOf(line));
-    this.publicPlan = { format, tables: plan.tables, limits, notes: [...notes, ...plan.notes], preview };
+    this.publicPlan = {
+      format,
+      tables: plan.tables,
+      limits,
+      notes: [...notes, ...plan.notes],
+      preview,
+    };
   }
 
   /** The cluster creates the schema and rolls it back. */
@@ -101,7 +112,8 @@ export class Job {
       );
     }
     if (earlier === null) await this.#create(false);
-    else if (earlier.slices === 0 && earlier.checksum !== this.#begin.checksum) throw cannotResume();
+    else if (earlier.slices === 0 && earlier.checksum !== this.#begin.checksum)
+      throw cannotResume();
   }
 
   async load(): Promise<void> {

@@ -1,8 +1,9 @@
 /** Validates import options. An ignored option would silently load wrong rows. */
-import { badRequest } from '../wire/error.ts';
+
 import { didYouMean } from '../wire/did-you-mean.ts';
+import { badRequest } from '../wire/error.ts';
 import type { ImportFormat, ImportOptions } from './contract.ts';
-import { FORMAT_OPTIONS, type OptionSpec, ROW_OPTIONS, OPTION_SPECS } from './option-specs.ts';
+import { FORMAT_OPTIONS, OPTION_SPECS, type OptionSpec, ROW_OPTIONS } from './option-specs.ts';
 
 /** The options that have no string form, with their `typeof`. */
 const OTHERS: { readonly [name: string]: string } = {

@@ -1,6 +1,7 @@
 /** Shared by the formats that hold the rows of one table: CSV, TSV, JSON and Excel. */
-import { badRequest } from '../wire/error.ts';
+
 import { didYouMean } from '../wire/did-you-mean.ts';
+import { badRequest } from '../wire/error.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { CsvOptions, ImportFile, ImportOptions, ImportPreview } from './contract.ts';

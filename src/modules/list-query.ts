@@ -1,8 +1,9 @@
 /** The query parameters (`prefix`, `after`, `limit`) and response schema of listing routes. */
-import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/responses.ts';
+
 import type { Call } from '../api/context.ts';
-import { freshnessQuery } from '../api/read-consistency.ts';
 import { readOnce } from '../api/read.ts';
+import { freshnessQuery } from '../api/read-consistency.ts';
+import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/responses.ts';
 import { described, type JsonSchema, type Shape } from '../api/shape.ts';
 import type { QueryResult } from '../node/contract.ts';
 import type { ModuleOperation } from '../wire/module-operation.ts';

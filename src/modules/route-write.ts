@@ -1,6 +1,7 @@
 /** Runs a module write for an HTTP route. */
-import { timeoutOf } from '../api/responses.ts';
+
 import type { Call } from '../api/context.ts';
+import { timeoutOf } from '../api/responses.ts';
 import { write } from '../api/write.ts';
 import type { ModuleCall } from '../wire/module-operation.ts';
 import type { SqlValue } from '../wire/value.ts';

@@ -7,10 +7,10 @@ import { cachePart, cacheRoutes } from './cache/routes.ts';
 import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters/routes.ts';
 import { lockCondition, lockRoutes } from './locks/routes.ts';
-import type { ModulePart } from './transaction-parts.ts';
 import { tokenRoutes } from './tokens/routes.ts';
 import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
+import type { ModulePart } from './transaction-parts.ts';
 import { webhookRoutes } from './webhooks/routes.ts';
 
 export const moduleRoutes: readonly AnyRoute[] = [

@@ -4,10 +4,10 @@
  */
 import type { Admin } from './admin.ts';
 import type { FeatureLevels } from './members/feature-levels.ts';
+import type { HibernatingLearners } from './members/hibernation.ts';
 import type { Joining } from './members/joining.ts';
 import type { LostMajority } from './members/lost-majority.ts';
 import type { MembershipManager } from './members/membership-manager.ts';
-import type { HibernatingLearners } from './members/hibernation.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
 import type { VolatilePart } from './volatile/contract.ts';

@@ -3,8 +3,8 @@
  * and admin calls.
  */
 import {
-  type CallProgress,
   type Call,
+  type CallProgress,
   JsonCall,
   type ReadBody,
   ReadCall,

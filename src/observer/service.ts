@@ -24,8 +24,8 @@ import type {
 } from '../node/contract.ts';
 import { AppliedListeners } from '../node/observers/applied-listeners.ts';
 import { ModuleReads } from '../node/reads/module-reads.ts';
-import { ReadGate } from '../node/reads/read-gate.ts';
 import { openThreadPool } from '../node/reads/open-thread-pool.ts';
+import { ReadGate } from '../node/reads/read-gate.ts';
 import type { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
 import { machineNumbers, toMetrics } from '../node/reports/machine-metrics.ts';

@@ -1,8 +1,8 @@
 /** State that all requests of a proxy share. */
 import type { NodeLimits } from '../config/limits.ts';
 import { type Outcome, QuorliteError } from '../wire/error.ts';
-import type { Pool } from './cluster/pool.ts';
 import type { HealthMonitor } from './cluster/health-monitor.ts';
+import type { Pool } from './cluster/pool.ts';
 import type { Admission } from './local-replica/admission.ts';
 import type { Traffic } from './traffic.ts';
 

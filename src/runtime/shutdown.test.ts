@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { NodeService } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
-import { type ShutdownHooks, createLifecycle } from './shutdown.ts';
+import { createLifecycle, type ShutdownHooks } from './shutdown.ts';
 
 const failure = new QuorliteError('STORAGE_FAILED', 'the storage does not close');
 const fail = () => Promise.reject(failure);

@@ -93,7 +93,9 @@ export class Run {
     while (!ended && this.#failure === null) {
       if (this.world.nowMs >= moment + 1) [moment, events] = [this.world.nowMs, 0];
       if (++events > LIVELOCK_EVENTS)
-        this.fail(new LivenessFailure('livelock: events keep firing but virtual time does not advance'));
+        this.fail(
+          new LivenessFailure('livelock: events keep firing but virtual time does not advance'),
+        );
       this.#guarded(() => {
         if (!this.world.step()) throw new LivenessFailure('deadlock: no events are pending');
       });

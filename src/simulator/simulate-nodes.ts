@@ -14,18 +14,18 @@ import { reconcileMembers } from './cluster/operator.ts';
 import { Violation, type Workload } from './contract.ts';
 import { clockJump } from './faults/clocks.ts';
 import type { Fault, FaultContext } from './faults/contract.ts';
-import { FAULTS } from './faults/registry.ts';
 import { churn, rejoinInitialMachines } from './faults/members.ts';
 import { Nemesis } from './faults/nemesis.ts';
+import { FAULTS } from './faults/registry.ts';
 import { heldAt, upgrade } from './faults/upgrade.ts';
 import { watchAdmission } from './invariants/admission.ts';
 import { watchDurability } from './invariants/durability.ts';
 import { compareReplicas } from './invariants/replicas.ts';
 import { Invariants } from './invariants/safety.ts';
-import { WorkloadRunner } from './workload-runner.ts';
-import { type RunResult, LivenessFailure } from './result.ts';
+import { LivenessFailure, type RunResult } from './result.ts';
 import { Run } from './run.ts';
 import { drawSwarm, type Swarm } from './swarm.ts';
+import { WorkloadRunner } from './workload-runner.ts';
 import { WORKLOADS } from './workloads/registry.ts';
 
 /**

@@ -5,8 +5,8 @@ import type { Client } from '../client/contract.ts';
 import { connect } from '../client/remote/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { Cluster } from './cluster/cluster.ts';
-import { atObserver, OBSERVER } from './cluster/observer.ts';
 import { post, postToken } from './cluster/direct-writes.ts';
+import { atObserver, OBSERVER } from './cluster/observer.ts';
 import { clientRuntime } from './cluster/virtual-clients.ts';
 import { urlOf } from './cluster/virtual-node.ts';
 import type {

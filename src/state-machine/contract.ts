@@ -22,8 +22,8 @@ import type { OutcomeListener } from './admission.ts';
 import type { EntryThread } from './database/offload.ts';
 import type { DatabaseExport } from './export.ts';
 import type { Modules } from './modules.ts';
-import type { ApplyScheduler } from './time-slicing.ts';
 import type { PendingRead } from './pending-read.ts';
+import type { ApplyScheduler } from './time-slicing.ts';
 
 export interface StateMachineOptions {
   readonly engine: Engine;

@@ -45,7 +45,10 @@ export interface ModuleResult extends StatementResult {
  */
 export type Operate<V> = (
   args: readonly BoundValue[],
-) => (records: Pick<ModuleRecords<V>, 'get' | 'set' | 'size' | 'list'>, at: OperationContext) => ModuleResult;
+) => (
+  records: Pick<ModuleRecords<V>, 'get' | 'set' | 'size' | 'list'>,
+  at: OperationContext,
+) => ModuleResult;
 
 /** A module whose state is a `ModuleRecords`. */
 export interface RecordModule<V> extends RecordShape<V> {

@@ -9,9 +9,9 @@ import { crc32c } from '../wire/crc32c.ts';
 import type { Steps } from '../wire/long-result.ts';
 import { DueHeap, type Place } from './due-heap.ts';
 import { firstKeys, type Page } from './key-paging.ts';
-import { runToCompletion } from './time-slicing.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from './state-module.ts';
+import { runToCompletion } from './time-slicing.ts';
 
 /**
  * Limit on expirations, and separately on evictions, in one entry. Later entries continue the work.

@@ -26,23 +26,23 @@ import { type BoundValue, readParams } from '../wire/value.ts';
 import type { AdmittedEntry } from './admission.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
-import { andThen, KEYS_PER_STEP } from './key-paging.ts';
 import { runTranscript } from './interactive/replay.ts';
+import { andThen, KEYS_PER_STEP } from './key-paging.ts';
 import type {
-  RecordModule,
   AnyModule,
   ModuleResult,
-  OperationContext,
   Operate,
+  OperationContext,
+  RecordModule,
   StoreModule,
 } from './module-contract.ts';
 import { ModuleRecords } from './module-records.ts';
-import type { Sliced } from './time-slicing.ts';
 import { type PendingRead, waiting } from './pending-read.ts';
 import { enforceScope } from './scope/enforce.ts';
 import type { Settings } from './settings-state.ts';
 import { runImport } from './staging/run-import.ts';
 import type { ModuleState, StateModule } from './state-module.ts';
+import type { Sliced } from './time-slicing.ts';
 import { callsOf } from './well-formed.ts';
 
 export { enforceReadScope } from './scope/enforce.ts';

@@ -11,9 +11,9 @@ import type { StateMachine } from './contract.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './interactive/transcript.ts';
 import { View } from './interactive/view.ts';
 import type { ViewResult } from './interactive/view-contract.ts';
-import { runToCompletion, Pace } from './time-slicing.ts';
 import { tableChangeAt } from './rebuilds.ts';
 import type { ClusterSettings } from './settings.ts';
+import { Pace, runToCompletion } from './time-slicing.ts';
 
 function schema(action: string = 'ON DELETE CASCADE'): string[] {
   return [

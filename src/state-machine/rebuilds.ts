@@ -26,7 +26,9 @@ export function tableChangeAt(sql: string, from: number = 0): TableChange | null
   if (verb === 'create' || verb === 'drop') return { verb, table };
   if (verb !== 'alter') return null;
   if (tokens.take('ADD')) return { verb: 'addColumn', table };
-  return tokens.take('RENAME', 'TO') ? { verb: 'rename', table, to: foldCase(tokens.name()) } : null;
+  return tokens.take('RENAME', 'TO')
+    ? { verb: 'rename', table, to: foldCase(tokens.name()) }
+    : null;
 }
 
 /**

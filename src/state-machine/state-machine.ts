@@ -41,15 +41,15 @@ import type {
 import { Database } from './database/database.ts';
 import { TableMarks } from './database/table-marks.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
-import { RetainedResults } from './result-sizes.ts';
 import { Keys } from './idempotency-keys.ts';
 import { Modules } from './modules.ts';
-import { Pace, type Sliced } from './time-slicing.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
+import { RetainedResults } from './result-sizes.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-state.ts';
 import { SkippedCommandLog } from './skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
+import { Pace, type Sliced } from './time-slicing.ts';
 import { validateOperation } from './validate.ts';
 
 /**

@@ -2,8 +2,7 @@
  * Fragments large frames and reassembles them. Some runtimes limit the message size, and fragments
  * avoid copying a large entry in one event-loop iteration.
  */
-import { malformed } from '../wire/bytes.ts';
-import { getU53, setU53 } from '../wire/bytes.ts';
+import { getU53, malformed, setU53 } from '../wire/bytes.ts';
 import { FRAME_HEADER_BYTES, FrameKind, joinFrame } from './frames.ts';
 
 /** Lower bound for a peer's message size limit. */

@@ -60,7 +60,10 @@ describe('the constraint trailer', () => {
       sqliteErrno: 2067,
       constraint: { kind: 'unique' },
     });
-    expect(withParsedDetails(error, parseSqliteError)).toMatchObject({ sqliteErrno: 2067, constraint });
+    expect(withParsedDetails(error, parseSqliteError)).toMatchObject({
+      sqliteErrno: 2067,
+      constraint,
+    });
   });
 
   const outcomes: readonly CommandOutcome[] = [

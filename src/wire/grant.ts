@@ -1,7 +1,8 @@
 /** A token's permissions (rights, restrictions and limits) and their validation. */
+
+import { didYouMean } from './did-you-mean.ts';
 import { badRequest } from './error.ts';
 import type { Role } from './module-operation.ts';
-import { didYouMean } from './did-you-mean.ts';
 import { foldCase } from './sql-names.ts';
 
 /** A right of a token. Every right includes `read`, and `admin` includes all rights. `observe` lets an observer replicate the database. */

@@ -6,8 +6,8 @@
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
 import { QuorliteError } from './error.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
-import { errorAtStatement } from './parameter-input.ts';
 import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
+import { errorAtStatement } from './parameter-input.ts';
 import {
   type BoundValue,
   type Params,

@@ -5,7 +5,6 @@ import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
 import { type FrameType, FrameWriter, finishFrame, readFrames, restOfFrame } from './stream.ts';
 import * as StreamFrame from './stream-frames.ts';
-import { readHello, writeChallenge, writeLeader, writeWelcome } from './stream-handshake-server.ts';
 import {
   NONCE_BYTES,
   readChallenge,
@@ -13,6 +12,7 @@ import {
   readWelcome,
   writeHello,
 } from './stream-handshake.ts';
+import { readHello, writeChallenge, writeLeader, writeWelcome } from './stream-handshake-server.ts';
 import {
   readResult,
   type StreamConsistency,

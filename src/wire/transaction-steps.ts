@@ -140,7 +140,9 @@ export function stepOutcome({ state, ticket, results }: StepResponse): CommandOu
 }
 
 /** The inverse of `stepOutcome`. */
-export function stepResponseOf(parts: readonly (StatementResult | StatementFailure)[]): StepResponse {
+export function stepResponseOf(
+  parts: readonly (StatementResult | StatementFailure)[],
+): StepResponse {
   const [head, ...results] = parts as StatementResult[];
   const error = (parts[1] as StatementFailure | undefined)?.error;
   return {

@@ -2,9 +2,20 @@
  * SQL values and parameters: conversion from JavaScript, and their encoding as a tag byte followed
  * by the value.
  */
-import { type ByteReader, type ByteWriter, malformed, refuseLoneSurrogates, repeated } from './bytes.ts';
+import {
+  type ByteReader,
+  type ByteWriter,
+  malformed,
+  refuseLoneSurrogates,
+  repeated,
+} from './bytes.ts';
 import { badRequest, type QuorliteError } from './error.ts';
-import { bytesOf, type NamedInput, invalidValueError, errorAtParameter } from './parameter-input.ts';
+import {
+  bytesOf,
+  errorAtParameter,
+  invalidValueError,
+  type NamedInput,
+} from './parameter-input.ts';
 
 /** A value in a result. An INTEGER is a `number` if it is a safe integer, and a `bigint` otherwise. A BLOB is a `Uint8Array`. */
 export type SqlValue = null | number | bigint | string | Uint8Array;

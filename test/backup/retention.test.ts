@@ -2,12 +2,12 @@
 
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { collect } from '../../src/backup/async-helpers.ts';
 import { listChains } from '../../src/backup/format/catalog.ts';
-import { newBaseName, newChainName, partKey } from '../../src/backup/format/object-keys.ts';
 import { encodeObject, getObject } from '../../src/backup/format/object.ts';
+import { newBaseName, newChainName, partKey } from '../../src/backup/format/object-keys.ts';
 import { prune } from '../../src/backup/shipping/retention.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
-import { collect } from '../../src/backup/async-helpers.ts';
 import { createSystemEntropy } from '../../src/runtime/entropy.ts';
 import { openServerStore } from '../../src/runtime/servers/backup-store.ts';
 import { eventually } from '../kit/process-cluster.ts';

@@ -1,7 +1,7 @@
 /** The contract of every backup store. */
 import { expect } from 'vitest';
-import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { collect } from '../../src/backup/async-helpers.ts';
+import type { BackupStore } from '../../src/backup/stores/contract.ts';
 
 /** Checks the contract. The store must be empty. */
 export async function expectStore(store: BackupStore): Promise<void> {

@@ -126,14 +126,14 @@ describe('names', () => {
     expect([...names].filter((name) => !described.includes(name))).toEqual([]);
     // Some metrics exist only with a configuration that this node lacks.
     const source = [
-      'node/reports/metric-texts',
+      'node/reports/metric-help',
       'modules/metric-texts',
       'api/request-counter',
       'api/routes/metrics',
       'telemetry/monitor',
       'telemetry/metrics/requests',
       'runtime/monitoring',
-      'runtime/servers/operated',
+      'runtime/servers/operations',
       'runtime/servers/reload',
     ]
       .map((file) => read(`src/${file}.ts`))

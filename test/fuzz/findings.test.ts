@@ -1,11 +1,11 @@
 /** Inputs that decoders must refuse or bear, each as small as it can be. */
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
+import { collect } from '../../src/backup/async-helpers.ts';
 import { encodeObject, getHeader } from '../../src/backup/format/object.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { S3Store } from '../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
-import { collect } from '../../src/backup/async-helpers.ts';
 import { Differences } from '../../src/client/live/row-diff.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { parseResponse } from '../../src/client/rqlite/json.ts';
@@ -13,7 +13,10 @@ import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { readFrame, replyFrame } from '../../src/node/peers/frames.ts';
-import { type RtcTransportOptions, RtcTransport } from '../../src/runtime/browser/links/rtc-transport.ts';
+import {
+  RtcTransport,
+  type RtcTransportOptions,
+} from '../../src/runtime/browser/links/rtc-transport.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
 import { runToCompletion } from '../../src/state-machine/time-slicing.ts';
 import { BlockCursor, type BlockReader } from '../../src/storage/checkpoint/block-file.ts';
@@ -79,7 +82,9 @@ test('JSON within bytes that is none is malformed', () => {
   const notes = concat([Uint8Array.of(1), counted]);
   const done = { ok: true, index: 1, result: { type: 'done' } } as const;
   expect(() => readFrame(replyFrame(1, null, 1).with(-1, 0))).toThrow(BAD_REQUEST);
-  expect(() => readConstraintTrailer(new ByteReader(notes), notes.length, done)).toThrow(BAD_REQUEST);
+  expect(() => readConstraintTrailer(new ByteReader(notes), notes.length, done)).toThrow(
+    BAD_REQUEST,
+  );
   expect(() => decodePage([[null, 1, 1, 0, 1, 0, counted], ['1']], null)).toThrow(BAD_REQUEST);
 });
 
@@ -285,7 +290,10 @@ describe('rows of a Durable Object', () => {
 test('WebRTC: a candidate without a session is passed over', () => {
   const said = { quorlite: 1, from: 'b.rtc', to: 'a.rtc', agent: '', body: { kind: 'candidate' } };
   const receive = vi.fn((_: (text: string) => void) => () => {});
-  const room = new RtcTransport({ self: 'http://a.rtc', signal: { receive } } as unknown as RtcTransportOptions);
+  const room = new RtcTransport({
+    self: 'http://a.rtc',
+    signal: { receive },
+  } as unknown as RtcTransportOptions);
   expect(() => receive.mock.calls[0]![0](JSON.stringify(said))).not.toThrow();
   room.close();
 });

@@ -2,8 +2,8 @@
 
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import type { EntryThread } from '../../src/state-machine/database/offload.ts';
-import type { ApplyScheduler } from '../../src/state-machine/time-slicing.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
+import type { ApplyScheduler } from '../../src/state-machine/time-slicing.ts';
 import type { CheckpointContent, CheckpointCut } from '../../src/storage/contract.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
 import { BatchBuilder, type IdempotencyKey, SEED_BYTES } from '../../src/wire/command.ts';

@@ -14,15 +14,15 @@
 
 import { expect } from 'vitest';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
-import { applyWork } from '../../src/state-machine/database/offload-worker.ts';
-import { applyInThread, type EntryThread } from '../../src/state-machine/database/offload.ts';
 import { WrongForecast } from '../../src/state-machine/database/module-forecast.ts';
+import { applyInThread, type EntryThread } from '../../src/state-machine/database/offload.ts';
+import { applyWork } from '../../src/state-machine/database/offload-worker.ts';
 import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent } from '../../src/storage/contract.ts';
 import type { Entry } from '../../src/wire/entry.ts';
-import { executedEntry } from '../../src/wire/observer-entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
+import { executedEntry } from '../../src/wire/observer-entry.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../../src/wire/result.ts';
 import { type Engine, type EngineLimits, SqlError, type Writer } from '../../wasm/engine.ts';

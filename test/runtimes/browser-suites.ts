@@ -9,8 +9,8 @@ import {
 } from '../../src/runtime/browser/storage/idb-database.ts';
 import { openIdbFolder } from '../../src/runtime/browser/storage/idb-folder.ts';
 import { openIdbLog } from '../../src/runtime/browser/storage/idb-log.ts';
-import { openOpfsFolder } from '../../src/runtime/browser/storage/opfs-files.ts';
 import { hasOpfs } from '../../src/runtime/browser/storage/locations.ts';
+import { openOpfsFolder } from '../../src/runtime/browser/storage/opfs-files.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import { createFileLogStore } from '../../src/storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../src/storage/identity.ts';

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { Player } from '../../browser-demo/src/sim/player.ts';
 import {
-  type ResultView,
   type Input,
-  type WorkerMessage,
+  type ResultView,
   ROWS_SHOWN,
   type TimedInput,
+  type WorkerMessage,
 } from '../../browser-demo/src/sim/protocol.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 

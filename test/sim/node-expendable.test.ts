@@ -1,8 +1,8 @@
 /** A member whose data is damaged asks whether the others can do without it: yes only while they are a majority. */
 
 import { expect, test } from 'vitest';
-import { engineOf } from '../../src/node/members/engine-name.ts';
 import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
+import { engineOf } from '../../src/node/members/engine-name.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { TRANSPORT_LIMITS } from '../kit/connection-limits.ts';

@@ -48,7 +48,10 @@ function small(options: Partial<SimulateOptions> = {}): SimulateOptions {
 }
 
 test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
-  const plan: CampaignPlan = { from: 1, shouldContinue: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
+  const plan: CampaignPlan = {
+    from: 1,
+    shouldContinue: ({ seeds }: { seeds: number }) => seeds < SAMPLE,
+  };
   const { failures, tallies } = await runCampaign(plan, { engine });
   expect(failures).toEqual([]);
   expect([tallies.node.runs, tallies.core.runs]).toEqual([SAMPLE / 2, SAMPLE / 2]);

@@ -12,13 +12,13 @@ import {
   type ListTransaction,
 } from '../../src/simulator/checkers/list-append.ts';
 import { Cluster } from '../../src/simulator/cluster/cluster.ts';
+import { post } from '../../src/simulator/cluster/direct-writes.ts';
 import { thisRelease } from '../../src/simulator/cluster/machine.ts';
 import { reconcileMembers } from '../../src/simulator/cluster/operator.ts';
-import { post } from '../../src/simulator/cluster/direct-writes.ts';
 import { clientRuntime } from '../../src/simulator/cluster/virtual-clients.ts';
 import { urlOf } from '../../src/simulator/cluster/virtual-node.ts';
-import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import { Nemesis } from '../../src/simulator/faults/nemesis.ts';
+import { FAULTS } from '../../src/simulator/faults/registry.ts';
 import { Invariants } from '../../src/simulator/invariants/safety.ts';
 import { Run } from '../../src/simulator/run.ts';
 import { swarmOf } from '../../src/simulator/simulate-nodes.ts';

@@ -101,7 +101,7 @@ const FACES: { readonly [file: string]: string } = {
   'list-query': 'api',
   'list-arguments': 'cli',
   'wait-in-queue': 'client',
-  'fencing': 'wire',
+  fencing: 'wire',
 };
 
 const BASE = ['wire', 'raft', 'platform', 'storage', 'transport', 'engine', 'state-machine'];

@@ -1,8 +1,8 @@
 /** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
 import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { setLenientTimeout } from '../../src/client/remote/lenient-timeout.ts';
 import { plainHashing } from '../../src/client/remote/hashing.ts';
+import { setLenientTimeout } from '../../src/client/remote/lenient-timeout.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
 import { ListenerThrottle } from '../../src/node/reads/listener-throttle.ts';
 import { clientRuntime, drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeBase64 } from '../../src/wire/base64.ts';
-import { validationError, parameterOf, storedCell } from '../../ui/console/logic/cells.ts';
+import { parameterOf, storedCell, validationError } from '../../ui/console/logic/cells.ts';
 import { withLiterals } from '../../ui/console/logic/statement.ts';
 import { fullText, type JsonValue, type ValueKind } from '../../ui/kit/values.ts';
 

@@ -10,7 +10,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openClusterRecovery, type ClusterRecovery } from '../../src/node/recovery/force-new-cluster.ts';
+import {
+  type ClusterRecovery,
+  openClusterRecovery,
+} from '../../src/node/recovery/force-new-cluster.ts';
 import { timing } from '../../src/node/replica/timing.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { resolveNodeConfig } from '../../src/runtime/servers/config.ts';

@@ -9,7 +9,7 @@ import { termStyle } from './logic/term-colours.ts';
 import { cluster, clusterProblem, self, version } from './state/node-status.ts';
 import { isOffered } from './state/rights.ts';
 import { linkTo, route, VIEWS, type View } from './state/route.ts';
-import { isNodeReachable, canSignOut, holder, signedIn, signOut } from './state/session.ts';
+import { canSignOut, holder, isNodeReachable, signedIn, signOut } from './state/session.ts';
 import { ClusterView } from './views/cluster-view.tsx';
 import { CountersView } from './views/counters-view.tsx';
 import { LazyView } from './views/lazy-view.tsx';

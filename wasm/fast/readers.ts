@@ -16,9 +16,9 @@ import { STACK_BYTES_MAX } from '../limits.ts';
 import { PAGE_SIZE, type PageStore } from '../page-store.ts';
 import { TOO_DEEP, WORD } from '../sqlite/control.ts';
 import type { SqliteExports } from '../sqlite/exports.ts';
-import { type StartModule, startSqlite } from '../sqlite/module-imports.ts';
 import type { EngineModules } from '../sqlite/instance.ts';
 import { LinkedInstance } from '../sqlite/linked-instance.ts';
+import { type StartModule, startSqlite } from '../sqlite/module-imports.ts';
 import { ReaderConnection, Readers } from '../sqlite/readers.ts';
 
 /**

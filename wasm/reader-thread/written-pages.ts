@@ -4,7 +4,7 @@
  */
 import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
-import { type RequestPages, RemotePages } from './remote-pages.ts';
+import { RemotePages, type RequestPages } from './remote-pages.ts';
 import type { Sleeper } from './sleep.ts';
 import type { WriteBatch } from './write-batch.ts';
 

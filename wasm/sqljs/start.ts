@@ -6,7 +6,7 @@
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import type { Pointer } from '../sqlite/exports.ts';
-import { importNamed, implementedImports, type StartModule } from '../sqlite/module-imports.ts';
+import { implementedImports, importNamed, type StartModule } from '../sqlite/module-imports.ts';
 import { decodeCString, encodeText } from '../sqlite/text.ts';
 import {
   ADDRESS,

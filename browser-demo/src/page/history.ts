@@ -1,13 +1,13 @@
 /** The page's recording of a run, so that it can display any moment without the worker. */
 import type {
-  ResultView,
   ArrivalView,
   BillingView,
   EntryView,
   EventView,
   MessageView,
-  WorkerMessage,
   NodeView,
+  ResultView,
+  WorkerMessage,
 } from '../sim/protocol.ts';
 import { Syncs } from './syncs.ts';
 

@@ -6,10 +6,10 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { MessageView, NodeView } from '../sim/protocol.ts';
+import { onFrame, prefersReducedMotion } from './animation-loop.ts';
 import { holder, LockIcon } from './billing-panel.tsx';
 import { termColour } from './colours.ts';
-import { onFrame, prefersReducedMotion } from './animation-loop.ts';
-import { drawRing, type Point, nodePosition, sideOf } from './ring.ts';
+import { drawRing, nodePosition, type Point, sideOf } from './ring.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { MESSAGE_SOURCES, SOURCES } from './sources.ts';
 import { act, history, moment, pick, picked, progress, selected, setPlaying } from './store.ts';
@@ -127,7 +127,11 @@ export function RingView(): JSX.Element {
       />
       {width > 0 &&
         nodes.map((node, i) => (
-          <NodeButton key={node.id} node={node} place={nodePosition(i, nodes.length, width, height)} />
+          <NodeButton
+            key={node.id}
+            node={node}
+            place={nodePosition(i, nodes.length, width, height)}
+          />
         ))}
       {picked.value !== null && (
         <MessageMenu

@@ -17,7 +17,12 @@ const LABELS_HEIGHT = 44;
 const MAX_ASPECT_RATIO = 1.35;
 
 /** Returns the centre of a node in a ring of `count` nodes. */
-export function nodePosition(position: number, count: number, width: number, height: number): Point {
+export function nodePosition(
+  position: number,
+  count: number,
+  width: number,
+  height: number,
+): Point {
   const angle = -Math.PI / 2 + (position * 2 * Math.PI) / count;
   const margin = NODE_RADIUS + 10;
   const radiusY = (height - 2 * margin - LABELS_HEIGHT) / 2;

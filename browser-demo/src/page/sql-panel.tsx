@@ -3,7 +3,7 @@ import { computed, type ReadonlySignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { EditorControl } from '../../../ui/kit/editor/contract.ts';
 import { SqlEditor } from '../../../ui/kit/editor/sql-editor.tsx';
-import { type ResultView, type NodeView, type ReadLevel, ROWS_SHOWN } from '../sim/protocol.ts';
+import { type NodeView, type ReadLevel, type ResultView, ROWS_SHOWN } from '../sim/protocol.ts';
 import { SourceBadge } from './source-badge.tsx';
 import { SOURCES } from './sources.ts';
 import {

@@ -3,15 +3,15 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { skipBlank } from '../../../src/wire/sql-tokenizer.ts';
 import type {
-  WorkerRequest,
   CheckView,
   EventView,
   Input,
   MessageView,
-  WorkerMessage,
   ReadLevel,
   Run,
   TimedInput,
+  WorkerMessage,
+  WorkerRequest,
 } from '../sim/protocol.ts';
 import type { Scenario } from '../sim/scenarios.ts';
 import { History, type Moment } from './history.ts';

@@ -4,13 +4,13 @@
 import type { AdminRequest } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import { Billing } from './billing.ts';
-import { NodeAliases } from './node-aliases.ts';
 import type { Checker } from './checker.ts';
 import { copyDisk, type DiskFolder, flipBit, restoreDisk } from './disk-faults.ts';
 import { type Member, urlOf } from './member.ts';
-import type { ResultView, BillingView, EventKind, Input } from './protocol.ts';
-import { Statements } from './statements.ts';
 import type { Wires } from './network.ts';
+import { NodeAliases } from './node-aliases.ts';
+import type { BillingView, EventKind, Input, ResultView } from './protocol.ts';
+import { Statements } from './statements.ts';
 import { Workload } from './workload.ts';
 
 const MAX_NODES = 7;

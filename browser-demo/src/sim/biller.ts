@@ -79,15 +79,18 @@ export class Biller {
       sql: 'INSERT INTO invoices (token, node) VALUES (?, ?)',
       params: [token, `n${node}`],
     };
-    this.#write({ op: 'txn', statements: [invoice, fencingStatement({ key: KEY, token })] }, (outcome) => {
-      if (outcome.ok || outcome.error.code !== 'LOCK_LOST')
-        this.#after(STEP_MS, () => this.#work());
-      else {
-        this.view = { ...this.view, state: 'refused' };
-        this.#deps.refused(this.view);
-        this.#after(REFUSED_MS, () => this.#acquire());
-      }
-    });
+    this.#write(
+      { op: 'txn', statements: [invoice, fencingStatement({ key: KEY, token })] },
+      (outcome) => {
+        if (outcome.ok || outcome.error.code !== 'LOCK_LOST')
+          this.#after(STEP_MS, () => this.#work());
+        else {
+          this.view = { ...this.view, state: 'refused' };
+          this.#deps.refused(this.view);
+          this.#after(REFUSED_MS, () => this.#acquire());
+        }
+      },
+    );
     this.#renew(({ ok }) => {
       if (ok) this.view = { ...this.view, renewed: this.#deps.now() };
     });

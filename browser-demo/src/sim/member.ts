@@ -14,8 +14,8 @@ import { transportLimits } from '../../../src/transport/limits.ts';
 import { createLinkTransport } from '../../../src/transport/link-transport.ts';
 import type { Entry } from '../../../src/wire/entry.ts';
 import type { Engine } from '../../../wasm/engine.ts';
-import type { NodeRole, NodeState, NodeView } from './protocol.ts';
 import type { Wires } from './network.ts';
+import type { NodeRole, NodeState, NodeView } from './protocol.ts';
 
 /** Longer than the product's defaults, to match the demo's network latency. */
 const HEARTBEAT_MS = 300;

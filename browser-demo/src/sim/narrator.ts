@@ -1,8 +1,8 @@
 /** Turns node logs and Raft messages into event descriptions. */
 import { type Message, MessageType } from '../../../src/wire/message.ts';
 import type { Member } from './member.ts';
-import type { EventKind } from './protocol.ts';
 import type { InFlightMessage } from './network.ts';
+import type { EventKind } from './protocol.ts';
 
 export type ReportEvent = (node: number, kind: EventKind, text: string) => void;
 

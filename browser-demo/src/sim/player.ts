@@ -1,9 +1,9 @@
 /** Plays a run: stores its inputs, advances time, and forks the run on an input in the past. */
 import type { Engine } from '../../../wasm/engine.ts';
 import { Execution } from './execution.ts';
-import type { Input, WorkerMessage, Run, TimedInput } from './protocol.ts';
+import type { Input, Run, TimedInput, WorkerMessage } from './protocol.ts';
 import type { Simulation } from './simulation.ts';
-import { Standbys, type StandbyOptions } from './standbys.ts';
+import { type StandbyOptions, Standbys } from './standbys.ts';
 
 /** Time limit for the first election, in virtual ms. */
 const BOOT_MS = 30_000;

@@ -1,8 +1,9 @@
 /** Buffers frames, messages and events until they are sent to the page. */
 import type { Entry } from '../../../src/wire/entry.ts';
+import { entryText, isDefinition, truncateLine } from './descriptions.ts';
 import type { Member } from './member.ts';
+import type { InFlightMessage } from './network.ts';
 import type {
-  ResultView,
   ArrivalView,
   BillingView,
   EntryView,
@@ -11,9 +12,8 @@ import type {
   Frame,
   MessageView,
   NodeView,
+  ResultView,
 } from './protocol.ts';
-import type { InFlightMessage } from './network.ts';
-import { truncateLine, entryText, isDefinition } from './descriptions.ts';
 
 /** `off` is set while replaying a part of the run that is already recorded. */
 export class Recorder {

@@ -1,5 +1,5 @@
 /** Scripted scenarios. Each has a fixed seed and inputs, so it always runs the same way. */
-import { FIRST, FOURTH, LEADER, SECOND, THIRD, CURRENT_LEADER } from './node-aliases.ts';
+import { CURRENT_LEADER, FIRST, FOURTH, LEADER, SECOND, THIRD } from './node-aliases.ts';
 import type { Input, Run, TimedInput } from './protocol.ts';
 
 export interface Scenario {

@@ -7,10 +7,10 @@ import { Actions } from './actions.ts';
 import { Checker } from './checker.ts';
 import { Member } from './member.ts';
 import { Narrator } from './narrator.ts';
+import { Wires } from './network.ts';
 import type { CheckView, EventKind, Input } from './protocol.ts';
 import type { Recorder } from './recorder.ts';
 import { readSchema } from './schema.ts';
-import { Wires } from './network.ts';
 
 export const INITIAL_NODE_IDS: readonly number[] = [1, 2, 3, 4, 5];
 /** Interval between frames. */

@@ -12,7 +12,7 @@ import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';
-import { type ResultView, type ReadLevel, ROWS_SHOWN } from './protocol.ts';
+import { type ReadLevel, type ResultView, ROWS_SHOWN } from './protocol.ts';
 
 const TIMEOUT_MS = 4000;
 /** The same syntax as in the CLI shell. */

@@ -4,7 +4,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import { createSqliteEngine } from '../../../wasm/sqlite/engine.ts';
 import { Player } from './player.ts';
-import type { WorkerRequest, WorkerMessage, Run } from './protocol.ts';
+import type { Run, WorkerMessage, WorkerRequest } from './protocol.ts';
 
 const TICK_MS = 16;
 /** Time budget per tick. */
@@ -77,7 +77,12 @@ function start(run: Run, until: number | null): void {
   page.postMessage(player.takeUpdate());
 }
 
-function begin({ sqlite, trampolines, run, until }: Extract<WorkerRequest, { type: 'start' }>): void {
+function begin({
+  sqlite,
+  trampolines,
+  run,
+  until,
+}: Extract<WorkerRequest, { type: 'start' }>): void {
   // Virtual time does not advance while a statement runs.
   engine = frozenClockEngine(createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH }));
   // The timer is set first, because a run that fails at startup is followed by another.

@@ -5,9 +5,9 @@ import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
-import { CURRENT_LEADER } from './node-aliases.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';
+import { CURRENT_LEADER } from './node-aliases.ts';
 import type { CheckView, Input } from './protocol.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -140,7 +140,8 @@ export class Workload {
           if (error) return;
           this.#deps.checker.read(result!.index, floor, member.id);
           this.#sum = Number(result!.rows[0]![0]);
-          if (this.#sum !== TOTAL) this.#deps.report(`the bank total is ${this.#sum}, not ${TOTAL}`);
+          if (this.#sum !== TOTAL)
+            this.#deps.report(`the bank total is ${this.#sum}, not ${TOTAL}`);
         },
       );
     });

@@ -14,8 +14,8 @@ import {
   type EntryView,
   nodeUrl,
   numbersOf,
-  type TabConfig,
   storageName,
+  type TabConfig,
   type TabEvent,
 } from './protocol.ts';
 import { errorText } from './statements.ts';

@@ -1,7 +1,7 @@
 /** The `notes` table. It is append-only, so that acknowledged rows can be verified. */
 import type { Client } from '../../../src/client/contract.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
-import type { NoteView, AcknowledgedRows } from './protocol.ts';
+import type { AcknowledgedRows, NoteView } from './protocol.ts';
 
 const TIMEOUT_MS = 10_000;
 const NEWEST = 12;

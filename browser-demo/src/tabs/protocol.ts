@@ -31,7 +31,11 @@ export type WorkerRequest =
       readonly number: number;
       readonly text: string;
     }
-  | { readonly type: 'check'; readonly promised: readonly AcknowledgedRows[]; readonly index: number }
+  | {
+      readonly type: 'check';
+      readonly promised: readonly AcknowledgedRows[];
+      readonly index: number;
+    }
   | {
       readonly type: 'sql';
       readonly call: number;

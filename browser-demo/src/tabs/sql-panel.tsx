@@ -3,7 +3,7 @@ import { computed } from '@preact/signals';
 import type { JSX } from 'preact';
 import { SqlEditor } from '../../../ui/kit/editor/sql-editor.tsx';
 import { RowsTable } from '../../../ui/kit/rows-table.tsx';
-import type { SqlResult, ReadLevel } from './protocol.ts';
+import type { ReadLevel, SqlResult } from './protocol.ts';
 import { answer, asking, runSql, sqlLevel, sqlText, view } from './store.ts';
 
 const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] = [

@@ -7,7 +7,7 @@ import { mayRead } from '../../../src/wire/may-read.ts';
 import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
-import type { SqlResult, ReadLevel } from './protocol.ts';
+import type { ReadLevel, SqlResult } from './protocol.ts';
 
 const TIMEOUT_MS = 5000;
 const ROWS = 200;

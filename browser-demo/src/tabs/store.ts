@@ -2,19 +2,19 @@
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { defaultStorage } from '../../../src/runtime/browser/storage/default-storage.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/locations.ts';
+import { AcknowledgedWrites, clearAcknowledgedWrites } from './acknowledged-writes.ts';
 import { takeNumber, takenNumbers } from './node-ids.ts';
-import { clearAcknowledgedWrites, AcknowledgedWrites } from './acknowledged-writes.ts';
 import {
-  type SqlResult,
-  type WorkerRequest,
   majority,
-  type WorkerMessage,
   numbersOf,
   type ReadLevel,
+  type SqlResult,
   type StorageKind,
   storageName,
   type TabEvent,
   type View,
+  type WorkerMessage,
+  type WorkerRequest,
 } from './protocol.ts';
 
 const parameters = new URLSearchParams(location.search);
@@ -219,7 +219,11 @@ function check(): void {
   send({ type: 'check', promised: all, index });
 }
 
-function checked({ kept: found, index, problem }: Extract<WorkerMessage, { type: 'checked' }>): void {
+function checked({
+  kept: found,
+  index,
+  problem,
+}: Extract<WorkerMessage, { type: 'checked' }>): void {
   const of = checking;
   checking = 0;
   checkProblem.value = problem;

@@ -3,7 +3,15 @@ import { asQuorliteError } from '../../../src/wire/error.ts';
 import { Gossip } from './gossip.ts';
 import { runNode } from './node-run.ts';
 import { countAcknowledged, createNotes, readNotes, readSchema, writeNote } from './notes.ts';
-import type { WorkerRequest, WorkerMessage, NoteView, TabConfig, TabStatus, TabEvent, View } from './protocol.ts';
+import type {
+  NoteView,
+  TabConfig,
+  TabEvent,
+  TabStatus,
+  View,
+  WorkerMessage,
+  WorkerRequest,
+} from './protocol.ts';
 import { errorText, runStatement } from './statements.ts';
 import { INITIAL_STATUS, type TabRun } from './tab-run.ts';
 
@@ -65,7 +73,16 @@ function poll(): void {
   if (place === null || gossip === null) return;
   const seen = run?.status() ?? INITIAL_STATUS;
   const { phase, role, term, applied, hash } = seen;
-  const status: TabStatus = { agent, number: place.number, phase, role, term, applied, hash, visible };
+  const status: TabStatus = {
+    agent,
+    number: place.number,
+    phase,
+    role,
+    term,
+    applied,
+    hash,
+    visible,
+  };
   gossip.broadcast(status);
   refresh(applied, seen.waiting === '' && role === 'leader');
   const others = gossip.others();
@@ -121,7 +138,10 @@ async function write(message: Extract<WorkerRequest, { type: 'write' }>): Promis
   }
 }
 
-async function check({ promised, index }: Extract<WorkerRequest, { type: 'check' }>): Promise<void> {
+async function check({
+  promised,
+  index,
+}: Extract<WorkerRequest, { type: 'check' }>): Promise<void> {
   try {
     if (!run?.client) throw new Error('the node of this tab is stopped');
     const counted = await countAcknowledged(run.client, promised, index);

@@ -21,5 +21,9 @@ export function throwAsD1(error: unknown, code: string): never {
   const primary = sqliteCode?.split('_', 2).join('_');
   const name =
     primary === sqliteCode ? (primary ?? error.code) : `${primary} (extended: ${sqliteCode})`;
-  throw d1Error(code, `${where}${isSqlites ? error.message : messageWithDetails(error)}: ${name}`, error);
+  throw d1Error(
+    code,
+    `${where}${isSqlites ? error.message : messageWithDetails(error)}: ${name}`,
+    error,
+  );
 }

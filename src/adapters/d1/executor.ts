@@ -5,7 +5,6 @@
 import { quotedText } from '../../export/text/literals.ts';
 import { endOfStatement } from '../../wire/sql-statements.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
-import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import {
   type ArrayResult,
   Connection,
@@ -13,6 +12,7 @@ import {
   type StatementDefaults,
 } from '../connection.ts';
 import { withoutLimit } from '../limited-writes.ts';
+import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { throwAsD1 } from './errors.ts';

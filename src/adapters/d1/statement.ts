@@ -5,7 +5,7 @@
 import { lastWins } from '../../client/rows.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { d1Error } from './errors.ts';
-import type { StatementOutput, D1Meta, Executor } from './executor.ts';
+import type { D1Meta, Executor, StatementOutput } from './executor.ts';
 
 /** The result of `run` and `all`, and of each statement of `batch`. */
 export interface D1Result<T = unknown> {

@@ -23,10 +23,10 @@ import {
   type ArrayResult,
   type ClientSource,
   Connection,
-  requireMethod,
   type OpenTransaction,
   openSource,
   type Runner,
+  requireMethod,
 } from '../connection.ts';
 import { withoutLimit } from '../limited-writes.ts';
 import { MIGRATION_TIMEOUT_MS } from '../migrations.ts';

@@ -1,6 +1,5 @@
 /** The Prisma driver adapter, with its options and transactions. */
 import { badRequest } from '../../wire/error.ts';
-import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import {
   type AdapterOptions,
   type ArrayResult,
@@ -11,6 +10,7 @@ import {
   openSource,
   type Runner,
 } from '../connection.ts';
+import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
 import type {
   PrismaConnection,

@@ -104,5 +104,9 @@ function ofSql(error: QuorliteError): Failure {
   if (missing !== undefined) return { kind: 'TableDoesNotExist', table: missing };
   const column = NO_COLUMN.exec(error.message)?.[1];
   if (column !== undefined) return { kind: 'ColumnNotFound', column };
-  return { kind: 'sqlite', extendedCode: error.sqliteErrno ?? 1, message: messageWithDetails(error) };
+  return {
+    kind: 'sqlite',
+    extendedCode: error.sqliteErrno ?? 1,
+    message: messageWithDetails(error),
+  };
 }

@@ -19,18 +19,18 @@ import {
 } from '../../wire/token-proof.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
-import { VerificationQueue } from './credentials/verification-queue.ts';
+import { equalsSecret } from './credentials/bearer.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
-import { equalsSecret } from './credentials/bearer.ts';
 import { TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
+import { VerificationQueue } from './credentials/verification-queue.ts';
+import type { GuardContext } from './guard/guard.ts';
 import { guardedCaller } from './guard/guarded-service.ts';
 import { TokenContention } from './guard/token-contention.ts';
-import type { GuardContext } from './guard/guard.ts';
 import { TokenShare } from './guard/token-share.ts';
-import { RefusalThrottle } from './refusal-throttle.ts';
 import { RateLimiter } from './rate-limiter.ts';
+import { RefusalThrottle } from './refusal-throttle.ts';
 
 /** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;

@@ -4,10 +4,10 @@ import type { Call } from '../context.ts';
 import { MAIN, requireMain } from '../database-name.ts';
 import { type AnyRoute, type Route, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
+import { hranaRefusal } from './error-response.ts';
 import { cursor } from './http/cursor.ts';
 import { pipeline } from './http/pipeline.ts';
 import { refuseGrpcSync, refuseSync, syncInfo } from './http/sync.ts';
-import { hranaRefusal } from './error-response.ts';
 
 export { serveVersion1 } from './http/version-1.ts';
 export { accept } from './socket/connection.ts';

@@ -3,7 +3,7 @@
  * at any depth, and `PieceParser` parses the pieces between them.
  */
 
-import { type Clock, TimeSlice, runInSlices } from '../time-slice.ts';
+import { type Clock, runInSlices, TimeSlice } from '../time-slice.ts';
 import { endOfString, notJson, tooDeep } from './parse.ts';
 import { PieceParser, TEXT_BYTES } from './piece-parser.ts';
 

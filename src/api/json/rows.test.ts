@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyText } from '../../../test/kit/any-text.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { bodyOf, type JsonText } from './streaming.ts';
 import { jsonObjects, jsonRows, rowsText } from './rows.ts';
+import { bodyOf, type JsonText } from './streaming.ts';
 
 const columns = [
   { name: 'a', decltype: null },

@@ -1,8 +1,8 @@
 /** OpenAPI schemas of errors and of the responses of the SQL routes. */
 
 import { CONSTRAINT_KINDS } from '../../wire/constraint.ts';
-import { POSITION_SCHEMA } from '../responses.ts';
 import { valueShape } from '../json/values.ts';
+import { POSITION_SCHEMA } from '../responses.ts';
 import { described, type JsonSchema, type Shape } from '../shape.ts';
 
 export const problemShape: Shape<unknown> = described('Problem', {

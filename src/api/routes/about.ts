@@ -3,10 +3,10 @@
  * upgrade.
  */
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { jsonResponse } from '../responses.ts';
 import type { ApiContext, Call } from '../context.ts';
 import { openApi } from '../openapi/openapi.ts';
 import { problemResponse } from '../problem.ts';
+import { jsonResponse } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { admitOrigin } from '../serve-route.ts';
 import { described } from '../shape.ts';

@@ -2,9 +2,9 @@
 import { download } from '../../client/backup-download.ts';
 import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
-import { jsonResponse, timeoutOf, timeoutQuery } from '../responses.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
+import { jsonResponse, timeoutOf, timeoutQuery } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object } from '../shape.ts';
 
@@ -73,7 +73,10 @@ async function archive(call: Call): Promise<Response> {
 }
 
 /** Runs a request that reads or writes a full backup, with a longer timeout. */
-export async function runSlowRequest(call: Call<unknown>, request: BackupRequest): Promise<ApiResponse> {
+export async function runSlowRequest(
+  call: Call<unknown>,
+  request: BackupRequest,
+): Promise<ApiResponse> {
   return jsonResponse(
     call.api,
     JSON.stringify(await requestBackups(call, request, TIMEOUT_FACTOR)),

@@ -4,6 +4,7 @@
  */
 import { parseNodeUrl } from '../../config/address.ts';
 import type { AdminRequest, ClusterStatus } from '../../node/contract.ts';
+import type { Call } from '../context.ts';
 import {
   digits,
   jsonResponse,
@@ -12,7 +13,6 @@ import {
   timeoutShape,
   untilDone,
 } from '../responses.ts';
-import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, refuse, type Shape, text } from '../shape.ts';
 

@@ -2,9 +2,9 @@
 import { type Export, openExport, readForm } from '../../export/export.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { ExportForm, ExportFormat } from '../../wire/export-format.ts';
-import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
+import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { yieldToEventLoop } from '../time-slice.ts';
 

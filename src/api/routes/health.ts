@@ -1,7 +1,7 @@
 /** `GET /livez` and `/readyz`. Probes need no token. */
 import type { Health } from '../../node/contract.ts';
-import { jsonResponse, summaryOf } from '../responses.ts';
 import type { Call } from '../context.ts';
+import { jsonResponse, summaryOf } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';
 

@@ -1,12 +1,12 @@
 /** `POST` and `DELETE /v1/import`. A node runs one import at a time. */
 import type { Client } from '../../client/contract.ts';
 import type { ImportOptions, ImportProgress, ImportResult } from '../../import/contract.ts';
-import { parseOptions, OPTION_SPECS } from '../../import/option-specs.ts';
+import { OPTION_SPECS, parseOptions } from '../../import/option-specs.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
-import { setNodeHeaders } from '../responses.ts';
 import type { ApiContext, Call } from '../context.ts';
 import { onHangUp } from '../http-types.ts';
 import { toProblem } from '../problem.ts';
+import { setNodeHeaders } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 
 const LINES = 'application/x-ndjson';

@@ -2,27 +2,28 @@
  * `GET` and `POST /v1/live`: a live query as the Server-Sent Events `snapshot`, `update` and
  * `failure`.
  */
-import { type Difference, Differences } from '../../client/live/row-diff.ts';
+
 import { pollingConsistency, WAIT_MS } from '../../client/live/polling.ts';
+import { type Difference, Differences } from '../../client/live/row-diff.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, badRequest } from '../../wire/error.ts';
 import { LIVE, type Rows, runsOf } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
-import { timeoutOf, timeoutQuery, timeoutShape } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
 import { parseJson } from '../json/parse.ts';
-import { inPieces, type JsonText } from '../json/streaming.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
+import { inPieces, type JsonText } from '../json/streaming.ts';
 import { paramsShape, sqlShape } from '../json/values.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
+import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
+import { timeoutOf, timeoutQuery, timeoutShape } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../server-sent-events.ts';
 import { integer, list, object, oneOf, refuse, type Shape, text } from '../shape.ts';
-import { TimeSlice, runInSlices } from '../time-slice.ts';
+import { runInSlices, TimeSlice } from '../time-slice.ts';
 
 const SUMMARY = 'Subscribe to a live query as Server-Sent Events: the initial result, then updates';
 const FORMAT = 'Row format: arrays (default) or objects';

@@ -1,10 +1,10 @@
 /** `GET /v1/log`: lists entries of this node's log. */
 import { QuorliteError } from '../../wire/error.ts';
-import { indexedResponse, digits, POSITION_SCHEMA } from '../responses.ts';
 import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
 import { inputShape } from '../json/values.ts';
 import { entriesJson } from '../log-json.ts';
-import type { ApiResponse } from '../http-types.ts';
+import { digits, indexedResponse, POSITION_SCHEMA } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, oneOf } from '../shape.ts';
 

@@ -1,9 +1,15 @@
 /** `POST /v1/migrate`. */
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import type { Migration } from '../../wire/operation.ts';
-import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutShape, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
+import {
+  indexedResponse,
+  POSITION_SCHEMA,
+  timeoutOf,
+  timeoutShape,
+  untilDone,
+} from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, list, object, type Shape, text } from '../shape.ts';
 import { write } from '../write.ts';

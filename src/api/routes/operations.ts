@@ -3,8 +3,8 @@
  * them.
  */
 import { QuorliteError } from '../../wire/error.ts';
-import { jsonResponse } from '../responses.ts';
 import type { Call, Operations } from '../context.ts';
+import { jsonResponse } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';
 

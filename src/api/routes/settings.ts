@@ -1,8 +1,8 @@
 /** `GET` and `PATCH /v1/settings`: the replicated cluster settings. */
 import { SETTINGS, type SettingName } from '../../state-machine/settings.ts';
-import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../responses.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
 import { write } from '../write.ts';

@@ -1,8 +1,14 @@
 /** `POST /v1/snapshot`: writes a checkpoint on demand. */
 
-import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
+import {
+  indexedResponse,
+  POSITION_SCHEMA,
+  timeoutOf,
+  timeoutQuery,
+  untilDone,
+} from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object, type Shape } from '../shape.ts';
 import { exportRoute } from './export.ts';

@@ -1,22 +1,23 @@
 /** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
-import { callOfPart } from '../../modules/transaction-parts.ts';
+
 import { MODULE_CONDITIONS, MODULE_PARTS } from '../../modules/routes.ts';
+import { callOfPart } from '../../modules/transaction-parts.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { refuseLongStatement } from '../../state-machine/sql-text.ts';
 import type { Expectation } from '../../wire/expectation.ts';
 import type { CallStatement, Guard, Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params, Ref, SqlInput } from '../../wire/value.ts';
-import { indexedResponse, timeoutOf, timeoutShape } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { consistencyShape } from '../read-consistency.ts';
-import { inPieces, type JsonText, joined } from '../json/streaming.ts';
-import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
-import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
 import type { ApiResponse } from '../http-types.ts';
+import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
+import { inPieces, type JsonText, joined } from '../json/streaming.ts';
+import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
 import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
+import { consistencyShape } from '../read-consistency.ts';
+import { indexedResponse, timeoutOf, timeoutShape } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import {
   flag,

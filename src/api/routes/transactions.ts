@@ -17,6 +17,11 @@ import {
   writeStep,
 } from '../../wire/transaction-steps.ts';
 import type { Params } from '../../wire/value.ts';
+import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { type RowFormat, rowsText } from '../json/rows.ts';
+import { paramsShape, sqlShape } from '../json/values.ts';
+import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import {
   indexedResponse,
   POSITION_SCHEMA,
@@ -25,11 +30,6 @@ import {
   timeoutShape,
   untilDone,
 } from '../responses.ts';
-import type { Call } from '../context.ts';
-import { type RowFormat, rowsText } from '../json/rows.ts';
-import { paramsShape, sqlShape } from '../json/values.ts';
-import type { ApiResponse } from '../http-types.ts';
-import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, text } from '../shape.ts';
 import { keyOf } from '../write.ts';

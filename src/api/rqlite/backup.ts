@@ -6,10 +6,10 @@ import { badRequest } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { importFrom } from '../routes/import.ts';
-import { redirection, rqliteResponse } from './responses.ts';
 import { textOf } from './body.ts';
-import type { Options } from './options.ts';
 import { callNativeRoute } from './native-routes.ts';
+import type { Options } from './options.ts';
+import { redirection, rqliteResponse } from './responses.ts';
 import { execute } from './sql.ts';
 
 const MAX_SCRIPT_BYTES = 1024 * 1024;

@@ -4,10 +4,10 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { isObject } from '../shape.ts';
-import { noLeader, proxyOf, RQLITE_VERSION, redirection, rqliteResponse } from './responses.ts';
 import { readJson } from './body.ts';
-import type { Options } from './options.ts';
 import { callNativeRoute } from './native-routes.ts';
+import type { Options } from './options.ts';
+import { noLeader, proxyOf, RQLITE_VERSION, redirection, rqliteResponse } from './responses.ts';
 
 const STATES: { readonly [role: string]: string } = { leader: 'Leader', candidate: 'Candidate' };
 

@@ -1,8 +1,8 @@
 /** Responses of the rqlite API: headers, escaping, indentation and redirects to the leader. */
 import { QuorliteError } from '../../wire/error.ts';
-import { streamedResponse, summaryOf } from '../responses.ts';
 import type { Call } from '../context.ts';
-import { type ApiResponse, type ApiRequest, BufferedResponse } from '../http-types.ts';
+import { type ApiRequest, type ApiResponse, BufferedResponse } from '../http-types.ts';
+import { streamedResponse, summaryOf } from '../responses.ts';
 import type { Options } from './options.ts';
 
 /** The rqlite release that this API emulates. */

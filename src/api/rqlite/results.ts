@@ -63,7 +63,10 @@ export function* reportJson(report: Report, format: ReportFormat): Generator<str
 }
 
 /** `errors=v1` selects only the message, and `v2` only the object with SQLite's codes. */
-function errorJson({ error: message, sqliteErrno }: Result, { given, isQuery }: ReportFormat): string {
+function errorJson(
+  { error: message, sqliteErrno }: Result,
+  { given, isQuery }: ReportFormat,
+): string {
   const sqlite = sqliteErrno && { code: sqliteErrno & 255, extended_code: sqliteErrno };
   return JSON.stringify({
     rows: isQuery && given.has('associative') ? [] : undefined,

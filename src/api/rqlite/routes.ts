@@ -4,7 +4,7 @@ import { badRequest } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import { bearerToken } from '../access/credentials/bearer.ts';
 import type { Call } from '../context.ts';
-import type { ApiResponse, ApiRequest } from '../http-types.ts';
+import type { ApiRequest, ApiResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
 import { backup, load } from './backup.ts';

@@ -4,8 +4,8 @@
  */
 import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { JsonText } from '../json/streaming.ts';
 import { textPieces } from '../json/rows.ts';
+import type { JsonText } from '../json/streaming.ts';
 
 /** Longer values are encoded in pieces. A multiple of three, for Base64. */
 const PIECE = 48 * 1024;

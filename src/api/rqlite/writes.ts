@@ -55,7 +55,8 @@ export class Writes {
     while (this.#at < this.#groups.length) {
       const groups = this.#groups.slice(this.#at, this.#at + this.#size);
       const parts = groups.length === 1 ? groups[0]!.parts : groups.flatMap((one) => one.parts);
-      if (this.#resultBytes > maxReadBytes) return this.#interrupted(groups, resultsTooLarge(maxReadBytes));
+      if (this.#resultBytes > maxReadBytes)
+        return this.#interrupted(groups, resultsTooLarge(maxReadBytes));
       try {
         this.#succeeded(groups, parts, await this.#send(parts));
       } catch (error) {

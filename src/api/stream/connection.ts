@@ -17,8 +17,8 @@ import {
   readFrames,
 } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { writeWelcome } from '../../wire/stream-handshake-server.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
+import { writeWelcome } from '../../wire/stream-handshake-server.ts';
 import type { Caller } from '../access/contract.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';
 import { checkHello, type HandshakeContext, ServerHandshake } from './handshake.ts';

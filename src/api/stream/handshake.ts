@@ -6,8 +6,8 @@ import { QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import { type FrameWriter, restOfFrame, STREAM_PROTOCOL } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { readHello, writeChallenge } from '../../wire/stream-handshake-server.ts';
 import { NONCE_BYTES, type StreamHello } from '../../wire/stream-handshake.ts';
+import { readHello, writeChallenge } from '../../wire/stream-handshake-server.ts';
 import type { Gate } from '../access/contract.ts';
 import type { Proved, TokenProofs } from './token-proofs.ts';
 

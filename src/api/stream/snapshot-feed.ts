@@ -7,8 +7,8 @@ import type { Platform } from '../../platform/contract.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { writeFeedPage, writeFeedSnapshot } from '../../wire/observe-server.ts';
 import { FeedPart } from '../../wire/observe.ts';
+import { writeFeedPage, writeFeedSnapshot } from '../../wire/observe-server.ts';
 import type { StreamLimits } from './limits.ts';
 
 const PAGES_PER_TICK = 32_768;

@@ -6,11 +6,11 @@
 import type { SnapshotReader } from '../../storage/contract.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { BackupStore, Bytes } from '../stores/contract.ts';
 import { readAhead } from '../async-helpers.ts';
+import type { BackupStore, Bytes } from '../stores/contract.ts';
 import type { Codec } from './codec.ts';
-import { baseKey, partKey } from './object-keys.ts';
 import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
+import { baseKey, partKey } from './object-keys.ts';
 
 const PART_BYTES = 8 * 1024 * 1024;
 /** Bytes read from disk and compressed per event-loop tick. */

@@ -5,11 +5,10 @@
 
 import type { BackupEntry, BackupMoment } from '../../node/backup-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { BackupStore } from '../stores/contract.ts';
 import { collect, readAhead } from '../async-helpers.ts';
+import type { BackupStore } from '../stores/contract.ts';
 import type { Base } from './base.ts';
 import { listedPieces } from './log.ts';
-import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './object-keys.ts';
 import {
   type BaseHeader,
   damaged,
@@ -19,6 +18,7 @@ import {
   type Position,
   unlessDamaged,
 } from './object.ts';
+import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './object-keys.ts';
 
 /** Concurrency for reading chains, and for reading the manifests of each. */
 const CONCURRENCY = 12;

@@ -3,9 +3,9 @@
  * small steps so as not to block the event loop.
  */
 import { QuorliteError } from '../../wire/error.ts';
+import { pause } from '../async-helpers.ts';
 import { drain, join } from '../bytes.ts';
 import type { Bytes } from '../stores/contract.ts';
-import { pause } from '../async-helpers.ts';
 import type { Decrypter, Encrypter } from './age.ts';
 import { fingerprintOf, loadAge, recipientOf } from './encryption-keys.ts';
 import { damaged } from './object.ts';

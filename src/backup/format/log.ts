@@ -6,11 +6,10 @@
  */
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type Entry, type LogIndex, readEntry } from '../../wire/entry.ts';
-import type { BackupStore, Bytes } from '../stores/contract.ts';
 import { readAhead } from '../async-helpers.ts';
+import type { BackupStore, Bytes } from '../stores/contract.ts';
 import type { Base } from './base.ts';
 import type { Codec } from './codec.ts';
-import { headKey, pieceKey } from './object-keys.ts';
 import {
   damaged,
   encodeObject,
@@ -21,6 +20,7 @@ import {
   type StoredObject,
   unlessDamaged,
 } from './object.ts';
+import { headKey, pieceKey } from './object-keys.ts';
 
 /** Pieces fetched concurrently. */
 const PIECES_AHEAD = 8;

@@ -16,10 +16,17 @@ export interface VerificationRecord {
 }
 
 /** Replaces the cluster's previous record. */
-export function writeVerificationRecord(store: BackupStore, cluster: string, proof: VerificationRecord): Promise<void> {
+export function writeVerificationRecord(
+  store: BackupStore,
+  cluster: string,
+  proof: VerificationRecord,
+): Promise<void> {
   return putObject(store, `proofs/${cluster}`, proof);
 }
 
-export function readVerificationRecord(store: BackupStore, cluster: string): Promise<VerificationRecord | null> {
+export function readVerificationRecord(
+  store: BackupStore,
+  cluster: string,
+): Promise<VerificationRecord | null> {
   return unlessDamaged(getHeader<VerificationRecord>(store, `proofs/${cluster}`));
 }

@@ -34,7 +34,10 @@ export interface BootstrapOptions {
 }
 
 /** Resolves to the id of the new cluster. */
-export async function bootstrapFromReplay(replayed: Replayed, options: BootstrapOptions): Promise<string> {
+export async function bootstrapFromReplay(
+  replayed: Replayed,
+  options: BootstrapOptions,
+): Promise<string> {
   const { machine, snapshots, report } = replayed;
   const { node, url, platform, log } = options;
   await fastForward(machine, platform.clock.wallMs());

@@ -24,8 +24,8 @@ import { damaged, unlessDamaged } from '../format/object.ts';
 import { readVerificationRecord } from '../format/verification-record.ts';
 import type { BackupSetup } from '../setup.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { boundOf, notCovered } from './restore-point.ts';
 import { clearReplay, type ReplayOptions } from './replay.ts';
+import { boundOf, notCovered } from './restore-point.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -220,9 +220,10 @@ export class NodeRestores {
   /** If the store is unreachable, the last known verification stays in effect and ages. */
   async #refreshVerifiedAt(): Promise<void> {
     const { setup, signal } = this.#deps;
-    const record = await readVerificationRecord(setup.openStore({ signal, patienceMs: 0 }), this.#cluster).catch(
-      () => null,
-    );
+    const record = await readVerificationRecord(
+      setup.openStore({ signal, patienceMs: 0 }),
+      this.#cluster,
+    ).catch(() => null);
     this.#verifiedAt = record?.provenAt ?? this.#verifiedAt;
     if (this.#verifiedAt >= this.#triedAt) this.problem = '';
   }

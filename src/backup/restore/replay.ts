@@ -20,11 +20,18 @@ import { type Base, openBase } from '../format/base.ts';
 import { type Chain, listChains } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { readLog } from '../format/log.ts';
-import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { damaged } from '../format/object.ts';
+import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { type Bound, boundOf, chooseChain, isWithin, notCovered, formatPosition } from './restore-point.ts';
+import {
+  type Bound,
+  boundOf,
+  chooseChain,
+  formatPosition,
+  isWithin,
+  notCovered,
+} from './restore-point.ts';
 
 /** Page cache limit of a replay. Other pages stay on disk. */
 const CACHE_BYTES = 64 * 1024 * 1024;

@@ -29,7 +29,12 @@ export async function verifyBackup(
   if (point.at !== undefined || point.index !== undefined) return report;
   try {
     const index = report.verifiedIndex;
-    await writeVerificationRecord(options.store, report.cluster, { chain: base.chain, index, wall, provenAt });
+    await writeVerificationRecord(options.store, report.cluster, {
+      chain: base.chain,
+      index,
+      wall,
+      provenAt,
+    });
     return report;
   } catch (error) {
     // With read-only access to the store, the verification still succeeds.

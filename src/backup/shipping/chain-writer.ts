@@ -8,7 +8,6 @@ import type { Base } from '../format/base.ts';
 import type { Chain } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { writePiece } from '../format/log.ts';
-import { baseKey, headKey, NEWEST, pieceKey } from '../format/object-keys.ts';
 import {
   getHeader,
   type HeadHeader,
@@ -17,6 +16,7 @@ import {
   putObject,
   unlessDamaged,
 } from '../format/object.ts';
+import { baseKey, headKey, NEWEST, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import type { Spool } from './spool.ts';
 

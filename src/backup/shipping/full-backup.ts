@@ -6,11 +6,11 @@ import type { NodeParts } from '../../node/parts.ts';
 import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
+import { pause } from '../async-helpers.ts';
 import { type Base, type BaseSource, writeBase } from '../format/base.ts';
 import type { Codec } from '../format/codec.ts';
 import { newBaseName } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { pause } from '../async-helpers.ts';
 import { deleteBase } from './retention.ts';
 
 /** Delay before each disk read (about 7 MB/s) if an entry was committed within `BUSY_MS`. */

@@ -4,11 +4,12 @@
  * The base that supersedes them is first read back in full. Manifests are deleted before parts, so
  * a listed base is always complete.
  */
+
+import { readAhead } from '../async-helpers.ts';
 import { type Base, storedBase } from '../format/base.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { readAhead } from '../async-helpers.ts';
 
 /** Concurrent deletes. */
 const CONCURRENCY = 4;

@@ -1,6 +1,7 @@
 /** Parses `s3://bucket/path?endpoint=…`, inferring scheme, region and addressing style. */
-import { QuorliteError } from '../../wire/error.ts';
+
 import { didYouMean } from '../../wire/did-you-mean.ts';
+import { QuorliteError } from '../../wire/error.ts';
 
 /** A path in a bucket. */
 export interface S3Address {

@@ -4,8 +4,8 @@
  */
 import { AwsV4Signer } from 'aws4fetch';
 import { QuorliteError } from '../../wire/error.ts';
-import { drain, join, sha256 } from '../bytes.ts';
 import { pause, whenAborted } from '../async-helpers.ts';
+import { drain, join, sha256 } from '../bytes.ts';
 import type { Bytes } from './contract.ts';
 import type { S3Address } from './s3-address.ts';
 

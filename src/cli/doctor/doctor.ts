@@ -13,9 +13,9 @@ import { survey } from '../survey/survey.ts';
 import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
 import { checkBackups } from './backups.ts';
-import { type CheckStatus, type Finding, finding } from './finding.ts';
 import { checkCluster } from './cluster.ts';
 import { checkDisk } from './disk.ts';
+import { type CheckStatus, type Finding, finding } from './finding.ts';
 import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
 import { checkPeers, checkPorts } from './network.ts';
 

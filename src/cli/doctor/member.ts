@@ -7,7 +7,13 @@ import { formatBytes } from '../../config/units.ts';
 import type { MemberStatus } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { quantileMs, total } from '../survey/scrape.ts';
-import { isView, type NodeView, type Survey, type SurveyedMember, viewsOf } from '../survey/survey.ts';
+import {
+  isView,
+  type NodeView,
+  type Survey,
+  type SurveyedMember,
+  viewsOf,
+} from '../survey/survey.ts';
 import { type Finding, finding } from './finding.ts';
 
 const LAG_MS = 10_000;

@@ -2,7 +2,7 @@
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
-import { runToCompletion, Pace } from '../../state-machine/time-slicing.ts';
+import { Pace, runToCompletion } from '../../state-machine/time-slicing.ts';
 import { upSectionOf } from '../../wire/migration-sections.ts';
 
 /** Messages for the states that block a migration. */
@@ -82,7 +82,9 @@ function stateOfNew(sql: string, isInOrder: boolean): Compared['state'] {
 
 function stateOfApplied({ sql }: MigrationFile, hash: string): 'applied' | 'changed' {
   const bare = sql.replace(/^\ufeff/, '');
-  return [bare, `\ufeff${bare}`].some((text) => runToCompletion(hashOfSame(new Pace(null), hash, text)))
+  return [bare, `\ufeff${bare}`].some((text) =>
+    runToCompletion(hashOfSame(new Pace(null), hash, text)),
+  )
     ? 'applied'
     : 'changed';
 }

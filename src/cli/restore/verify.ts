@@ -25,7 +25,9 @@ async function verify(invocation: Invocation): Promise<undefined> {
   const isLocal =
     words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
   const report = isLocal
-    ? await inTemporaryFolder(await openSource(invocation), (options) => verifyBackup(options, point))
+    ? await inTemporaryFolder(await openSource(invocation), (options) =>
+        verifyBackup(options, point),
+      )
     : await askCluster(invocation, (backups, request) => backups.verify(request));
   output.result(report, () => printVerification(report, output));
 }

@@ -10,7 +10,7 @@ import { isLoosening, pragmaAt, switchOf } from '../../state-machine/pragmas.ts'
 import { QuorliteError } from '../../wire/error.ts';
 import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import { AutoincrementCounters } from './autoincrement-counters.ts';
-import { PartBuffer, type Mark } from './part-buffer.ts';
+import { type Mark, PartBuffer } from './part-buffer.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
 
 const BEGIN = /^BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE)?( TRANSACTION)?$/;
@@ -74,7 +74,12 @@ export class BatchingSplitter extends ScriptSplitter {
     if (this.#open === null) {
       if (!BEGIN.test(words)) return false;
       const loose = new Set(this.#relaxed);
-      this.#open = { line, before: this.#buffer.mark(), loose, counters: new AutoincrementCounters() };
+      this.#open = {
+        line,
+        before: this.#buffer.mark(),
+        loose,
+        counters: new AutoincrementCounters(),
+      };
       return true;
     }
     if (COMMIT.test(words)) this.#commit(this.#open);

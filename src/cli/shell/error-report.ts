@@ -3,7 +3,7 @@ import { beginOfStatement } from '../../state-machine/sql-text.ts';
 import { countLineEnds } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { lookalikeAt } from '../../wire/lookalikes.ts';
-import { type ScriptLocation, printError } from '../errors.ts';
+import { printError, type ScriptLocation } from '../errors.ts';
 import type { Output } from '../output.ts';
 import { STANDARD_INPUT } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';

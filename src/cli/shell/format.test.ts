@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { SqlValue } from '../../wire/value.ts';
 import { displayWidth } from '../table.ts';
-import { displayValue, formatRows, type RowFormat } from './format.ts';
 import { pointAt } from './error-report.ts';
+import { displayValue, formatRows, type RowFormat } from './format.ts';
 
 const columns = ['id', 'name', 'data'].map((name) => ({ name, decltype: null }));
 const rows: SqlValue[][] = [

@@ -2,7 +2,13 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { HISTORY_LINES, historyFile, belongsInHistory, loadHistory, saveHistory } from './history.ts';
+import {
+  belongsInHistory,
+  HISTORY_LINES,
+  historyFile,
+  loadHistory,
+  saveHistory,
+} from './history.ts';
 
 let folder = '';
 beforeEach(() => {

@@ -6,11 +6,17 @@ import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
+import { BatchingSplitter } from './batching-splitter.ts';
 import { Completer } from './complete.ts';
 import { runDotCommand } from './dot-commands.ts';
-import { HISTORY_LINES, historyFile, belongsInHistory, loadHistory, saveHistory } from './history.ts';
-import { BatchingSplitter } from './batching-splitter.ts';
 import { reportStatementError } from './error-report.ts';
+import {
+  belongsInHistory,
+  HISTORY_LINES,
+  historyFile,
+  loadHistory,
+  saveHistory,
+} from './history.ts';
 import { type Shell, schemaReader } from './runner.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { TerminalTransaction } from './terminal-transaction.ts';

@@ -8,8 +8,8 @@ import { escapeControls } from '../shell/format.ts';
 import { createNodeRequest } from '../survey/node-request.ts';
 import { survey, viewsOf } from '../survey/survey.ts';
 import { UsageError } from '../usage.ts';
-import { computeStats } from './stats.ts';
 import { screenOf } from './screen.ts';
+import { computeStats } from './stats.ts';
 
 const INTERVAL_MS = 1000;
 /** Limits how long a hung node delays a refresh. */
@@ -76,7 +76,9 @@ async function top(invocation: Invocation): Promise<number> {
       code = ExitCode.ok;
     } catch (error) {
       const problem = `no node responds: ${reasonOf(error)}`;
-      show([output.json ? JSON.stringify({ problem }) : output.paint('bad', escapeControls(problem))]);
+      show([
+        output.json ? JSON.stringify({ problem }) : output.paint('bad', escapeControls(problem)),
+      ]);
       code = ExitCode.noQuorum;
     }
   }

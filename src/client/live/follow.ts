@@ -11,8 +11,8 @@ import type { CallLimits, Driver, DriverQuery, DriverResult, Freshness } from '.
 import { explainOldNode } from '../module-calls.ts';
 import { copyRow, toArrays, toObjects } from '../rows.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
+import { LAG_MS, pollingConsistency, WAIT_MS } from './polling.ts';
 import { type Difference, Differences } from './row-diff.ts';
-import { pollingConsistency, LAG_MS, WAIT_MS } from './polling.ts';
 
 /** Minimum and maximum backoff after a failure. */
 const MIN_BACKOFF_MS = 250;

@@ -23,8 +23,8 @@ import {
 import { isJwt, maySendToken } from '../../wire/token-format.ts';
 import type { Credentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
-import type { RemoteLimits } from './limits.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
+import type { RemoteLimits } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 
 /** The properties of a call that affect liveness checks of its connection. */

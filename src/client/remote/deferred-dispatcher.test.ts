@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { CallLimits } from '../driver.ts';
 import { JsonCall } from './calls.ts';
-import type { Dispatching } from './dispatcher.ts';
 import { DeferredDispatcher } from './deferred-dispatcher.ts';
+import type { Dispatching } from './dispatcher.ts';
 
 const LIMITS: CallLimits = { signal: undefined, timeoutMs: 1000 };
 
@@ -64,7 +64,9 @@ test('a failed load is NOT_READY, and the next call loads again', async () => {
 });
 
 test('a client that is closed before its first call rejects calls without loading', async () => {
-  const deferred = new DeferredDispatcher(() => Promise.reject(new Error('nothing is to be loaded')));
+  const deferred = new DeferredDispatcher(() =>
+    Promise.reject(new Error('nothing is to be loaded')),
+  );
   await deferred.close();
   const error = await new Promise<QuorliteError>((resolve) =>
     deferred.submit(call(resolve), LIMITS),

@@ -11,9 +11,10 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
-import { type CallProgress, type Call, WriteCall } from './calls.ts';
+import { type Call, type CallProgress, WriteCall } from './calls.ts';
 import type { ClientConnection } from './connection.ts';
 import { Deadlines } from './deadlines.ts';
+import { backoff, type RemoteLimits } from './limits.ts';
 import {
   connectionLost,
   type FailedAttempt,
@@ -25,7 +26,6 @@ import {
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
-import { backoff, type RemoteLimits } from './limits.ts';
 import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionManager } from './session-manager.ts';

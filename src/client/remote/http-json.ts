@@ -5,8 +5,8 @@ import {
   type ErrorDetails,
   QuorliteError,
 } from '../../wire/error.ts';
-import { errorAtStatement } from '../../wire/parameter-input.ts';
 import type { Statement } from '../../wire/operation.ts';
+import { errorAtStatement } from '../../wire/parameter-input.ts';
 import type { Column, StatementFailure, StatementResult } from '../../wire/result.ts';
 import {
   mapParams,

@@ -6,6 +6,7 @@
 import type { Timers } from '../../platform/contract.ts';
 import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
+import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import {
   concatBytes,
   type FrameBounds,
@@ -14,7 +15,6 @@ import {
   readUint,
 } from './frame-splitter.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
-import { explainResponse, diagnoseUrl } from './diagnose-url.ts';
 
 export interface HttpLinkOptions {
   readonly fetch: typeof fetch;

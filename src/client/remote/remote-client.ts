@@ -1,7 +1,7 @@
 /** The options of `connect`, their validation, and the assembly of a remote client. */
 import type { Tracing } from '../../telemetry/tracing/contract.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { didYouMean } from '../../wire/did-you-mean.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import { createClient } from '../client.ts';
@@ -148,9 +148,13 @@ function nodeUrl(text: string): string {
     // Reported below.
   }
   if (!url || !/^(https?|wss?):$/.test(url.protocol)) {
-    throw new QuorliteError('BAD_REQUEST', `'${withoutCredentials(text)}' is not a valid node URL`, {
-      hint: 'use a URL such as http://127.0.0.1:4001',
-    });
+    throw new QuorliteError(
+      'BAD_REQUEST',
+      `'${withoutCredentials(text)}' is not a valid node URL`,
+      {
+        hint: 'use a URL such as http://127.0.0.1:4001',
+      },
+    );
   }
   const scheme = url.protocol.replace(/^ws/, 'http');
   return `${scheme}//${url.host}${url.pathname.replace(/\/+$/, '')}`;

@@ -132,7 +132,8 @@ export function notServed(cause: QuorliteError | null, outcome: Outcome): Quorli
     return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });
   }
   const { code, hint } = cause;
-  const keepsCode = TRANSIENT_ERRORS.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
+  const keepsCode =
+    TRANSIENT_ERRORS.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
   return new QuorliteError(keepsCode ? code : 'NO_QUORUM', `timed out: ${cause.message}`, {
     outcome,
     hint,

@@ -5,8 +5,8 @@
 import { QuorliteError } from '../../wire/error.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
-import { backoff } from './limits.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
+import { backoff } from './limits.ts';
 import { randomFraction } from './runtime.ts';
 
 export interface RouterEvents extends Pick<ConnectionEvents, 'answer'> {

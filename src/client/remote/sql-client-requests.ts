@@ -5,6 +5,10 @@
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
+import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
+import type { HttpOptions } from './http-driver.ts';
+import { errorFromProblem, jsonText } from './http-json.ts';
+import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
 import {
   hasTimeToRetry,
   judge,
@@ -15,10 +19,6 @@ import {
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
-import type { HttpOptions } from './http-driver.ts';
-import { errorFromProblem, jsonText } from './http-json.ts';
-import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
-import { explainResponse, diagnoseUrl } from './diagnose-url.ts';
 
 export interface HttpCall {
   readonly path: string;

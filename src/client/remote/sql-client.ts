@@ -6,9 +6,9 @@ import type { ClusterStatus } from '../../node/contract.ts';
 import { badRequest } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
+import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params } from '../../wire/value.ts';
-import { withoutCredentials } from '../../wire/redact-url.ts';
 import { createCallLimits, DEFAULT_TIMEOUT_MS, statementText } from '../call-options.ts';
 import type {
   BatchOptions,
@@ -24,7 +24,6 @@ import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
 import { toExecuteResult, wantsArrays } from '../results.ts';
-import { type ResponseBody, HttpExchange } from './sql-client-requests.ts';
 import {
   columnsFromJson,
   jsonParams,
@@ -33,6 +32,7 @@ import {
   statementFromJson,
   statementsFromJson,
 } from './http-json.ts';
+import { HttpExchange, type ResponseBody } from './sql-client-requests.ts';
 
 /** The subset of {@link Client} that `connectSql` implements. */
 export type SqlClient = Pick<

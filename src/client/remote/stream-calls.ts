@@ -10,8 +10,8 @@ import { writeCall } from '../../wire/stream-requests.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Freshness } from '../driver.ts';
 import {
-  type CallProgress,
   Call,
+  type CallProgress,
   type ReadBody,
   type SawIndex,
   type SendContext,

@@ -4,11 +4,11 @@
  * upgrade stays pending until a request succeeds.
  */
 import { maySendToken } from '../../wire/token-format.ts';
+import { diagnoseUrl } from './diagnose-url.ts';
 import { dialHttp, type HttpLinkOptions } from './http-link.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
 import type { ClientLink, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
-import { diagnoseUrl } from './diagnose-url.ts';
 
 export interface WebDialerOptions extends HttpLinkOptions {
   /** Undefined selects HTTP only. */

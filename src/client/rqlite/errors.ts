@@ -1,7 +1,12 @@
 /**
  * Maps rqlite's errors to Quorlite's codes and outcomes, by their message or SQLite error number.
  */
-import { type ErrorCode, type Outcome, QuorliteError, withParsedDetails } from '../../wire/error.ts';
+import {
+  type ErrorCode,
+  type Outcome,
+  QuorliteError,
+  withParsedDetails,
+} from '../../wire/error.ts';
 import { codeName } from '../../wire/sqlite-codes.ts';
 import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
 import type { Result } from './json.ts';
@@ -41,7 +46,10 @@ export function statementError(
   const code = sqliteCode?.startsWith('SQLITE_CONSTRAINT')
     ? 'SQL_CONSTRAINT'
     : (STATEMENT_ERRORS.find(([pattern]) => pattern.test(message))?.[1] ?? 'SQL_ERROR');
-  return withParsedDetails(new QuorliteError(code, message, { statement, sqliteCode }), parseSqliteError);
+  return withParsedDetails(
+    new QuorliteError(code, message, { statement, sqliteCode }),
+    parseSqliteError,
+  );
 }
 
 /**

@@ -8,7 +8,7 @@ import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { requestError, unexpectedResponse, unsettled } from './errors.ts';
-import { type RqliteResponse, parseResponse } from './json.ts';
+import { parseResponse, type RqliteResponse } from './json.ts';
 import { Nodes } from './nodes.ts';
 import type { RqliteOptions } from './options.ts';
 
@@ -85,7 +85,10 @@ export class Exchange {
     for (const one of this.#running) one.abort();
   }
 
-  async #attempt({ path, body, writes }: RqliteRequest, stop: AbortSignal): Promise<RqliteResponse> {
+  async #attempt(
+    { path, body, writes }: RqliteRequest,
+    stop: AbortSignal,
+  ): Promise<RqliteResponse> {
     const inDoubt = writes ? 'unknown' : 'not-applied';
     for (let redirects = 0; ; redirects++) {
       const url = await this.#greeted(stop);
@@ -123,7 +126,12 @@ export class Exchange {
     }
   }
 
-  #parseResponse(url: string, status: number, text: string | null, inDoubt: Outcome): RqliteResponse {
+  #parseResponse(
+    url: string,
+    status: number,
+    text: string | null,
+    inDoubt: Outcome,
+  ): RqliteResponse {
     if (text === null) return { results: [] };
     const parsed = status === 200 ? parseResponse(text) : { results: [], error: text };
     if (parsed === null) throw unexpectedResponse(inDoubt);

@@ -8,9 +8,9 @@ import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
 import type { Address } from './address.ts';
 import { statementError, unexpectedResponse } from './errors.ts';
-import { Exchange } from './requests.ts';
 import { type RqliteResponse, resultOf, type Sent, statementsJson, verbOf } from './json.ts';
 import type { RqliteOptions } from './options.ts';
+import { Exchange } from './requests.ts';
 
 export class Rqlite {
   readonly #exchange: Exchange;
@@ -111,7 +111,11 @@ export class Rqlite {
    * Never uses `/db/request`, where a transaction continues after a statement that does not
    * compile, and commits.
    */
-  async #send(statements: readonly Sent[], atomic: boolean, limits: CallLimits): Promise<RqliteResponse> {
+  async #send(
+    statements: readonly Sent[],
+    atomic: boolean,
+    limits: CallLimits,
+  ): Promise<RqliteResponse> {
     if (statements.length === 0) return { results: [] };
     for (const { sql } of statements) checkWritable(sql);
     const path = `/db/execute?blob_array&raft_index${atomic ? '&transaction' : ''}`;

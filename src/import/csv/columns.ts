@@ -4,7 +4,7 @@ import { foldCase } from '../../wire/sql-names.ts';
 import type { CsvOptions } from '../contract.ts';
 import { type Destination, existingColumn, givenTypes, uniqueNames } from '../table.ts';
 import type { Layout } from './layout.ts';
-import { textOf, errorAt } from './records.ts';
+import { errorAt, textOf } from './records.ts';
 import { guessType, type Kind, type KindExamples, type Survey } from './type-inference.ts';
 import { affinityOf } from './values.ts';
 

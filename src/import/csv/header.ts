@@ -1,5 +1,5 @@
 /** Checks that the first row of a CSV file or worksheet holds column names, and not a title, a comment or data. */
-import { type CsvRecord, type Field, isBlank, textOf, errorAt } from './records.ts';
+import { type CsvRecord, errorAt, type Field, isBlank, textOf } from './records.ts';
 
 /** Rows after the first that may be the real header. */
 const CANDIDATES = 5;

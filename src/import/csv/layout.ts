@@ -5,10 +5,10 @@
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
-import { checkHeader } from './header.ts';
-import { type CsvRecord, type Dialect, isBlank, RecordReader, textOf, errorAt } from './records.ts';
-import { TabDialects } from './tab-dialects.ts';
 import { textPieces } from './encoding.ts';
+import { checkHeader } from './header.ts';
+import { type CsvRecord, type Dialect, errorAt, isBlank, RecordReader, textOf } from './records.ts';
+import { TabDialects } from './tab-dialects.ts';
 import { hasDecimalComma } from './values.ts';
 
 const DELIMITERS = ['\t', ';', ',', '|'];

@@ -5,9 +5,9 @@ import type { ImportFile, ImportOptions } from '../contract.ts';
 import type { Source, SourceRows, Target } from '../source.ts';
 import { type Destination, destinationOf, tableSource } from '../table.ts';
 import { type CsvColumn, columnWarnings, matchedColumns, newColumns } from './columns.ts';
+import { detectEncoding } from './encoding.ts';
 import { type Layout, readLayout } from './layout.ts';
 import { quotesAll, survey } from './type-inference.ts';
-import { detectEncoding } from './encoding.ts';
 import { affinityOf, fieldValue, type Notation } from './values.ts';
 
 /** Reads the whole file, and maps its fields to columns. Throws `BAD_REQUEST`. */

@@ -3,7 +3,7 @@
  * (PostgreSQL, MySQL). This finds the rows that another dialect than the default would read differently.
  */
 import type { CsvOptions } from '../contract.ts';
-import { type CsvRecord, textOf, errorAt } from './records.ts';
+import { type CsvRecord, errorAt, textOf } from './records.ts';
 
 /** Collects the evidence in the records of one file. Each field below is the first line that has the feature. */
 export class TabDialects {

@@ -117,7 +117,15 @@ function kindOf(value: BoundValue, text: string): Kind | null {
 }
 
 /** The narrowest type that loses nothing. */
-export function guessType({ integer, large, real, grouped, blob, numeral, text }: KindExamples): string {
+export function guessType({
+  integer,
+  large,
+  real,
+  grouped,
+  blob,
+  numeral,
+  text,
+}: KindExamples): string {
   if (text || numeral) return 'TEXT';
   if (blob) return 'BLOB';
   if (real || grouped) return large ? 'NUMERIC' : 'REAL';

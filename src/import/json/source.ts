@@ -5,8 +5,8 @@ import { badRequest } from '../../wire/error.ts';
 import { foldCase } from '../../wire/sql-names.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
-import { errorAt } from '../csv/records.ts';
 import { detectEncoding, textPieces } from '../csv/encoding.ts';
+import { errorAt } from '../csv/records.ts';
 import type { Source, SourceRows, Target } from '../source.ts';
 import {
   type Column,

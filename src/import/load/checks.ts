@@ -18,7 +18,10 @@ const WINDOW_ROWS = 20_000;
 type KeyColumn = [id: number, parent: string, from: string, to: string | null];
 
 /** Counts rows by case-folded table name. Throws `CORRUPT` for unexplained missing rows. */
-export async function countStaged(cluster: ClusterClient, plan: Plan): Promise<Map<string, number>> {
+export async function countStaged(
+  cluster: ClusterClient,
+  plan: Plan,
+): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
     if (plan.routeOf(table) !== 'staged') continue;

@@ -10,7 +10,10 @@ import type { ClusterClient } from '../cluster-client.ts';
 import type { Definition } from '../plan/survey.ts';
 
 /** Returns a note for each broken object. Writes nothing. */
-export async function probe(cluster: ClusterClient, schema: readonly Definition[]): Promise<string[]> {
+export async function probe(
+  cluster: ClusterClient,
+  schema: readonly Definition[],
+): Promise<string[]> {
   const notes = new Set<string>();
   for (const object of schema) {
     const { type, table } = object;

@@ -8,7 +8,7 @@ import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
 import type { Plan } from '../plan/plan.ts';
 import { isSystem } from '../plan/survey.ts';
-import { type StatementInfo, classifyStatement } from '../sql/statements.ts';
+import { classifyStatement, type StatementInfo } from '../sql/statements.ts';
 import { layoutOf, type TableLayout } from './layout.ts';
 
 /** The PRAGMAs that persist beyond a connection. */

@@ -2,10 +2,11 @@
  * The import plan. From the options and the existing schema, it decides whether each object and row
  * is staged, deferred, replacing or skipped.
  */
+
+import { didYouMean } from '../../wire/did-you-mean.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
-import { didYouMean } from '../../wire/did-you-mean.ts';
 import { foldCase } from '../../wire/sql-names.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';

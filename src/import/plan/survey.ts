@@ -13,7 +13,12 @@ import { foldCase } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
-import { type StatementInfo, classifyStatement, patternBytes, type SchemaName } from '../sql/statements.ts';
+import {
+  classifyStatement,
+  patternBytes,
+  type SchemaName,
+  type StatementInfo,
+} from '../sql/statements.ts';
 import { ForeignKeysPragma, hasKeyAction, replacesOnConflict } from './foreign-keys.ts';
 
 /** An object that the input creates. */

@@ -1,6 +1,6 @@
 /** Streams the rows of a worksheet as records. Numbers are unquoted fields, and everything else is quoted. */
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
-import { type CsvRecord, type Field, errorAt } from '../csv/records.ts';
+import { type CsvRecord, errorAt, type Field } from '../csv/records.ts';
 import { type Attributes, damaged, tooLarge, type XmlHandler } from './archive.ts';
 import { CellText, numberField } from './cells.ts';
 import type { Sheet, Workbook } from './workbook.ts';

@@ -1,17 +1,18 @@
 /** The `/v1/cache` routes, and cache operations in `POST /v1/txn`. */
+
+import type { Call } from '../../api/context.ts';
+import { type ApiResponse, BufferedResponse } from '../../api/http-types.ts';
+import { WholeReal } from '../../api/json/exact-numbers.ts';
+import { readOnce } from '../../api/read.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import {
-  indexedResponse,
-  responseHeaders,
   digits,
+  indexedResponse,
   POSITION_SCHEMA,
+  responseHeaders,
   timeoutOf,
   timeoutQuery,
 } from '../../api/responses.ts';
-import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
-import { WholeReal } from '../../api/json/exact-numbers.ts';
-import { type ApiResponse, BufferedResponse } from '../../api/http-types.ts';
-import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, refuse, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
@@ -21,7 +22,7 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import { exactJson, JsonSource } from '../content.ts';
-import { LIST_QUERY, listSchema, listQuery } from '../list-query.ts';
+import { LIST_QUERY, listQuery, listSchema } from '../list-query.ts';
 import {
   type CacheChange,
   type CacheCondition,
@@ -143,7 +144,11 @@ async function get(call: Call): Promise<ApiResponse> {
 
 async function names(call: Call): Promise<ApiResponse> {
   const { rows, index } = await read(call, listQuery(call), KEYS);
-  return indexedResponse(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
+  return indexedResponse(
+    call,
+    `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`,
+    index,
+  );
 }
 
 /** Gets several values, or lists keys if the request names none. */

@@ -1,7 +1,6 @@
 /** Durable caches in the state machine. The store changes only when a whole entry commits. */
 import { andThen } from '../../state-machine/key-paging.ts';
 import type { StoreModule } from '../../state-machine/module-contract.ts';
-import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import type {
   FrozenModule,
@@ -9,11 +8,12 @@ import type {
   ModuleState,
   SectionPair,
 } from '../../state-machine/state-module.ts';
+import { runToCompletion } from '../../state-machine/time-slicing.ts';
+import { freezeSection, restoreSection } from './checkpoint.ts';
 import { readArguments } from './encoded.ts';
 import { Lookups } from './lookups.ts';
 import { CLEAR, DELETE, GET, KEYS, RESERVE_KEY, SET, TOUCH } from './operations.ts';
-import { type CacheRule, clear, keysResult, keysIn, remove, reserve, set, touch } from './rules.ts';
-import { freezeSection, restoreSection } from './checkpoint.ts';
+import { type CacheRule, clear, keysIn, keysResult, remove, reserve, set, touch } from './rules.ts';
 import { StagedCaches } from './staged.ts';
 import { Store } from './store/store.ts';
 

@@ -3,7 +3,7 @@ import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { firstOf, isAfter, type Position } from '../topics/reads.ts';
 import type { BlockRow } from './operations.ts';
-import { blocksOf, HEAD, type StoredBlock, type Segment, segmentKey } from './segments.ts';
+import { blocksOf, HEAD, type Segment, type StoredBlock, segmentKey } from './segments.ts';
 
 /**
  * A page closes with the block that reaches `PAGE_BYTES`, or after `PAGE_BLOCKS` scanned blocks.

@@ -1,14 +1,14 @@
 /** The change feed in the state machine: its read operation, records and eviction. */
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import type { RecordOrder } from '../../state-machine/module-records.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { waitIn } from '../arguments.ts';
 import { positionIn } from '../topics/reads.ts';
+import { FeedView } from './feed-view.ts';
 import { foldedName } from './format.ts';
 import { type BlockRow, CHANGES } from './operations.ts';
-import { FeedView } from './feed-view.ts';
 import {
   emptySegment,
   HEAD,

@@ -1,4 +1,10 @@
 /** The `/v1/counters` routes, and counter operations in `POST /v1/txn`. */
+
+import type { Call } from '../../api/context.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
+import { int64Shape, jsonOf, valueShape } from '../../api/json/values.ts';
+import { readOnce } from '../../api/read.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import {
   indexedResponse,
   POSITION_SCHEMA,
@@ -6,11 +12,6 @@ import {
   timeoutQuery,
   timeoutShape,
 } from '../../api/responses.ts';
-import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
-import { int64Shape, jsonOf, valueShape } from '../../api/json/values.ts';
-import type { ApiResponse } from '../../api/http-types.ts';
-import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
@@ -90,7 +91,11 @@ async function change(
   const request = { op: 'call', code: operation.code, params } as const;
   const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
   const { rows = [], rowsAffected } = result.result;
-  return indexedResponse(call, `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`, index);
+  return indexedResponse(
+    call,
+    `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`,
+    index,
+  );
 }
 
 export const counterRoutes: readonly AnyRoute[] = [

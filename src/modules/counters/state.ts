@@ -1,5 +1,9 @@
 /** Counters in the state machine: bounds, 64-bit overflow and TTLs. */
-import type { RecordModule, OperationContext, Operate } from '../../state-machine/module-contract.ts';
+import type {
+  Operate,
+  OperationContext,
+  RecordModule,
+} from '../../state-machine/module-contract.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';

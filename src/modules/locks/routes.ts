@@ -1,25 +1,26 @@
 /** The `/v1/locks` routes, and the `lock` condition of `POST /v1/txn`. */
+
+import type { Call } from '../../api/context.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
+import { readOnce } from '../../api/read.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
 import {
-  indexedResponse,
   digits,
+  indexedResponse,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
 } from '../../api/responses.ts';
-import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
-import type { ApiResponse } from '../../api/http-types.ts';
-import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { type CallStatement, writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
-import { change } from '../route-write.ts';
 import { DEFAULT_TTL_MS } from '../lease.ts';
 import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
-import { type HeldLock, fencingStatement } from './fencing.ts';
+import { change } from '../route-write.ts';
+import { fencingStatement, type HeldLock } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
 import { isHeld, type QueueCalls, waitInQueue } from './wait-in-queue.ts';
 

@@ -19,7 +19,7 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
-import { HOLD, fencingStatement } from './fencing.ts';
+import { fencingStatement, HOLD } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
 let machine: StateMachine;

@@ -3,11 +3,16 @@
  * fencing token. The first entries hold the lock, as many as all their `permits` allow. Holders and
  * waiters both renew a lease, so a dead client is removed from any position.
  */
-import type { RecordModule, ModuleResult, OperationContext, Operate } from '../../state-machine/module-contract.ts';
+import type {
+  ModuleResult,
+  Operate,
+  OperationContext,
+  RecordModule,
+} from '../../state-machine/module-contract.ts';
 import { type ByteReader, repeated } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
-import { listIn, MAX_LEASE_MS, textIn, waitIn, integerIn } from '../arguments.ts';
+import { integerIn, listIn, MAX_LEASE_MS, textIn, waitIn } from '../arguments.ts';
 import { HOLD } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
@@ -261,7 +266,11 @@ function tooMany(key: string): QuorliteError {
   return new QuorliteError('OVERLOADED', `${what}: it takes no more`);
 }
 
-function held(key: string, { owner, since }: QueueEntry, { elapsed }: OperationContext): QuorliteError {
+function held(
+  key: string,
+  { owner, since }: QueueEntry,
+  { elapsed }: OperationContext,
+): QuorliteError {
   const by = owner === '' ? '' : ` by ${JSON.stringify(owner)}`;
   const what = `lock ${JSON.stringify(key)} has been held${by} for ${elapsed - since} ms`;
   return new QuorliteError('LOCK_HELD', what);

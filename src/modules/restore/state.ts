@@ -3,11 +3,11 @@
  * pause expires if the restoring node dies. `staging.ts` changes the pages and the other modules.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { textIn, integerIn } from '../arguments.ts';
+import { integerIn, textIn } from '../arguments.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from './operations.ts';
 
 const PAUSE_VERSION = 1;

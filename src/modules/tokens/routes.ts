@@ -1,15 +1,15 @@
 /** `/v1/tokens` for admins, and `/v1/whoami` and `/v1/tokens/sse` for any token. */
 import { whoAmI } from '../../api/access/who-am-i.ts';
+import type { Call } from '../../api/context.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
 import {
-  indexedResponse,
   digits,
+  indexedResponse,
   jsonResponse,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
 } from '../../api/responses.ts';
-import type { Call } from '../../api/context.ts';
-import type { ApiResponse } from '../../api/http-types.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import {
   described,
@@ -82,7 +82,10 @@ function responseShape(title: string, properties: JsonSchema): Shape<unknown> {
 }
 
 /** Responds with the fields that `use` returns. */
-async function run(call: Call<unknown>, use: (tokens: Tokens) => Promise<object>): Promise<ApiResponse> {
+async function run(
+  call: Call<unknown>,
+  use: (tokens: Tokens) => Promise<object>,
+): Promise<ApiResponse> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   let index = 0;
   const tokens = createTokens(async ({ operation: { code }, params }) => {

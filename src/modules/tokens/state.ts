@@ -2,14 +2,14 @@
  * Tokens in the state machine. Only a verifier is stored, which does not suffice to authenticate.
  */
 
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type Grant, readGrant } from '../../wire/grant.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { tablesPart } from '../../wire/scope.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { listIn, integerIn } from '../arguments.ts';
+import { integerIn, listIn } from '../arguments.ts';
 import { CREATE, LIST, REVOKE } from './operations.ts';
 
 const TOKEN_VERSION = 1;

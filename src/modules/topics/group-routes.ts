@@ -1,17 +1,18 @@
 /** The consumer group routes, and acknowledgements in `POST /v1/txn`. */
-import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../../api/responses.ts';
+
 import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
 import type { ApiResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { type Changed, change } from '../route-write.ts';
 import { DEFAULT_TTL_MS } from '../lease.ts';
 import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
+import { type Changed, change } from '../route-write.ts';
 import { eventJson } from './event-stream.ts';
 import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import { ACK, type TopicReceipt } from './operations.ts';

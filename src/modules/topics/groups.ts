@@ -2,15 +2,14 @@
  * Consumer groups in the state machine. The cluster tracks leased claims, not consumers: each
  * `TAKE` gets the oldest unclaimed events, and an event is redelivered when its lease expires.
  */
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import { type ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
-import { listIn, MAX_LEASE_MS, textIn, waitIn, integerIn } from '../arguments.ts';
+import { integerIn, listIn, MAX_LEASE_MS, textIn, waitIn } from '../arguments.ts';
 import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import { ACK } from './operations.ts';
-import type { Claim, TopicGroup, TopicRecord } from './records.ts';
 import {
   eventOf,
   firstAfter,
@@ -23,6 +22,7 @@ import {
   rowOf,
   topicIn,
 } from './reads.ts';
+import type { Claim, TopicGroup, TopicRecord } from './records.ts';
 
 /** Across all topics. */
 const MAX_GROUPS = 10_000;

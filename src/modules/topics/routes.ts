@@ -1,4 +1,8 @@
 /** The `/v1/topics` routes, and events in `POST /v1/txn`. */
+
+import type { Call } from '../../api/context.ts';
+import type { ApiResponse } from '../../api/http-types.ts';
+import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
 import {
   indexedResponse,
   jsonResponse,
@@ -7,9 +11,6 @@ import {
   timeoutOf,
   timeoutQuery,
 } from '../../api/responses.ts';
-import type { Call } from '../../api/context.ts';
-import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
-import type { ApiResponse } from '../../api/http-types.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { EVENT_STREAM } from '../../api/server-sent-events.ts';
 import { described, object, type Shape, text } from '../../api/shape.ts';

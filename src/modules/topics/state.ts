@@ -2,13 +2,14 @@
  * Topics in the state machine: publishing, reading and retention. `reads.ts` finds events, and
  * `groups.ts` has the consumer groups.
  */
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { readValue, type SqlValue, writeValue } from '../../wire/value.ts';
 import { listIn, refuseLarge, waitIn } from '../arguments.ts';
 import { GROUP_OPERATE, groupAt, groupEndsAt, readGroup, writeGroup } from './groups.ts';
 import { EVENTS, LIST, PUBLISH } from './operations.ts';
+import { beforeAll, eventOf, firstOf, headOf, pageAfter, positionIn, topicIn } from './reads.ts';
 import {
   eventKey,
   headKey,
@@ -17,7 +18,6 @@ import {
   TopicOrder,
   type TopicRecord,
 } from './records.ts';
-import { beforeAll, eventOf, firstOf, headOf, pageAfter, positionIn, topicIn } from './reads.ts';
 
 const TOPIC_VERSION = 1;
 /** Record tags in checkpoints. */

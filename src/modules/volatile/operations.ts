@@ -9,7 +9,12 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
  * Starts an epoch: the number of the abandoned epoch, then node and replica id of each initial
  * member.
  */
-export const START_EPOCH: ModuleOperation = { code: 45, name: 'volatile.found', since: 2, role: 'admin' };
+export const START_EPOCH: ModuleOperation = {
+  code: 45,
+  name: 'volatile.found',
+  since: 2,
+  role: 'admin',
+};
 /** The current ceiling, which is to be raised. */
 export const RESERVE: ModuleOperation = {
   code: 46,

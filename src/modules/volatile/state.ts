@@ -2,12 +2,12 @@
  * The current epoch of volatile caches. Each epoch starts empty but issues versions between its
  * floor and its ceiling, which becomes the next floor. Versions therefore never decrease.
  */
-import type { RecordModule, Operate } from '../../state-machine/module-contract.ts';
+import type { Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import { readCounted } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { VOLATILE_OPERATIONS } from '../cache/operations.ts';
-import { EPOCH, START_EPOCH, RESERVE, RESERVED_VERSIONS } from './operations.ts';
+import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from './operations.ts';
 
 const EPOCH_VERSION = 1;
 

@@ -1,7 +1,8 @@
 /** The `/v1/webhooks` routes. */
-import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/responses.ts';
+
 import type { Call } from '../../api/context.ts';
 import type { ApiResponse } from '../../api/http-types.ts';
+import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, list, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';

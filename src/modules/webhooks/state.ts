@@ -1,6 +1,6 @@
 /** Webhooks in the state machine: their configuration and delivery position. */
 
-import type { RecordModule, ModuleResult, Operate } from '../../state-machine/module-contract.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../state-machine/module-contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { textIn } from '../arguments.ts';

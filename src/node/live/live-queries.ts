@@ -11,7 +11,6 @@ import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
 import { ListenerThrottle } from '../reads/listener-throttle.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
-import type { QueryDeps } from './query-deps.ts';
 import {
   IDLE_MS,
   LIVE_BYTES,
@@ -21,7 +20,8 @@ import {
   NOTIFY_BYTES,
   NOTIFY_ROWS,
 } from './limits.ts';
-import { type Follower, type LiveRegistry, LiveQuery } from './live-query.ts';
+import { type Follower, LiveQuery, type LiveRegistry } from './live-query.ts';
+import type { QueryDeps } from './query-deps.ts';
 
 /** All live queries together are scheduled as one client. */
 const CLIENT: ReadClient = { bufferedBytes: 0 };

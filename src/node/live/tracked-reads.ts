@@ -10,8 +10,8 @@ import { valuesText } from '../../wire/row-diff.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { changedAt, Dependencies, type Query, type Sources } from './dependencies.ts';
-import type { QueryDeps } from './query-deps.ts';
 import { LiveQueries } from './live-queries.ts';
+import type { QueryDeps } from './query-deps.ts';
 
 /** The first feature level at which all nodes support these reads. */
 const SINCE = 2;

@@ -3,7 +3,7 @@
  * only if it would otherwise bootstrap (see `bootstrap.ts`).
  */
 import type { Peer } from '../../transport/contract.ts';
-import { type QuorumCheckOptions, anonymousHello } from './auto-heal-check.ts';
+import { anonymousHello, type QuorumCheckOptions } from './auto-heal-check.ts';
 
 /** Interval for reporting which nodes have not responded. */
 const NOTICE_MS = 5000;
@@ -18,7 +18,10 @@ export interface FindClusterOptions extends Omit<QuorumCheckOptions, 'identity' 
  * Calls `done` with true as soon as a cluster member responds, or with false when all partners have
  * responded and are pristine.
  */
-export function findExistingCluster(options: FindClusterOptions, done: (isThere: boolean) => void): void {
+export function findExistingCluster(
+  options: FindClusterOptions,
+  done: (isThere: boolean) => void,
+): void {
   const { transport, nodes, platform } = options;
   const missing = new Set(options.partners);
   const hello = anonymousHello(options);

@@ -13,9 +13,9 @@ import { writeOperation } from '../../wire/operation.ts';
 import { ownHello } from '../peers/hello.ts';
 import { formatId } from '../reports/format-id.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
+import { Bootstrap, type Promised } from './bootstrap.ts';
 import { bootstrapSettings } from './engine-memory.ts';
 import { commonLevel, levelsOf, ownLevels } from './feature-levels.ts';
-import { Bootstrap, type Promised } from './bootstrap.ts';
 
 /**
  * Timeout of a join request, after which it is repeated. It doubles up to `ASK_MAX_MS`, because

@@ -14,8 +14,8 @@ import {
   type MemberInfo,
   onlyVoter,
 } from '../../wire/membership.ts';
-import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
+import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
 
 /** A learner this close to the commit index may be promoted. */

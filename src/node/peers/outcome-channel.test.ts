@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { OutcomeChannel } from './outcome-channel.ts';
 import { isLongOutcomes, readFrame } from './frames.ts';
+import { OutcomeChannel } from './outcome-channel.ts';
 
 const rows = Array.from({ length: 5000 }, (_, i) => [`row number ${i}`]);
 const columns = [{ name: 'v', decltype: null }];

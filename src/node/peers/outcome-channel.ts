@@ -8,8 +8,8 @@ import { Fifo } from '../../wire/fifo.ts';
 import { isLongOutcome, type Steps } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { runSliced } from '../run-sliced.ts';
-import { longOutcomeFrame, outcomesFrames, readOutcomes } from './frames.ts';
 import { FrameDeduplicator } from './frame-deduplicator.ts';
+import { longOutcomeFrame, outcomesFrames, readOutcomes } from './frames.ts';
 
 /** Retry interval while the connection is full. */
 const RETRY_MS = 10;

@@ -9,15 +9,14 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import type { Message } from '../../wire/message.ts';
 import type { AdminRequest } from '../contract.ts';
-import { levelRefusal } from '../members/feature-levels.ts';
 import { type Promised, readPromise } from '../members/bootstrap.ts';
+import { levelRefusal } from '../members/feature-levels.ts';
 import type { NodeParts } from '../parts.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { isPremature } from '../writes/premature.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
-import { OutcomeChannel } from './outcome-channel.ts';
 import {
   isLongOutcomes,
   type NodeFrame,
@@ -29,6 +28,7 @@ import {
   VOLATILE_FRAME,
   writesFrame,
 } from './frames.ts';
+import { OutcomeChannel } from './outcome-channel.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 

@@ -8,9 +8,9 @@ import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { overdue } from './pooled-read.ts';
-import { type Slot, ReadSlots } from './read-slots.ts';
-import type { Hold, ReadStreams } from './read-streams.ts';
 import type { LongReadDeps } from './read-deps.ts';
+import { ReadSlots, type Slot } from './read-slots.ts';
+import type { Hold, ReadStreams } from './read-streams.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 function nothing(): void {}

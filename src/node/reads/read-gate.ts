@@ -22,11 +22,11 @@ import type {
 import { overloaded } from '../overloaded.ts';
 import { InlineReads } from './inline-reads.ts';
 import { LongReads } from './long-reads.ts';
-import type { DueRead } from './thread-offload.ts';
+import type { LongReadDeps, ReadDeps } from './read-deps.ts';
 import type { ReadSlots } from './read-slots.ts';
 import { ReadStreams } from './read-streams.ts';
 import { SliceScheduler } from './slice-scheduler.ts';
-import type { LongReadDeps, ReadDeps } from './read-deps.ts';
+import type { DueRead } from './thread-offload.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
 /** An inline engine call may take at most the election timeout divided by this. */

@@ -11,9 +11,9 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import type { Column } from '../../wire/result.ts';
-import { Overflow } from './thread-offload.ts';
 import { overdue, type PooledHandle, type PooledRead } from './pooled-read.ts';
 import { ReaderThread } from './reader-thread.ts';
+import { Overflow } from './thread-offload.ts';
 import { ThreadRows, type ThreadRowsOptions } from './thread-rows.ts';
 
 /** Timeout for a thread to become ready. */

@@ -15,8 +15,8 @@ import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../.
 import { QuorliteError } from '../../wire/error.ts';
 import { type Membership, soleVoter } from '../../wire/membership.ts';
 import { formatId } from '../reports/format-id.ts';
-import { type RecoverOptions, recover } from './recover.ts';
 import { asDamage, DamagedStorage } from './damaged-storage.ts';
+import { type RecoverOptions, recover } from './recover.ts';
 import { type LostEntries, salvage } from './salvage.ts';
 import { beginLog, settled, successorIdentity } from './successor-cluster.ts';
 
@@ -95,7 +95,9 @@ interface Remains {
  * Reads the storage and applies its log. Rejects with `CONFIG_INVALID` if it holds no cluster data,
  * and with `CORRUPT` or `STORAGE_FAILED` if it cannot be read or applied.
  */
-export async function openClusterRecovery(options: ClusterRecoveryOptions): Promise<ClusterRecovery> {
+export async function openClusterRecovery(
+  options: ClusterRecoveryOptions,
+): Promise<ClusterRecovery> {
   const remains = readRemains(options);
   const { stateMachine, identity, checkpointIndex, last, lostBoot, damage, lost } = remains;
   const close = async (): Promise<void> => {

@@ -34,9 +34,9 @@ import { engineOf } from '../members/engine-name.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import type { Timing } from '../replica/timing.ts';
-import { type ReconciledStorage, reconcileStorage } from './reconcile.ts';
 import { checkNodeId } from './check-node-id.ts';
 import { asDamage } from './damaged-storage.ts';
+import { type ReconciledStorage, reconcileStorage } from './reconcile.ts';
 
 export interface NodeStorage {
   readonly identity: IdentityStore;

@@ -9,8 +9,8 @@ import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import { checkNodeId } from './check-node-id.ts';
-import type { RecoverOptions } from './recover.ts';
 import type { DamagedStorage } from './damaged-storage.ts';
+import type { RecoverOptions } from './recover.ts';
 
 export interface LostEntries {
   readonly from: LogIndex;

@@ -70,7 +70,10 @@ export function threadOf({
 }
 
 /** The backing for pages that exceed the cache; undefined if all pages stay in memory. */
-function pagePlaces(storage: OpenMachineOptions['storage'], limits: NodeLimits): PageStorage | undefined {
+function pagePlaces(
+  storage: OpenMachineOptions['storage'],
+  limits: NodeLimits,
+): PageStorage | undefined {
   const { openPages, snapshots } = storage;
   const { pageCacheBytes } = limits;
   if (pageCacheBytes === 0 || openPages === undefined) return undefined;

@@ -32,17 +32,17 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { runSliced } from '../run-sliced.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
+import { runSliced } from '../run-sliced.ts';
 import { Proposals, type ProposalsOptions } from '../writes/proposals.ts';
 import { IdleTime, newStamper } from '../writes/timestamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
-import { Pacer } from './pacer.ts';
-import { ElectionHold } from './election-hold.ts';
-import type { Timing } from './timing.ts';
 import { CachedClock } from './cached-clock.ts';
+import { ElectionHold } from './election-hold.ts';
+import { Pacer } from './pacer.ts';
+import type { Timing } from './timing.ts';
 
 export interface ReplicaOptions {
   readonly platform: Platform;

@@ -5,7 +5,7 @@
 
 import { Lookups } from '../../modules/cache/lookups.ts';
 import { GET, KEYS, ofKind, SET, TOUCH } from '../../modules/cache/operations.ts';
-import { type CacheContext, keysResult, keysIn } from '../../modules/cache/rules.ts';
+import { type CacheContext, keysIn, keysResult } from '../../modules/cache/rules.ts';
 import { moduleOperation } from '../../modules/operations.ts';
 import { andThen } from '../../state-machine/key-paging.ts';
 import { SETTINGS } from '../../state-machine/settings.ts';

@@ -8,7 +8,7 @@ import { isVoter, voteResult } from '../../raft/quorum.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
-import { type Links, FrameKind } from './links.ts';
+import { FrameKind, type Links } from './links.ts';
 import { FOUNDING } from './replica.ts';
 
 /** The status of a replica, from worst to best. */

@@ -2,10 +2,10 @@
 import type { Platform } from '../../platform/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { OutcomeChannel } from '../peers/outcome-channel.ts';
 import { isLongOutcomes, readFrame } from '../peers/frames.ts';
+import { OutcomeChannel } from '../peers/outcome-channel.ts';
 import type { Proposals } from '../writes/proposals.ts';
-import { type Links, FrameKind } from './links.ts';
+import { FrameKind, type Links } from './links.ts';
 
 export interface ForwardedOptions {
   readonly platform: Platform;

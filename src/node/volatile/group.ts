@@ -2,9 +2,14 @@
  * Keeps a node's volatile group in step with the main group. It enters the epoch recorded in the
  * main log, follows the main group's membership and leader, and dispatches incoming frames.
  */
-import { EPOCH, START_EPOCH, RESERVE, RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import {
+  EPOCH,
+  RESERVE,
+  RESERVED_VERSIONS,
+  START_EPOCH,
+} from '../../modules/volatile/operations.ts';
 import type { EpochRow } from '../../modules/volatile/state.ts';
-import { type Peer, REPLACED, NODE_STOPPING } from '../../transport/contract.ts';
+import { NODE_STOPPING, type Peer, REPLACED } from '../../transport/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -19,7 +24,7 @@ import type { NodeSession } from '../writes/node-session.ts';
 import { EpochWatch } from './epochs.ts';
 import { Fence } from './fence.ts';
 import { Forwarded } from './forwarded.ts';
-import { Links, replicaOf, FrameKind } from './links.ts';
+import { FrameKind, Links, replicaOf } from './links.ts';
 import type { Bounds } from './machine.ts';
 import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';

@@ -9,7 +9,7 @@ import { Lane } from '../../transport/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
-import { type Links, FrameKind } from './links.ts';
+import { FrameKind, type Links } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
 
 /** Implemented by `VolatileReplica`. A separate interface avoids an import cycle. */

@@ -3,8 +3,8 @@
  * decides when they are proposed.
  */
 import type { NodeLimits } from '../../config/limits.ts';
-import { BatchBuilder } from '../../wire/command.ts';
 import { Slabs } from '../../wire/bytes.ts';
+import { BatchBuilder } from '../../wire/command.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** Capacity of the first builder. Later ones are sized after the previous batch. */

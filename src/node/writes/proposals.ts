@@ -30,11 +30,11 @@ import {
 } from './pending-write.ts';
 import type { Stamper } from './timestamps.ts';
 import {
-  isLeaderChange,
-  writeTimeout,
   failedOutcome,
+  isLeaderChange,
   rejectedInDoubt,
   tooLarge,
+  writeTimeout,
 } from './write-errors.ts';
 
 /** With this many entries in flight, new writes accumulate in the next batch (group commit). */

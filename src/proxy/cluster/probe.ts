@@ -7,8 +7,8 @@ import type { Health } from '../../node/contract.ts';
 import type { Timers } from '../../platform/contract.ts';
 import { PROBE_TIMEOUT_MS } from '../limits.ts';
 import { asksForProof, helloOf } from '../stream/frames.ts';
-import type { ResponseHead, HeaderFields } from '../upstream/response-parser.ts';
 import { jsonOf } from '../upstream/connection.ts';
+import type { HeaderFields, ResponseHead } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /** The response of `/readyz`. */
@@ -81,8 +81,11 @@ export class Prober {
 
   #withTimeout<T>(response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const onTimeout = (): void => reject(new ProbeTimeout(`no response within ${PROBE_TIMEOUT_MS} ms`));
-      response.then(resolve, reject).finally(setLenientTimeout(this.#timers, PROBE_TIMEOUT_MS, onTimeout));
+      const onTimeout = (): void =>
+        reject(new ProbeTimeout(`no response within ${PROBE_TIMEOUT_MS} ms`));
+      response
+        .then(resolve, reject)
+        .finally(setLenientTimeout(this.#timers, PROBE_TIMEOUT_MS, onTimeout));
     });
   }
 }

@@ -1,7 +1,7 @@
 /** Buffers request bodies for routing and retries, within the bounds in `limits.ts`. */
 import type { IncomingMessage } from 'node:http';
 import type { ProxyContext } from '../context.ts';
-import { MAX_TOTAL_BUFFER_BYTES, MAX_REQUEST_BUFFER_BYTES } from '../limits.ts';
+import { MAX_REQUEST_BUFFER_BYTES, MAX_TOTAL_BUFFER_BYTES } from '../limits.ts';
 
 /** A whole body, or its beginning while the rest remains unread in the request. */
 export interface BufferedBody {
@@ -20,7 +20,8 @@ export function bufferBody(request: IncomingMessage, context: ProxyContext): Pro
       length += piece.length;
       context.bufferedBytes += piece.length;
       if (length === announced) finish(true);
-      else if (length > MAX_REQUEST_BUFFER_BYTES || context.bufferedBytes > MAX_TOTAL_BUFFER_BYTES) stop();
+      else if (length > MAX_REQUEST_BUFFER_BYTES || context.bufferedBytes > MAX_TOTAL_BUFFER_BYTES)
+        stop();
     }
     function stop(): void {
       request.pause();

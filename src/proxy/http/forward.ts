@@ -12,9 +12,9 @@ import { clusterUnreachable, type ProxyContext } from '../context.ts';
 import { PROBE_MS } from '../limits.ts';
 import { jsonOf } from '../upstream/connection.ts';
 import type { PendingRequest, Upstream } from '../upstream/upstream.ts';
-import { relayResponse, relayRefusal, type Refusal, refuse } from './response.ts';
 import { type BufferedBody, bufferBody } from './body.ts';
 import { forwardedHeaders } from './headers.ts';
+import { type Refusal, refuse, relayRefusal, relayResponse } from './response.ts';
 import { type Routing, routingOf } from './routing.ts';
 
 export async function forward(

@@ -6,13 +6,13 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { readError, writeError } from '../../wire/result.ts';
 import { type FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { writeLeader } from '../../wire/stream-handshake-server.ts';
 import {
   type LeaderHint,
   NONCE_BYTES,
   readChallenge,
   readLeader,
 } from '../../wire/stream-handshake.ts';
+import { writeLeader } from '../../wire/stream-handshake-server.ts';
 import { FLAG_CALL, FLAG_STREAM, FLAG_TABLES, LEVELS } from '../../wire/stream-requests.ts';
 import type { Preference } from '../cluster/pool.ts';
 

@@ -4,9 +4,9 @@
  * before its first response, goes to the client's first node.
  */
 
-import { TRANSIENT_ERRORS } from '../../client/remote/retry-policy.ts';
 import type { FrameBounds } from '../../client/remote/frame-splitter.ts';
 import { ClientHandshake } from '../../client/remote/handshake.ts';
+import { TRANSIENT_ERRORS } from '../../client/remote/retry-policy.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -66,7 +66,8 @@ export class ReadConnection implements PeerEvents {
 
   /** Registers a read if there is capacity. The caller then sends it. */
   takes(request: number, frame: Uint8Array): boolean {
-    if (this.#state !== 'open' || this.#bufferedBytes + frame.length > MAX_REQUEST_BUFFER_BYTES) return false;
+    if (this.#state !== 'open' || this.#bufferedBytes + frame.length > MAX_REQUEST_BUFFER_BYTES)
+      return false;
     this.forget(request);
     // Copied, because a view would retain its whole message.
     this.#reads.set(request, Buffer.from(frame));

@@ -8,13 +8,13 @@ import type { WebSocket } from 'ws';
 import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import { readHello } from '../../wire/stream-handshake-server.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
+import { readHello } from '../../wire/stream-handshake-server.ts';
 import { writeCall } from '../../wire/stream-requests.ts';
 import { clusterUnreachable, type ProxyContext } from '../context.ts';
-import { mayReadCopy } from '../local-replica/admission.ts';
 import { forwardedHeaders } from '../http/headers.ts';
 import { LOGIN_BYTES, LOGIN_MS, READER_PAUSE_MS } from '../limits.ts';
+import { mayReadCopy } from '../local-replica/admission.ts';
 import type { HeaderFields } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { Readable, Transform } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { type ResponseHead, ResponseParser, type HeaderFields } from './response-parser.ts';
+import { type HeaderFields, type ResponseHead, ResponseParser } from './response-parser.ts';
 
 /**
  * All strings come from the proxy or have passed the server's parser, so they contain no line

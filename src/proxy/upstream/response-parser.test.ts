@@ -25,5 +25,7 @@ test.each([
   `${OK}content-length : 0\r\n\r\n`,
   OK.repeat(5000),
 ])('malformed response %# is rejected', (text) => {
-  expect(() => new ResponseParser('GET').push(Buffer.from(text))).toThrow('malformed HTTP response');
+  expect(() => new ResponseParser('GET').push(Buffer.from(text))).toThrow(
+    'malformed HTTP response',
+  );
 });

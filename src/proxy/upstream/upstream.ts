@@ -7,8 +7,8 @@ import { addressOfUrl, basePathOf } from '../../config/address.ts';
 import { RAFT_SOCKET_OPTIONS } from '../../runtime/node/links.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
 import { IDLE_MS } from '../limits.ts';
+import { NodeConnection, type NodeRequest, type NodeResponse } from './connection.ts';
 import type { HeaderFields } from './response-parser.ts';
-import { type NodeResponse, NodeConnection, type NodeRequest } from './connection.ts';
 
 /** An `unready` node responds, but has no leader, is catching up or is stopping. */
 export type Health = 'ready' | 'unready' | 'down';

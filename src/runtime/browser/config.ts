@@ -1,7 +1,7 @@
 /** The configuration of a node in a browser, with its validation and defaults. */
 import type { SqliteUrls } from '../../../wasm/load/browser.ts';
-import type { NodeConfig } from '../../config/node-config.ts';
 import { configError } from '../../config/config-error.ts';
+import type { NodeConfig } from '../../config/node-config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { BroughtLinks } from './links/custom-links.ts';

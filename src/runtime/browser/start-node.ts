@@ -103,7 +103,11 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     await stopped;
   };
   const onApplied: OnApplied = (listener, tables) => {
-    const stop = subscribeApplied(tab.about.address, listener, parseWatchedTables(listener, tables));
+    const stop = subscribeApplied(
+      tab.about.address,
+      listener,
+      parseWatchedTables(listener, tables),
+    );
     void stopped.then(stop);
     return stop;
   };

@@ -3,7 +3,6 @@ import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { environmentOf } from '../servers/request-connection.ts';
 import {
   boundServer,
   closeWithin,
@@ -13,6 +12,7 @@ import {
   peersOnlyResponse,
   requireSecrets,
 } from '../servers/listening.ts';
+import { environmentOf } from '../servers/request-connection.ts';
 import { noEndpointResponse, offersWebSocket } from '../servers/upgrade-rules.ts';
 import { type DenoAddress, type DenoServer, denoApi } from './api.ts';
 import { createDenoMount } from './upgrade.ts';

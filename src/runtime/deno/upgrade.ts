@@ -1,7 +1,8 @@
 /** WebSocket upgrades and links on Deno. */
-import { GOING_AWAY } from '../websocket.ts';
+
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import type { Endpoint, UpgradeOptions } from '../servers/upgrade-rules.ts';
+import { GOING_AWAY } from '../websocket.ts';
 import { type DenoAddress, denoApi } from './api.ts';
 
 /** Deno closes an accepted WebSocket on a message of 64 MiB, including its header. */

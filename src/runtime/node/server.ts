@@ -42,7 +42,10 @@ export interface TlsOption {
   readonly tls?: Tls | undefined;
 }
 
-const NO_API: Api = { fetch: async () => peersOnlyResponse(), handle: async () => peersOnlyResponse() };
+const NO_API: Api = {
+  fetch: async () => peersOnlyResponse(),
+  handle: async () => peersOnlyResponse(),
+};
 
 /** Binds the port. Rejects with `CONFIG_INVALID` if it is in use or not permitted. */
 export async function listenNode(options: ListenOptions & TlsOption): Promise<NodeServer> {

@@ -7,7 +7,6 @@ import { hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
 import { NODE_STOPPING } from '../../transport/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { GOING_AWAY } from '../websocket.ts';
 import {
   admitUpgrade,
   type Endpoint,
@@ -15,6 +14,7 @@ import {
   endpointsOf,
   type UpgradeOptions,
 } from '../servers/upgrade-rules.ts';
+import { GOING_AWAY } from '../websocket.ts';
 import { linkFromWebSocket, RAFT_SOCKET_OPTIONS } from './links.ts';
 
 export interface UpgradeHandler {

@@ -4,10 +4,10 @@ import { NODE_STOPPING } from '../../transport/contract.ts';
 import {
   CLOSE_CODE,
   describeClose,
-  truncateReason,
   fromMessage,
   GOING_AWAY,
   toMessage,
+  truncateReason,
 } from '../websocket.ts';
 import type { Mount } from './driver.ts';
 import { type Endpoint, endpointsOf, routeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';

@@ -8,7 +8,9 @@ import { HRANA, provideProtocol, RQLITE } from '../../api/protocols.ts';
 import { type ApiServers, type ApiServersOptions, openApiServers } from '../api-servers.ts';
 import { consoleOf } from './console.ts';
 
-export function openNodeApiServers(parts: Omit<ApiServersOptions, 'console' | 'stretch'>): ApiServers {
+export function openNodeApiServers(
+  parts: Omit<ApiServersOptions, 'console' | 'stretch'>,
+): ApiServers {
   provideProtocol(RQLITE, () => import('../../api/rqlite/routes.ts'));
   provideProtocol(HRANA, () => import('../../api/hrana/routes.ts'));
   return openApiServers({

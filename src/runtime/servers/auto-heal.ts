@@ -4,8 +4,8 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { engineOf } from '../../node/members/engine-name.ts';
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
+import { engineOf } from '../../node/members/engine-name.ts';
 import type { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';

@@ -11,10 +11,10 @@ import type { ResolvedTls } from '../../config/tls-config.ts';
 import { badRequest } from '../../wire/error.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { Tls } from '../tls/tls.ts';
-import { loadImporter } from './importer.ts';
-import { openWithSharedLogins } from './shared-logins.ts';
-import { withMigrationFolders } from './migration-folder.ts';
 import { findWebSocket } from './find-websocket.ts';
+import { loadImporter } from './importer.ts';
+import { withMigrationFolders } from './migration-folder.ts';
+import { openWithSharedLogins } from './shared-logins.ts';
 
 /**
  * Creates a client for a cluster, given the URL of at least one node. It returns immediately and connects on the first

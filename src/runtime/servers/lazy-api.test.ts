@@ -27,7 +27,10 @@ test('a starting node reports that it is live but not ready', async () => {
 test('a failed load names the missing file, and the next request retries it', async () => {
   const path = join(folder, 'api.mjs');
   const api = new LazyApi();
-  api.open(async () => (await import(/* @vite-ignore */ pathToFileURL(path).href)) as ApiServers, null);
+  api.open(
+    async () => (await import(/* @vite-ignore */ pathToFileURL(path).href)) as ApiServers,
+    null,
+  );
   const ask = async (): Promise<Response> => api.fetch(new Request('http://node/livez'));
   const refused = await ask();
   expect(refused.status).toBe(503);

@@ -6,7 +6,7 @@
 import type { Api } from '../../api/app.ts';
 import type { RequestEnvironment } from '../../api/context.ts';
 import type { HranaOffer } from '../../api/hrana/negotiation.ts';
-import type { ApiResponse, ApiRequest } from '../../api/http-types.ts';
+import type { ApiRequest, ApiResponse } from '../../api/http-types.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { acceptDeferred } from '../../platform/deferred-link.ts';

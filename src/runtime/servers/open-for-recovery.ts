@@ -1,7 +1,10 @@
 /** Opens a stopped node's data directory for `cluster recover`, after the loss of a quorum. */
 import { existsSync } from 'node:fs';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { openClusterRecovery, type ClusterRecovery } from '../../node/recovery/force-new-cluster.ts';
+import {
+  type ClusterRecovery,
+  openClusterRecovery,
+} from '../../node/recovery/force-new-cluster.ts';
 import { timing } from '../../node/replica/timing.ts';
 import { salvageLog } from '../../storage/file-log/salvage.ts';
 import { silentLogger } from '../../telemetry/logger.ts';

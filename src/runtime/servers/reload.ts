@@ -5,7 +5,7 @@
 
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { type Reloaded, applyReload } from '../../config/reload.ts';
+import { applyReload, type Reloaded } from '../../config/reload.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../telemetry/monitor.ts';

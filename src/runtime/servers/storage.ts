@@ -17,9 +17,9 @@ import type { Histogram } from '../../telemetry/metrics/histogram.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
 import { speedUpCrc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
 import { damageNote, finishMoving } from './move-aside.ts';
-import { quickText } from './fast-utf8.ts';
 
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */

@@ -40,7 +40,10 @@ export interface TlsListenerOptions {
  * Passes connections to `http`. Plaintext connections are passed too, so that they get a readable
  * HTTP error.
  */
-export function createTlsListener(http: HttpServer, { limits, requestCert: asks, credentials }: TlsListenerOptions): TlsListener {
+export function createTlsListener(
+  http: HttpServer,
+  { limits, requestCert: asks, credentials }: TlsListenerOptions,
+): TlsListener {
   const open = new Set<Socket>();
   /**
    * Pending handshakes, oldest first. Keyed by address, the only thing that a socket shares with

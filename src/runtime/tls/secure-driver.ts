@@ -12,8 +12,8 @@ import { createWebSocketDialer } from '../node/links.ts';
 import { listenNode } from '../node/server.ts';
 import type { ServerDriver } from '../servers/driver.ts';
 import { createWebDialer } from '../servers/web-dialer.ts';
-import { secureDial, socketOptions, webSocketWith } from './dial.ts';
 import { needsCertificate } from './client-auth.ts';
+import { secureDial, socketOptions, webSocketWith } from './dial.ts';
 import { type DialOptions, openTls, type Tls } from './tls.ts';
 
 /** Rejects with `CONFIG_INVALID`. */

@@ -4,12 +4,12 @@ import type { Server as HttpServer } from 'node:http';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
-import { Certificates, type CertificateOwner } from './certificates.ts';
+import { type CertificateOwner, Certificates } from './certificates.ts';
 import { ClientAuth, needsCertificate } from './client-auth.ts';
+import { createAgent, requestOver } from './fetch.ts';
 import { createTlsListener, type TlsListener, type TlsListenerOptions } from './listener.ts';
 import { isAllowed, isMemberCertificate, namesOf } from './names.ts';
 import { Pins } from './pins.ts';
-import { createAgent, requestOver } from './fetch.ts';
 
 /**
  * Certificate files are polled, because file watchers miss swapped symlinks, which Kubernetes uses.
@@ -55,11 +55,16 @@ export class Tls {
    * Creates the listener for `http`, which must check every request with `auth`. Certificates are
    * polled while it listens.
    */
-  createListener(http: HttpServer, limits: TlsListenerOptions['limits'], hasPeers: boolean): TlsListener {
+  createListener(
+    http: HttpServer,
+    limits: TlsListenerOptions['limits'],
+    hasPeers: boolean,
+  ): TlsListener {
     const config = this.#config;
     const listener = createTlsListener(http, {
       limits,
-      requestCert: needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
+      requestCert:
+        needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
       credentials: () => this.certificates.current,
     });
     listener.server.once('listening', () => {

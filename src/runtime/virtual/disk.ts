@@ -113,7 +113,12 @@ class ProcessFolder implements FileFolder {
   readonly #syncMicros: () => number;
   readonly #died: () => void;
 
-  constructor(inner: FileFolder, incarnation: Incarnation, syncMicros: () => number, died: () => void) {
+  constructor(
+    inner: FileFolder,
+    incarnation: Incarnation,
+    syncMicros: () => number,
+    died: () => void,
+  ) {
     this.label = inner.label;
     this.#inner = inner;
     this.#incarnation = incarnation;

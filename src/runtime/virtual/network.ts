@@ -23,7 +23,10 @@ interface Host {
 export class Network implements VirtualNetwork {
   readonly #scheduler: Scheduler;
   readonly #paths: Paths;
-  readonly #listeners = new Map<string, { readonly incarnation: Incarnation; readonly accept: Accept }>();
+  readonly #listeners = new Map<
+    string,
+    { readonly incarnation: Incarnation; readonly accept: Accept }
+  >();
   readonly #urls = new Map<string, string>();
   readonly #hosts = new Map<string, Host>();
   #ends: Endpoint[] = [];
@@ -99,7 +102,9 @@ export class Network implements VirtualNetwork {
       const back = this.#paths.get(incarnation.name, peer.incarnation.name);
       peer.forget(() => {
         const at = this.#scheduler.now + 2 * back.latency();
-        this.#deliver(incarnation.name, peer.incarnation.name, at, () => peer.reset('connection reset'));
+        this.#deliver(incarnation.name, peer.incarnation.name, at, () =>
+          peer.reset('connection reset'),
+        );
       });
     }
   }

@@ -12,7 +12,7 @@ import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { STANDALONE, nodePath, type WorkerEnvironment } from './contract.ts';
+import { nodePath, STANDALONE, type WorkerEnvironment } from './contract.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,15 +1,18 @@
 /** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
 import type { Client } from '../../client/contract.ts';
-import { type ConnectOptions, connect as connectRemote } from '../../client/remote/worker-connect.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
+import {
+  type ConnectOptions,
+  connect as connectRemote,
+} from '../../client/remote/worker-connect.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import {
-  STANDALONE,
   type Fetcher,
   nodePath,
   type ObjectNamespace,
   type ObjectStub,
   objectOf,
+  STANDALONE,
 } from './contract.ts';
 import { databaseOf } from './databases.ts';
 

@@ -1,6 +1,6 @@
 /** Standalone databases: one Durable Object per name. */
 import { QuorliteError } from '../../wire/error.ts';
-import { STANDALONE, type Fetcher, nodePath, type ObjectNamespace } from './contract.ts';
+import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
 
 /** Throws `BAD_REQUEST` for an invalid name, or one that is reserved for cluster nodes. */
 export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
@@ -31,10 +31,13 @@ export async function deleteDatabase(
   options: { readonly token?: string | undefined } = {},
 ): Promise<void> {
   const { token } = options;
-  const response = await databaseOf(namespace, name).fetch(`http://localhost${nodePath(STANDALONE)}`, {
-    method: 'DELETE',
-    headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-  });
+  const response = await databaseOf(namespace, name).fetch(
+    `http://localhost${nodePath(STANDALONE)}`,
+    {
+      method: 'DELETE',
+      headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+    },
+  );
   if (response.ok) return;
   const { code, detail } = (await response.json()) as { code: string; detail: string };
   throw new QuorliteError(code as QuorliteError['code'], detail);

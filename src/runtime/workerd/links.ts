@@ -3,8 +3,8 @@
  * own windows (`WORKER_LIMITS`) bound the data in flight.
  */
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { CLOSE_CODE, truncateReason, fromMessage, toMessage } from '../websocket.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
+import { CLOSE_CODE, fromMessage, toMessage, truncateReason } from '../websocket.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
 /**

@@ -24,8 +24,8 @@ import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { ENGINE_BYTES, MESSAGE_BYTES, type ObjectBackup } from './config.ts';
 import { nodeOfPath, type ObjectNamespace, type ObjectStorage, objectOf } from './contract.ts';
-import { serveInObject, type ObjectNode } from './object-server.ts';
 import { createFetchDialer } from './links.ts';
+import { type ObjectNode, serveInObject } from './object-server.ts';
 import { createWorkerdPlatform } from './platform.ts';
 
 /** The maximum lag of a member that counts as caught up. */

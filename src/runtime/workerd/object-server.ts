@@ -4,11 +4,11 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
-import { isBuffered } from '../../api/responses.ts';
 import { MAIN_PATH } from '../../api/database-name.ts';
 import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
+import { isBuffered } from '../../api/responses.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Consistency, NodeService } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -21,12 +21,12 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import { type ApiServers, openApiServers } from '../api-servers.ts';
-import { type Lifecycle, createLifecycle } from '../shutdown.ts';
 import { loggedService } from '../logging.ts';
 import { monitoredServices } from '../monitoring.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
+import { createLifecycle, type Lifecycle } from '../shutdown.ts';
 import { MESSAGE_BYTES } from './config.ts';
-import { STANDALONE, nodePath } from './contract.ts';
+import { nodePath, STANDALONE } from './contract.ts';
 import { acceptSocket } from './links.ts';
 
 /** The longest that a woken node delays requests to catch up. */

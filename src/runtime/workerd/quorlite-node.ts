@@ -7,16 +7,16 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Grant } from '../../wire/grant.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {
-  STANDALONE,
   BINDING,
   nodeOfPath,
   nodePath,
   type ObjectContext,
   type ObjectNamespace,
+  STANDALONE,
   type WorkerEnvironment,
 } from './contract.ts';
-import type { ObjectNode } from './object-server.ts';
 import { openObjectNode } from './object-node.ts';
+import type { ObjectNode } from './object-server.ts';
 
 /** Interval of the alarm that restarts an evicted cluster member. */
 const WATCHDOG_MS = 30_000;

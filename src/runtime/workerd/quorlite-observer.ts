@@ -8,8 +8,8 @@ import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../node-settings.ts';
 import { resolveObserverConfig } from './config.ts';
 import type { ObjectStorage } from './contract.ts';
-import { serveInObject, type ObjectNode } from './object-server.ts';
 import { openObject } from './object-node.ts';
+import { type ObjectNode, serveInObject } from './object-server.ts';
 import { QuorliteNode } from './quorlite-node.ts';
 
 /** The maximum lag at which a woken observer serves without catching up. */

@@ -13,8 +13,8 @@ import {
   type ObjectNamespace,
   type ObjectStorage,
 } from './contract.ts';
-import type { ObjectNode } from './object-server.ts';
 import { openObjectNode } from './object-node.ts';
+import type { ObjectNode } from './object-server.ts';
 
 /** The `storage` option of `startNode` in a Durable Object. Create it with `durableObject`. */
 export interface DurableObjectStorage {

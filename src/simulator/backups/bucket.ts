@@ -2,11 +2,11 @@
  * A simulated object store for backups. Requests take time, can fail, and can outlive their sender.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import { collect } from '../../backup/async-helpers.ts';
 import { join } from '../../backup/bytes.ts';
 import type { Codec } from '../../backup/format/codec.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
-import { collect } from '../../backup/async-helpers.ts';
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import type { Timers } from '../../platform/contract.ts';

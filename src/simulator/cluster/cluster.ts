@@ -6,8 +6,8 @@ import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
 import { Machine, type MachineDeps, type Release } from './machine.ts';
-import { Receivers } from './webhook-receivers.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
+import { Receivers } from './webhook-receivers.ts';
 
 /** Heartbeats per election timeout. */
 const HEARTBEATS = 5;

@@ -2,8 +2,9 @@
  * One machine of a simulated cluster, with the supervisor of its node. A node that stops or fails
  * to start is restarted if an injected fault explains it. Otherwise the run fails.
  */
-import { engineOf } from '../../node/members/engine-name.ts';
+
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
+import { engineOf } from '../../node/members/engine-name.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';

@@ -2,9 +2,8 @@
  * Simulated webhook receivers. Leaders run the real delivery code; only the signed HTTP request is
  * replaced.
  */
-import { Delivery } from '../../modules/webhooks/delivery.ts';
+import { Delivery, sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { Post } from '../../modules/webhooks/post.ts';
-import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeParts } from '../../node/parts.ts';
 import type { Receiver } from '../contract.ts';
 import type { Run } from '../run.ts';

@@ -1,9 +1,9 @@
 /** Membership faults: joins, promotions, removals, rejoins and leadership transfers. */
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
-import { sendAdminRequest, reconcileMembers } from '../cluster/operator.ts';
+import { reconcileMembers, sendAdminRequest } from '../cluster/operator.ts';
 import type { Fault, FaultContext } from './contract.ts';
-import { blackout, restartAfterDelay, cutAll } from './processes.ts';
+import { blackout, cutAll, restartAfterDelay } from './processes.ts';
 
 const MAX_VOTERS = 5;
 const MAX_MACHINES = 6;

@@ -201,7 +201,10 @@ async function atDiskOperation(
 }
 
 /** Restarts each machine after its own random delay. */
-export async function restartAfterDelay(context: FaultContext, machines: readonly Machine[]): Promise<boolean> {
+export async function restartAfterDelay(
+  context: FaultContext,
+  machines: readonly Machine[],
+): Promise<boolean> {
   await Promise.all(
     machines.map(async (machine) => {
       await context.waitRandom();

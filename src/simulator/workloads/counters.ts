@@ -82,7 +82,8 @@ function create(context: WorkloadContext): WorkloadRun {
     if ((await actor.attempt('limiters', counter.add(1, { ttlMs }))).ending !== 'ok') return;
     await context.sleep(actor.random.below(ttlMs));
     const second = await actor.attempt('limiters', counter.add(1, { ttlMs }));
-    if (second.ending !== 'ok' || context.nowMs() >= safeUntil || !neverExpiresEarly(context)) return;
+    if (second.ending !== 'ok' || context.nowMs() >= safeUntil || !neverExpiresEarly(context))
+      return;
     demand(second.value.value === 2, () => `a counter expired before its TTL of ${ttlMs} ms`);
   }
 

@@ -12,10 +12,10 @@ import type { ErrorCode } from '../../wire/error.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
-import { WebhookReceiver } from './kit/webhook-receiver.ts';
-import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
+import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { WebhookReceiver } from './kit/webhook-receiver.ts';
 
 const TABLES = ['goods'];
 const SECRET = 'that nobody checks here';

@@ -7,8 +7,8 @@ import type { Transaction } from '../../client/contract.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { Lists, stepWith } from './kit/lists.ts';
+import { inTransaction, transactionErrors } from './kit/transactions.ts';
 
 export const guards: Workload = { name: 'guards', level: 1, create };
 
@@ -36,7 +36,9 @@ function create(context: WorkloadContext): WorkloadRun {
   function appendInSteps(actor: Actor): Promise<unknown> {
     const steps = lists.plan(actor.random, 1);
     async function call(): Promise<ListStep[]> {
-      await inTransaction(actor.db, (tx) => tx.batch(steps.map((step) => lists.sqlOf(step)).join(';')));
+      await inTransaction(actor.db, (tx) =>
+        tx.batch(steps.map((step) => lists.sqlOf(step)).join(';')),
+      );
       return steps;
     }
     return lists.record(actor, 'in steps', steps, call, transactionErrors(context));

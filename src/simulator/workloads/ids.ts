@@ -9,8 +9,8 @@ import { ref } from '../../client/ref.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
-import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { Ascending, demandEqual, Ledger } from './kit/oracles.ts';
+import { inTransaction, transactionErrors } from './kit/transactions.ts';
 
 const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
 const ISSUE = 'INSERT INTO issues (id, at, write) VALUES (?, ?, ?) RETURNING *';
@@ -51,7 +51,11 @@ function create(context: WorkloadContext): WorkloadRun {
     const write = ledger.next();
     const given = ascending.ask();
     const result = actor.random.chance(0.2)
-      ? await actor.attempt('ids in steps', interactively(actor.db, write), transactionErrors(context))
+      ? await actor.attempt(
+          'ids in steps',
+          interactively(actor.db, write),
+          transactionErrors(context),
+        )
       : await actor.attempt('ids', inOneTxn(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;

@@ -8,8 +8,8 @@ import type { LiveQuery, LiveRows } from '../../client/live/contract.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
-import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
+import { inTransaction, transactionErrors } from './kit/transactions.ts';
 
 const IDS = [0, 1, 2, 3, 4, 5, 6];
 const QUERY = 'SELECT id, write FROM shown ORDER BY id';

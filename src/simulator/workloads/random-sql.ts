@@ -8,9 +8,9 @@ import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { attempt, columnOf, eventually } from './kit/attempt.ts';
-import { transactionErrors, inTransaction } from './kit/transactions.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 import { RANDOM_TABLES, randomStatement, randomTable } from './kit/random-statements.ts';
+import { inTransaction, transactionErrors } from './kit/transactions.ts';
 
 const REFUSALS: readonly ErrorCode[] = ['SQL_ERROR', 'SQL_CONSTRAINT'];
 const CONTENT = RANDOM_TABLES.map(

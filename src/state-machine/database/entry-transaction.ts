@@ -15,11 +15,11 @@ import type { Engine, Writer } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { assert } from '../../wire/assert.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { Sliced } from '../time-slicing.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-state.ts';
-import type { CommandContext, EntryHost } from './executor.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { CannotApply, isCrash, isLimit } from './errors.ts';
+import type { CommandContext, EntryHost } from './executor.ts';
 
 /** The budget of commands that are known to terminate. */
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };

@@ -21,18 +21,18 @@ import {
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
-import { rowBytes } from '../result-sizes.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
 import { noOpSql, type Pragma, refuseMore } from '../pragmas.ts';
+import { rowBytes } from '../result-sizes.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
 import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from '../sql-text.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
 import { danglingKeysError } from './savepoint.ts';
-import { TableSources } from './table-sources.ts';
-import type { TableMarks } from './table-marks.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './sql-cache.ts';
+import type { TableMarks } from './table-marks.ts';
+import { TableSources } from './table-sources.ts';
 
 /** The part of `Modules` that commands use. */
 export interface CommandModules {

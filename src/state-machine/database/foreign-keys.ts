@@ -11,7 +11,6 @@
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
 import {
   emulateLonePragma,
   emulatePragma,
@@ -25,6 +24,7 @@ import {
 import { tableChangeAt } from '../rebuilds.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { firstTokens } from '../sql-text.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
 import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
 import { endOfNext } from './next-statement.ts';

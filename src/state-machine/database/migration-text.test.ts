@@ -1,7 +1,7 @@
 /** Equivalence of migration files. */
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { runToCompletion, Pace } from '../time-slicing.ts';
+import { Pace, runToCompletion } from '../time-slicing.ts';
 import { hashOf, hashOfSame, statementsText } from './migration-text.ts';
 
 const pace = new Pace(null);
@@ -60,6 +60,8 @@ it('hashes of whole files, as feature level 1 stored them, stay valid', () => {
 
 it('a long migration is normalized correctly across slices', () => {
   const rows = Array.from({ length: 5000 }, (_, i) => `(${i}, 'a  b')`);
-  const text = runToCompletion(statementsText(pace, `INSERT INTO t VALUES\n  ${rows.join(',\n  ')};\n`));
+  const text = runToCompletion(
+    statementsText(pace, `INSERT INTO t VALUES\n  ${rows.join(',\n  ')};\n`),
+  );
   expect(text).toBe(`INSERT INTO t VALUES${rows.join(',').replaceAll(', ', ',')}`);
 });

@@ -5,8 +5,8 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hexOf } from '../../wire/hex.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
 import { endOfToken, skipBlank } from '../sql-text.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 
 /** Characters or bytes processed between two clock checks. */
 const PIECE = 256 * 1024;

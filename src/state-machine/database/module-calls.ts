@@ -6,8 +6,8 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { AdmittedEntry } from '../admission.ts';
-import type { CommandContext } from './executor.ts';
 import { publicError } from './errors.ts';
+import type { CommandContext } from './executor.ts';
 
 /**
  * Returns the outcome, or null for a transaction whose SQL must still run. The caller then settles

@@ -8,8 +8,8 @@ import { Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Sliced } from '../time-slicing.ts';
-import { startCalls } from './module-calls.ts';
 import type { CommandContext, CommandModules } from './executor.ts';
+import { startCalls } from './module-calls.ts';
 
 /** The predicted results of an entry's module operations. */
 export interface Forecast {

@@ -2,8 +2,9 @@
  * Finds statement boundaries in a script, in slices. Statements and the gaps between them may be
  * megabytes long.
  */
-import type { Pace, Sliced } from '../time-slicing.ts';
+
 import { findEndOfStatement, skipBlank } from '../sql-text.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 
 /** Characters scanned between two clock checks. */
 const SCAN_SLICE = 100_000;

@@ -11,12 +11,12 @@ import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
 import type { Block } from '../capture/items.ts';
 import { runTranscript } from '../interactive/replay.ts';
-import { runToCompletion, Pace } from '../time-slicing.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { runImport } from '../staging/run-import.ts';
+import { Pace, runToCompletion } from '../time-slicing.ts';
 import { Database } from './database.ts';
-import type { EntryResult, EntryWork } from './offload.ts';
 import { forecastModules } from './module-forecast.ts';
+import type { EntryResult, EntryWork } from './offload.ts';
 import { TableMarks } from './table-marks.ts';
 
 /** Applies an entry on the pages of `store`. Throws when the engine fails, as `Database.apply` does, and `WrongForecast`. */

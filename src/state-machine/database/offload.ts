@@ -11,8 +11,8 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Block } from '../capture/items.ts';
 import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
 import type { ClusterSettings } from '../settings.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
 import { type Forecast, runModules } from './module-forecast.ts';
 

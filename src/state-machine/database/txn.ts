@@ -18,12 +18,12 @@ import {
 } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
-import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { RebuildFinder } from '../rebuilds.ts';
 import { selectAllOf } from '../sql-text.ts';
+import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../well-formed.ts';
-import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './executor.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
+import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './executor.ts';
 import type { RefReader } from './params.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import type { SqlText } from './sql-cache.ts';
@@ -151,7 +151,9 @@ function runStatement(
   if (text.maintenance === null) return (many ? runMany : runOnce)(context, text, refs, expect);
   refuseUnlessAlone(context, text.maintenance);
   return context.writer.privileged(() =>
-    many ? runToCompletion(runMany(context, text, refs, expect)) : runOnce(context, text, refs, expect),
+    many
+      ? runToCompletion(runMany(context, text, refs, expect))
+      : runOnce(context, text, refs, expect),
   );
 }
 

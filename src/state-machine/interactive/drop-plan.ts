@@ -8,9 +8,9 @@
 import { ByteReader } from '../../wire/bytes.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { beginOfNext, endOfNext } from '../database/next-statement.ts';
-import type { Sliced } from '../time-slicing.ts';
 import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { firstTokens } from '../sql-text.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { FLAG_SCRIPT, type StatementInputs } from './transcript.ts';
 
 /** Together with a rename, the statements whose results do not depend on child rows. */

@@ -10,8 +10,8 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { decodeStep, encodeStatement, writeStep } from '../../wire/transaction-steps.ts';
 import type { StateMachine } from '../contract.ts';
-import { runToCompletion, Pace } from '../time-slicing.ts';
 import type { ClusterSettings } from '../settings.ts';
+import { Pace, runToCompletion } from '../time-slicing.ts';
 import { controlOf } from './control.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './transcript.ts';
 import { View } from './view.ts';
@@ -71,7 +71,9 @@ function runInView(
       wall: 1e9 * position,
       digest: 0,
     };
-    const result = runToCompletion(view.run({ opening: position ? null : opening, statement }, pages));
+    const result = runToCompletion(
+      view.run({ opening: position ? null : opening, statement }, pages),
+    );
     if (result.type !== 'answered') break;
     recorded.push({ ...statement, digest: result.digest });
   }

@@ -6,7 +6,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { encodeOutcome } from '../../wire/result.ts';
-import { runToCompletion, Pace } from '../time-slicing.ts';
+import { Pace, runToCompletion } from '../time-slicing.ts';
 import { View } from './view.ts';
 import type { ThreadResult, ViewWork } from './view-contract.ts';
 

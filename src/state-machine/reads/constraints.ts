@@ -3,7 +3,7 @@
  * with dots or commas, composite keys, and expression indexes. Anything that the schema leaves
  * uncertain is omitted.
  */
-import { violatedIndex, violatedNames, type Constraint } from '../../wire/constraint.ts';
+import { type Constraint, violatedIndex, violatedNames } from '../../wire/constraint.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';

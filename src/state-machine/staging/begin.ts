@@ -7,10 +7,10 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import { type CommandContext, refuseOversized } from '../database/executor.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import type { Sliced } from '../time-slicing.ts';
+import { type CommandContext, refuseOversized } from '../database/executor.ts';
 import { firstTokens } from '../sql-text.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import {
   ADD_TO_SCHEMA,

@@ -7,13 +7,13 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type Publish, type StatementStep, type Step, stepsIn } from '../../wire/import-steps.ts';
 import { foldCase } from '../../wire/sql-names.ts';
-import type { CommandContext } from '../database/executor.ts';
 import { isCrash } from '../database/errors.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { checkForeignKeys } from '../database/foreign-keys.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { runScriptStep } from '../database/script.ts';
-import type { Sliced } from '../time-slicing.ts';
 import { foreignKeysPragma } from '../sql-text.ts';
+import type { Sliced } from '../time-slicing.ts';
 import { DEFERRED } from './journal.ts';
 import { atLine, type Inserter, insertRows } from './rows.ts';
 

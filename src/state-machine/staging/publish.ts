@@ -13,8 +13,8 @@ import {
 } from '../../wire/import-steps.ts';
 import type { CommandContext } from '../database/executor.ts';
 import type { Sliced } from '../time-slicing.ts';
-import { hiddenName, hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import { runDeferred } from './deferred.ts';
+import { hiddenName, hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import { ADD_TO_SCHEMA, importConflict, journalOf, offloadIfLarge, REPLACED } from './journal.ts';
 import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
 

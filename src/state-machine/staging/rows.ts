@@ -6,8 +6,8 @@ import { amendError, badRequest } from '../../wire/error.ts';
 import { CONFLICTS, GROUP_ROWS, type RowsStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
 import { readValue, TAG_TEXT } from '../../wire/value.ts';
-import type { CommandContext } from '../database/executor.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { bindOne } from '../database/params.ts';
 import type { Sliced } from '../time-slicing.ts';
 

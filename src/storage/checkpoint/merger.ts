@@ -6,9 +6,9 @@
 import type { QuorliteError } from '../../wire/error.ts';
 import { settle } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
-import type { RetainedCheckpoints } from './retained-checkpoints.ts';
 import type { GenerationFile } from './manifest.ts';
 import { firstOfDue } from './merge-plan.ts';
+import type { RetainedCheckpoints } from './retained-checkpoints.ts';
 import { runInSlices, type Slice } from './slices.ts';
 import { type FileContent, writeDataFile } from './write-data-file.ts';
 

@@ -20,11 +20,11 @@ import { CHECKPOINT_LEVEL_BYTES } from '../limits.ts';
 import { BlockReader } from './block-file.ts';
 import { CheckpointFiles } from './checkpoint-files.ts';
 import { GenerationReader } from './generation.ts';
-import { RetainedCheckpoints } from './retained-checkpoints.ts';
 import { decodeManifest, encodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 import { firstToMerge } from './merge-plan.ts';
 import { Merger } from './merger.ts';
 import { Receiver } from './receiver.ts';
+import { RetainedCheckpoints } from './retained-checkpoints.ts';
 import { runInSlices, type Slice } from './slices.ts';
 import { writeDataFile } from './write-data-file.ts';
 

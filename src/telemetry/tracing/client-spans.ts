@@ -2,7 +2,7 @@
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, isLongPoll, writeName } from '../metrics/requests.ts';
+import { isLongPoll, readName, writeName } from '../metrics/requests.ts';
 import {
   readAttributes,
   responseAttributes,

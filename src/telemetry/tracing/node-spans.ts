@@ -3,7 +3,7 @@ import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts
 import type { Clock } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { failureOf } from '../../wire/result.ts';
-import { readName, isLongPoll, writeName } from '../metrics/requests.ts';
+import { isLongPoll, readName, writeName } from '../metrics/requests.ts';
 import {
   readAttributes,
   responseAttributes,

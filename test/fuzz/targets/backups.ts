@@ -9,8 +9,8 @@ import {
   writePiece,
   writeRecord,
 } from '../../../src/backup/format/log.ts';
-import { headKey } from '../../../src/backup/format/object-keys.ts';
 import { encodeObject, getObject, putObject } from '../../../src/backup/format/object.ts';
+import { headKey } from '../../../src/backup/format/object-keys.ts';
 import type { BackupStore, Bytes } from '../../../src/backup/stores/contract.ts';
 import { createServerCodec } from '../../../src/runtime/servers/backup-store.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';

@@ -81,11 +81,15 @@ const liveHeads: Target = {
     const all = any.some(random, 9, (_, at) => [at], 2);
     const known = random.between(1, all.length);
     const differences = new Differences(random.pick([[], ['id']]), badRequest);
-    runToCompletion(differences.take(withHead('{"version":"1"}', { columns, rows: all.slice(0, known) })));
+    runToCompletion(
+      differences.take(withHead('{"version":"1"}', { columns, rows: all.slice(0, known) })),
+    );
     const positions = all.flatMap((_, at) => (at >= known || random.chance(0.7) ? [at] : []));
     const valid = JSON.stringify({ version: '2', runs: runsOf(positions) });
     const head = Buffer.from(trial.input(utf8(valid), asJson())).toString();
-    const taken = runToCompletion(differences.take(withHead(head, { columns, rows: all.slice(known) })));
+    const taken = runToCompletion(
+      differences.take(withHead(head, { columns, rows: all.slice(known) })),
+    );
     const rows = taken?.rows ?? all.slice(0, known);
     assert(rows.every((row) => all.includes(row as number[])));
     assert.equal(typeof differences.version, 'string');

@@ -136,7 +136,9 @@ const nodeFrame: Target = {
       return void peers.readFrame(bytes);
     const inSteps = (): peers.NodeFrame => {
       const frame = { kind: 'outcomes', outcomes: [] } as peers.NodeFrame & { kind: 'outcomes' };
-      runToCompletion(peers.readOutcomes(bytes, (id, outcome) => frame.outcomes.push({ id, outcome })));
+      runToCompletion(
+        peers.readOutcomes(bytes, (id, outcome) => frame.outcomes.push({ id, outcome })),
+      );
       return frame;
     };
     agreed(() => peers.readFrame(bytes), inSteps);

@@ -70,7 +70,8 @@ const signalling: Target = {
       },
     };
     const rooms = ['http://a.rtc', 'http://b.rtc'].map(
-      (self) => new RtcTransport({ self, signal, connections, configuration: {}, accept: () => DEAF }),
+      (self) =>
+        new RtcTransport({ self, signal, connections, configuration: {}, accept: () => DEAF }),
     );
     const changed = trial.random.below(5);
     try {

@@ -1,7 +1,7 @@
 /** The pages of a listing of S3. They come from a function in the place of `fetch`: no request leaves. */
 import assert from 'node:assert/strict';
-import { S3Store } from '../../../src/backup/stores/s3.ts';
 import { collect } from '../../../src/backup/async-helpers.ts';
+import { S3Store } from '../../../src/backup/stores/s3.ts';
 import type { Target } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
 

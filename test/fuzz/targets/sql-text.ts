@@ -7,7 +7,6 @@ import { BatchingSplitter } from '../../../src/cli/shell/batching-splitter.ts';
 import { type ScriptPart, ScriptSplitter } from '../../../src/cli/shell/script-splitter.ts';
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { classifyStatement, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
-import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { pragmaAt } from '../../../src/state-machine/pragmas.ts';
 import {
   endOfStatement,
@@ -15,6 +14,7 @@ import {
   skipBlank,
   withoutRollback,
 } from '../../../src/state-machine/sql-text.ts';
+import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
 import { shapeOf, unboundStatements } from '../../../src/telemetry/sql-shape.ts';
 import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import { chunksOf } from '../harness/mutate.ts';
@@ -59,7 +59,10 @@ const splitter: Target = {
       const ours: string[] = [];
       for (let from = skipBlank(script, 0, true); from < script.length; ) {
         const end = endOfStatement(script, from);
-        assert.equal(runToCompletion(findEndOfStatement(script, from, trial.random.between(1, 30))), end);
+        assert.equal(
+          runToCompletion(findEndOfStatement(script, from, trial.random.between(1, 30))),
+          end,
+        );
         ours.push(script.slice(from, end).trim());
         from = skipBlank(script, end, true);
       }

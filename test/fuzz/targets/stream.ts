@@ -11,12 +11,6 @@ import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { ByteReader, type ByteWriter } from '../../../src/wire/bytes.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
 import {
-  readObserve,
-  writeFeedPage,
-  writeFeedSnapshot,
-  writePosition,
-} from '../../../src/wire/observe-server.ts';
-import {
   readEntries,
   readFeedPages,
   readFeedSection,
@@ -24,14 +18,14 @@ import {
   readPosition,
   writeObserve,
 } from '../../../src/wire/observe.ts';
+import {
+  readObserve,
+  writeFeedPage,
+  writeFeedSnapshot,
+  writePosition,
+} from '../../../src/wire/observe-server.ts';
 import { readFrames } from '../../../src/wire/stream.ts';
 import * as StreamFrame from '../../../src/wire/stream-frames.ts';
-import {
-  readHello,
-  writeChallenge,
-  writeLeader,
-  writeWelcome,
-} from '../../../src/wire/stream-handshake-server.ts';
 import {
   type LeaderHint,
   readChallenge,
@@ -39,6 +33,12 @@ import {
   readWelcome,
   writeHello,
 } from '../../../src/wire/stream-handshake.ts';
+import {
+  readHello,
+  writeChallenge,
+  writeLeader,
+  writeWelcome,
+} from '../../../src/wire/stream-handshake-server.ts';
 import {
   readResult,
   type StreamMethod,

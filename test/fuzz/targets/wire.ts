@@ -6,7 +6,10 @@ import { refuseMalformed } from '../../../src/state-machine/well-formed.ts';
 import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
 import { BatchBuilder, type Command, decodeCommand } from '../../../src/wire/command.ts';
-import { readConstraintTrailer, writeConstraintTrailer } from '../../../src/wire/constraint-trailer.ts';
+import {
+  readConstraintTrailer,
+  writeConstraintTrailer,
+} from '../../../src/wire/constraint-trailer.ts';
 import { readEntry, verifyEntry } from '../../../src/wire/entry.ts';
 import { amendError } from '../../../src/wire/error.ts';
 import { decodeLevelChange, encodeLevelChange } from '../../../src/wire/feature-level.ts';

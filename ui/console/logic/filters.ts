@@ -1,6 +1,6 @@
 /** The table browser's filters and their SQL conditions. */
 import type { JsonValue } from '../../kit/values.ts';
-import { type Cell, validationError, parameterOf, preferredKind } from './cells.ts';
+import { type Cell, parameterOf, preferredKind, validationError } from './cells.ts';
 import { quote } from './keyset.ts';
 import { joined, type Statement } from './statement.ts';
 

@@ -141,7 +141,10 @@ async function track(text: string, work: (signal: AbortSignal) => Promise<void>)
       running.value = null;
       const failed = outcomes.peek().some(({ problem }) => problem !== null);
       const others = sqlHistory.peek().filter(({ sql }) => sql !== text);
-      sqlHistory.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(0, MAX_HISTORY);
+      sqlHistory.value = [{ id, sql: text, at: Date.now(), failed }, ...others].slice(
+        0,
+        MAX_HISTORY,
+      );
     });
     if (CHANGES_SCHEMA.test(text)) void refreshSchema();
   }

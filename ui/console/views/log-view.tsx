@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
 import { bytes, count, timeOfDay } from '../../kit/format.ts';
-import type { LogResponse, LoggedCommand, LoggedEntry } from '../logic/api-types.ts';
+import type { LoggedCommand, LoggedEntry, LogResponse } from '../logic/api-types.ts';
 import { commandTitle, entryTitle, paramsText, statementsOf } from '../logic/entry-text.ts';
 import { termStyle } from '../logic/term-colours.ts';
 import { entries, from, logProblem, SHOWN, values } from '../state/log.ts';

@@ -11,7 +11,7 @@ import { type Grant, isRestricted, type Right, type TokenLimits } from '../../..
 import type { Rows } from '../../../wire/live.ts';
 import { type TableScope, tableScopeOf } from '../../../wire/scope.ts';
 import type { Holder, Lifetime } from '../contract.ts';
-import type { Audit, AuditLevel, AuditAction, WriteDetails } from './audit.ts';
+import type { Audit, AuditAction, AuditLevel, WriteDetails } from './audit.ts';
 import type { Job, Queue } from './queue.ts';
 import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';

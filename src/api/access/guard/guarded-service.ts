@@ -5,9 +5,9 @@
 import type { BackupPart } from '../../../node/backup-contract.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { isCrash } from '../../../state-machine/database/errors.ts';
-import { selectAllOf } from '../../../state-machine/sql-text.ts';
 import type { DatabaseExport } from '../../../state-machine/export.ts';
 import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
+import { selectAllOf } from '../../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Caller, Holder, Lifetime } from '../contract.ts';
 import type { AuditAction } from './audit.ts';
@@ -161,7 +161,8 @@ function guardedExport(guard: Guard, tables: readonly string[] | undefined): Dat
   if (guard.isBounded) {
     throw new QuorliteError('FORBIDDEN', 'a token with a rows or bytes limit cannot export');
   }
-  if (scope && !tables) throw forbiddenWhenRestricted('an export of all tables', 'specify the tables');
+  if (scope && !tables)
+    throw forbiddenWhenRestricted('an export of all tables', 'specify the tables');
   guard.share?.count('reads');
   const pages = guard.context.service.openExport(tables);
   try {

@@ -4,9 +4,9 @@
  */
 
 import { foldedName } from '../../../modules/changes/format.ts';
-import { filterPage } from '../../../modules/changes/table-filter.ts';
 import { CHANGES } from '../../../modules/changes/operations.ts';
 import { tablesIn } from '../../../modules/changes/state.ts';
+import { filterPage } from '../../../modules/changes/table-filter.ts';
 import { tokenEnded } from '../../../modules/tokens/state.ts';
 import { EVENTS } from '../../../modules/topics/operations.ts';
 import type {
@@ -20,8 +20,8 @@ import { QuorliteError } from '../../../wire/error.ts';
 import { CACHED, LIVE, type Rows } from '../../../wire/live.ts';
 import { mayTouch, type TableScope } from '../../../wire/scope.ts';
 import type { BoundValue } from '../../../wire/value.ts';
-import { type Guard, runQueued, thrownBy } from './guard.ts';
 import { boundedChanges, boundedEvents } from './event-limits.ts';
+import { type Guard, runQueued, thrownBy } from './guard.ts';
 import { checkCall, forbiddenWhenRestricted } from './rights.ts';
 
 type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;

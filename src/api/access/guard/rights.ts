@@ -66,7 +66,8 @@ export function rightFor(operation: Uint8Array): Right {
 export function checkWrite(grant: Grant, operation: Uint8Array): void {
   if (hasRight(grant, 'admin')) return;
   checkRight(grant, rightFor(operation));
-  if (operation[0] === Op.migrate && tableScopeOf(grant)) throw forbiddenWhenRestricted('a migration');
+  if (operation[0] === Op.migrate && tableScopeOf(grant))
+    throw forbiddenWhenRestricted('a migration');
   const narrowed = hasCalls(operation, 0) && isRestricted(grant);
   for (const [name, params] of callsIn(operation)) {
     checkRight(grant, rightForCall(name));
@@ -87,12 +88,16 @@ export function callsIn(operation: Uint8Array): (readonly [string, unknown])[] {
 /** Throws `FORBIDDEN` unless a restricted grant covers the target of a module call. */
 export function checkCall(grant: Grant, operation: string, params: unknown): void {
   const list = LISTS.find(([names]) => names.test(operation))?.[1];
-  if (list === undefined) throw forbiddenWhenRestricted(moduleOperation(operation)?.name ?? 'this operation');
+  if (list === undefined)
+    throw forbiddenWhenRestricted(moduleOperation(operation)?.name ?? 'this operation');
   const first: unknown = Array.isArray(params) ? params[0] : null;
   const name = typeof first === 'string' ? first : '';
   if (name === '' || BY_PREFIX.test(operation)) {
     if (coversAll(grant[list], name)) return;
-    throw forbiddenWhenRestricted(`a list of all ${list}`, 'list by a prefix that the token grants as PREFIX*');
+    throw forbiddenWhenRestricted(
+      `a list of all ${list}`,
+      'list by a prefix that the token grants as PREFIX*',
+    );
   }
   if (covers(grant[list], name) || (list === 'locks' && isLockOfCache(grant, name))) return;
   const shown = JSON.stringify(name.slice(0, 256));

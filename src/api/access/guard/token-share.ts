@@ -7,9 +7,9 @@ import type { Platform } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { TokenLimits } from '../../../wire/grant.ts';
 import { RateLimiter } from '../rate-limiter.ts';
-import type { TokenContention } from './token-contention.ts';
 import { Queue } from './queue.ts';
 import { Quotas, type SharedNode } from './quotas.ts';
+import type { TokenContention } from './token-contention.ts';
 
 const CONCURRENCY = 64;
 

@@ -43,7 +43,7 @@ export class Batons {
     this.#resources = resources;
   }
 
-  static of({ resources: resources }: ApiContext): Batons {
+  static of({ resources }: ApiContext): Batons {
     let batons = storesByNode.get(resources);
     if (batons === undefined) storesByNode.set(resources, (batons = new Batons(resources)));
     return batons;

@@ -2,8 +2,9 @@
  * `POST /v3/cursor`: a line with the baton, then a line for each entry. Once the last step has run, the stream accepts further
  * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
  */
-import { responseHeaders } from '../../responses.ts';
+
 import type { Call, OpenResource } from '../../context.ts';
+import { responseHeaders } from '../../responses.ts';
 import { runInSlices } from '../../time-slice.ts';
 import { Cursor } from '../cursor.ts';
 import { Executor } from '../executor.ts';

@@ -3,10 +3,10 @@
  * malformed, none runs.
  */
 import type { Steps } from '../../../wire/long-result.ts';
-import { responseHeaders, streamedResponse } from '../../responses.ts';
 import type { Call } from '../../context.ts';
+import { type ApiResponse, BufferedResponse, onHangUp } from '../../http-types.ts';
 import { type JsonText, joined } from '../../json/streaming.ts';
-import { type ApiResponse, onHangUp, BufferedResponse } from '../../http-types.ts';
+import { responseHeaders, streamedResponse } from '../../responses.ts';
 import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';

@@ -2,10 +2,11 @@
  * Hrana 1 over HTTP: `POST /v1/execute` and `/v1/batch` with a Hrana body. Each request has its own
  * stream.
  */
-import { responseHeaders, streamedResponse } from '../../responses.ts';
+
 import type { Call } from '../../context.ts';
-import { type ApiResponse, onHangUp, BufferedResponse } from '../../http-types.ts';
+import { type ApiResponse, BufferedResponse, onHangUp } from '../../http-types.ts';
 import { problemHeaders } from '../../problem.ts';
+import { responseHeaders, streamedResponse } from '../../responses.ts';
 import type { Hrana1Type } from '../../route-description.ts';
 import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';

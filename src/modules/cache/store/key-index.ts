@@ -2,7 +2,7 @@
  * The key index of a cache store: hash tables with linear probing, sharded so that no resize is
  * slow. Hashes are seeded against chosen collisions. No result depends on the seed.
  */
-import { BODY, SEGMENT_BYTES, type Segment, type NamedCache } from './segment.ts';
+import { BODY, type NamedCache, SEGMENT_BYTES, type Segment } from './segment.ts';
 
 /**
  * The lowest bits of a hash select the table, and the bits from `HOME_SHIFT` up select the cell.
@@ -58,7 +58,13 @@ export class KeyIndex {
   /**
    * Returns the segment of the entry whose body starts with `key[start, end)`, and sets `foundAt`.
    */
-  find(shelf: NamedCache, key: Uint8Array, start: number, end: number, hash: number): Segment | null {
+  find(
+    shelf: NamedCache,
+    key: Uint8Array,
+    start: number,
+    end: number,
+    hash: number,
+  ): Segment | null {
     const length = end - start;
     const table = this.#tables[hash & (TABLES - 1)]!;
     const mask = table.length - 2;

@@ -93,7 +93,13 @@ export class Segment {
   }
 
   /** Appends an entry. The caller writes its body. */
-  add(shelf: NamedCache, stamp: number, version: number, endsAt: number, bodyBytes: number): number {
+  add(
+    shelf: NamedCache,
+    stamp: number,
+    version: number,
+    endsAt: number,
+    bodyBytes: number,
+  ): number {
     const { length: at, shelves } = this;
     if (at === 0 || shelves[shelves.length - 1] !== shelf) {
       shelves.push(shelf);

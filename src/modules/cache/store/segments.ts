@@ -5,7 +5,7 @@
  */
 import { DueHeap } from '../../../state-machine/due-heap.ts';
 import { KeyIndex } from './key-index.ts';
-import { BODY, SEGMENT_BYTES, Segment, type NamedCache } from './segment.ts';
+import { BODY, type NamedCache, SEGMENT_BYTES, Segment } from './segment.ts';
 
 /** Base number of segments compacted per sweep. Writes raise it. */
 const BASE_SWEEP = 16;

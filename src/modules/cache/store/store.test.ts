@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createVirtualWorld } from '../../../runtime/virtual/world.ts';
-import { runToCompletion } from '../../../state-machine/time-slicing.ts';
 import type { SectionPair } from '../../../state-machine/state-module.ts';
+import { runToCompletion } from '../../../state-machine/time-slicing.ts';
 import { EncodedContent, RESERVATION } from '../encoded.ts';
 import type { Stored } from '../rules.ts';
 import { DurableCaches } from '../state.ts';
@@ -103,7 +103,9 @@ test.each([5, 30, 300, 3000])(
         .filter((name) => name.startsWith('a1') && name > 'a12')
         .sort()
         .slice(0, 20);
-      expect(runToCompletion(store.scan('a', ['1', '12', 20])).map(([key]) => `a${key}`)).toEqual(page);
+      expect(runToCompletion(store.scan('a', ['1', '12', 20])).map(([key]) => `a${key}`)).toEqual(
+        page,
+      );
     }
   },
 );

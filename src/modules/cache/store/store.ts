@@ -11,7 +11,7 @@ import type { EncodedContent } from '../encoded.ts';
 import type { CacheStore, Stored } from '../rules.ts';
 import { FrozenEntries, type WrittenEntry } from './frozen.ts';
 import { hashOf } from './key-index.ts';
-import { BODY, copyBytes, entrySize, type Segment, type NamedCache } from './segment.ts';
+import { BODY, copyBytes, entrySize, type NamedCache, type Segment } from './segment.ts';
 import { Segments } from './segments.ts';
 
 /**

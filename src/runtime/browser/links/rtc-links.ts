@@ -1,7 +1,7 @@
 /** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { BroughtLinks } from './custom-links.ts';
-import { RtcTransport, type RtcSignal } from './rtc-transport.ts';
+import { type RtcSignal, RtcTransport } from './rtc-transport.ts';
 import { findRtc } from './rtc-types.ts';
 
 /** Options of `rtcLinks`. */

@@ -1,6 +1,7 @@
 /** WebSocket links from a browser to a server. */
-import { dialWebSocket } from '../../../client/remote/websocket.ts';
+
 import { diagnoseUrl } from '../../../client/remote/diagnose-url.ts';
+import { dialWebSocket } from '../../../client/remote/websocket.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 
 /**

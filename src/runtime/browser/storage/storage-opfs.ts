@@ -8,8 +8,8 @@ import { createIdentityStore } from '../../../storage/identity.ts';
 import { openFileBacking, removeFileBacking } from '../../../storage/page-backing/file.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { OpenedStorage } from './contract.ts';
-import { openOpfsFolder } from './opfs-files.ts';
 import { FOLDER, hasOpfs } from './locations.ts';
+import { openOpfsFolder } from './opfs-files.ts';
 
 function canUseOpfs(): boolean {
   return hasOpfs() && 'createSyncAccessHandle' in FileSystemFileHandle.prototype;

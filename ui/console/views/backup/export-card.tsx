@@ -4,8 +4,8 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { fileNameOf, holdsOneTable } from '../../../../src/wire/export-format.ts';
 import { Icon } from '../../../icons.tsx';
-import { hasAllTables } from '../../state/rights.ts';
 import { Download, download } from '../../state/downloads.ts';
+import { hasAllTables } from '../../state/rights.ts';
 import { tables } from '../../state/schema.ts';
 import { Choice, DownloadRow } from './parts.tsx';
 

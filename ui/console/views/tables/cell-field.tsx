@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import { bytes } from '../../../kit/format.ts';
-import { type Cell, validationError, preferredKind, withLineEndsOf } from '../../logic/cells.ts';
+import { type Cell, preferredKind, validationError, withLineEndsOf } from '../../logic/cells.ts';
 import type { SchemaColumn } from '../../state/schema.ts';
 
 const KINDS = ['text', 'integer', 'real', 'blob', 'null'] as const;

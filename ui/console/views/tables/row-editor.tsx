@@ -8,7 +8,13 @@ import { Dialog } from '../../../kit/dialog.tsx';
 import { bytes } from '../../../kit/format.ts';
 import { cellText, type JsonValue } from '../../../kit/values.ts';
 import type { Problem, QueryResponse, TxnResponse } from '../../logic/api-types.ts';
-import { type Cell, validationError, isSameCell, looksLike, parameterOf } from '../../logic/cells.ts';
+import {
+  type Cell,
+  isSameCell,
+  looksLike,
+  parameterOf,
+  validationError,
+} from '../../logic/cells.ts';
 import type { Position } from '../../logic/keyset.ts';
 import {
   deleteRow,

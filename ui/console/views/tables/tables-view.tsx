@@ -11,6 +11,8 @@ import { conditionOf, type Filter } from '../../logic/filters.ts';
 import { type Order, type Position, quote } from '../../logic/keyset.ts';
 import { withLiterals, withParameters } from '../../logic/statement.ts';
 import {
+  goToPage,
+  isLoadingPage,
   openTable,
   type Page,
   page,
@@ -18,8 +20,6 @@ import {
   pageRows,
   showWritten,
   sortBy,
-  isLoadingPage,
-  goToPage,
 } from '../../state/browse.ts';
 import { hasAllTables, may, mayChangeSchema, mayUse } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
@@ -234,7 +234,12 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
           <Icon name="next" />
         </button>
       </div>
-      <button type="button" class="button icon" aria-label="Refresh" onClick={() => goToPage('stay')}>
+      <button
+        type="button"
+        class="button icon"
+        aria-label="Refresh"
+        onClick={() => goToPage('stay')}
+      >
         <Icon name="again" />
       </button>
     </div>
