@@ -80,7 +80,7 @@ const EMBEDDED = {
     onEnd(() => {
       if (!isFilled) throw new Error('no module has a place for the files of the package');
     });
-    onLoad({ filter: /[\\/]servers[\\/]embedded\.ts$/ }, async ({ path }) => {
+    onLoad({ filter: /[\\/]servers[\\/]embedded-files\.ts$/ }, async ({ path }) => {
       const text = await readFile(path, 'utf8');
       const empty = '} = {};';
       if (!text.includes(empty)) throw new Error(`${path} has no place for the files`);
