@@ -1,4 +1,4 @@
-/** Inputs that decoders must refuse or bear, each as small as it can be. */
+/** Minimal regression inputs for the bugs that the fuzzer found in decoders. */
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
 import { collect } from '../../src/backup/async-helpers.ts';
@@ -51,20 +51,20 @@ import { ServedNode } from './inputs/served-node.ts';
 const BAD_REQUEST = expect.objectContaining({ code: 'BAD_REQUEST' });
 const CORRUPT = expect.objectContaining({ code: 'CORRUPT' });
 
-describe('an integer of so many empty groups that its scale is infinite', () => {
+describe('a varint with so many empty groups that its scale overflows to Infinity', () => {
   const bytes = Uint8Array.of(...Array(160).fill(0x80), 0);
 
-  test('is refused in a message: as a length it would let the reader run on for ever', () => {
+  test('is rejected in a message, where as a length it would cause an endless loop', () => {
     expect(() => new ByteReader(bytes).uint()).toThrow(BAD_REQUEST);
   });
 
-  test('is refused in a checkpoint', () => {
+  test('is rejected in a checkpoint', () => {
     const blocks = { block: () => bytes } as unknown as BlockReader;
     expect(() => new BlockCursor(blocks, 0, bytes.length).uint()).toThrow(CORRUPT);
   });
 });
 
-test('rows without columns, which take no bytes, are refused', () => {
+test('rows without columns, which take no bytes, are rejected', () => {
   const result = { rowsAffected: 0, lastInsertRowid: 0, columns: [], rows: [[], []] };
   const bytes = concat([
     encodeOutcome({ ok: true, index: 1, result: { type: 'statement', result } }),
@@ -74,7 +74,7 @@ test('rows without columns, which take no bytes, are refused', () => {
   expect(() => runToCompletion(readLongOutcome(new ByteReader(bytes)))).toThrow(BAD_REQUEST);
 });
 
-test('JSON within bytes that is none is malformed', () => {
+test('invalid JSON embedded in a binary message is a BAD_REQUEST', () => {
   const counted = written((out) => {
     out.uint(1);
     out.text('{');
@@ -88,14 +88,14 @@ test('JSON within bytes that is none is malformed', () => {
   expect(() => decodePage([[null, 1, 1, 0, 1, 0, counted], ['1']], null)).toThrow(BAD_REQUEST);
 });
 
-test('a name that every object has is a word of SQL like any other', () => {
+test('the SQL splitter treats __proto__ as an ordinary identifier', () => {
   expect(splitStatements('SELECT __proto__ FROM t; x')).toEqual({
     statements: ['SELECT __proto__ FROM t;'],
     rest: 'x',
   });
 });
 
-test('a scope that is no text grants nothing', () => {
+test('a JWT scope that is not a string is rejected', () => {
   const claims = { sub: 'me', exp: 1, scope: { toString: 0 } };
   expect(() => holderOfClaims(claims, { claim: 'quorlite' } as ResolvedJwt)).toThrow(BAD_REQUEST);
 });
@@ -106,12 +106,12 @@ test.each([
   '{"columns":["a"],"types":[1]}',
   '{"values":[1]}',
   '{"values":[[{}]]}',
-])('%s is no result of rqlite', (result) => {
+])('%s is not a valid rqlite result', (result) => {
   expect(parseResponse(`{"results":[${result}]}`)).toBeNull();
 });
 
-describe('what makes no sense behind a good checksum is damage', () => {
-  test('in an identity', () => {
+describe('invalid content with a valid checksum is reported as corruption', () => {
+  test('in the identity file', () => {
     const folder = createMemoryFolder();
     const payload = new Uint8Array(9);
     replaceFile(
@@ -168,7 +168,7 @@ describe('what makes no sense behind a good checksum is damage', () => {
   });
 });
 
-describe('the protocols of others', () => {
+describe('Hrana and rqlite protocols', () => {
   const limits = { ...DEFAULT_LIMITS, maxReadBytes: 100_000 };
   const sql = `SELECT 1 AS ${'n'.repeat(60_000)} WHERE 0`;
 
@@ -184,7 +184,7 @@ describe('the protocols of others', () => {
       { requests: Array(3).fill({ type: 'execute', stmt: { sql, want_rows: false } }) },
     ],
     ['columns', '/db/query', Array(3).fill(sql)],
-  ])('%s count towards the size of an answer at %s', async (_, path, body) => {
+  ])('%s count towards the response size limit at %s', async (_, path, body) => {
     const { text } = await new ServedNode(createRandom(1), limits).ask(
       'POST',
       path,
@@ -193,7 +193,7 @@ describe('the protocols of others', () => {
     expect(text.slice(-400)).toContain('raise limits.maxReadBytes');
   });
 
-  test('a WebSocket may close at any moment of a SAVEPOINT that begins a transaction', async () => {
+  test('a WebSocket may close at any point during a SAVEPOINT that begins a transaction', async () => {
     const node = new ServedNode(createRandom(1));
     const requests = [{ type: 'open_stream' }, { type: 'execute', stmt: { sql: 'SAVEPOINT a' } }];
     const messages = requests.map((one) => ({
@@ -218,7 +218,7 @@ describe('the protocols of others', () => {
   });
 });
 
-describe('the client for SQL alone, at an answer of another shape', () => {
+describe('connectSql, given a malformed response', () => {
   function answered(status: number, text: string): SqlClient {
     const headers = { 'quorlite-served-by': '1' };
     return connectSql('http://localhost', {
@@ -226,23 +226,23 @@ describe('the client for SQL alone, at an answer of another shape', () => {
     });
   }
 
-  test('says that a write which was confirmed is applied', async () => {
+  test('reports a confirmed write as applied', async () => {
     const db = answered(200, '{"results":null}');
     await expect(db.batch('')).rejects.toMatchObject({ code: 'CORRUPT', outcome: 'applied' });
   });
 
-  test('does not guess the outcome of a problem that names none', async () => {
+  test('reports an unknown outcome if the error response has none', async () => {
     const db = answered(507, '{"type":"urn:quorlite:error:","code":"STORAGE_FAILED"}');
     await expect(db.batch('')).rejects.toMatchObject({ outcome: 'unknown' });
   });
 });
 
-test('the head of a live query may not name more rows than there are', () => {
+test('a live query header that refers to missing rows is rejected', () => {
   const answer = withHead('{"version":"1","runs":[[0,5]]}');
   expect(() => runToCompletion(new Differences([], badRequest).take(answer))).toThrow(BAD_REQUEST);
 });
 
-describe('a listing of S3', () => {
+describe('an S3 listing', () => {
   afterEach(() => void vi.unstubAllGlobals());
 
   function listed(page: string): Promise<string[]> {
@@ -259,25 +259,25 @@ describe('a listing of S3', () => {
   test.each([
     ['gives the same page for ever', '<NextContinuationToken>1</NextContinuationToken>'],
     ['is cut and names no next page', '<IsTruncated>true</IsTruncated>'],
-  ])('that %s is refused', async (_, page) => {
+  ])('that %s is rejected', async (_, page) => {
     await expect(listed(page)).rejects.toThrow('ListObjectsV2');
   });
 
-  test('names nothing outside its folder, since what it names is deleted', async () => {
+  test('omits keys outside its prefix, because listed keys may be deleted', async () => {
     const keys = ['log/1', 'base/1', 'log/../base/1'].map((key) => `<Key>${key}</Key>`);
     expect(await listed(keys.join(''))).toEqual(['log/1']);
   });
 });
 
-describe('rows of a Durable Object', () => {
-  test('a term that is no number is damage, and not 0', () => {
+describe('Durable Object storage', () => {
+  test('a non-numeric term is reported as corruption, not read as 0', () => {
     const rows = new RowDatabase();
     createRowLogStore(rows).open();
     rows.exec("INSERT INTO log_state VALUES (1, 'x', 0, 0, 0, 0)");
     expect(() => createRowLogStore(rows).open()).toThrow(CORRUPT);
   });
 
-  test('a chunk far behind the others does not make a file of gigabytes', () => {
+  test('a chunk with a huge id does not inflate the file size', () => {
     const rows = new RowDatabase();
     replaceFile(openRowFolder(rows), 'identity', new Uint8Array(9));
     rows.exec('UPDATE file_chunks SET id = id + 100000');
@@ -287,7 +287,7 @@ describe('rows of a Durable Object', () => {
   });
 });
 
-test('WebRTC: a candidate without a session is passed over', () => {
+test('WebRTC: a candidate without a session is ignored', () => {
   const said = { quorlite: 1, from: 'b.rtc', to: 'a.rtc', agent: '', body: { kind: 'candidate' } };
   const receive = vi.fn((_: (text: string) => void) => () => {});
   const room = new RtcTransport({
@@ -298,12 +298,12 @@ test('WebRTC: a candidate without a session is passed over', () => {
   room.close();
 });
 
-test('the shell does not cut a trigger into pieces behind a vertical tab, which SQLite takes for space', () => {
+test('the shell does not split a trigger after a vertical tab, which SQLite treats as whitespace', () => {
   const trigger = 'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;';
   expect(splitStatements(` \v${trigger}`).statements).toEqual([trigger]);
 });
 
-test('a vertical tab hides no generated columns from their limit, from feature level 2 on', () => {
+test('a vertical tab does not bypass the limit on generated columns, from feature level 2 on', () => {
   const columns = Array.from({ length: 40 }, (_, i) => `, c${i} AS \v(a)`).join('');
   const machine = openTestMachine();
   expect(applyOne(machine, execute(`CREATE TABLE old (a${columns})`)).ok).toBe(true);

@@ -1,4 +1,4 @@
-/** One seed of each target. `npm run fuzz` goes on from here. */
+/** Runs one seed of each fuzz target. `npm run fuzz` runs more seeds. */
 import { afterAll, expect, test } from 'vitest';
 import { describeFinding, openSupervisor } from '../../scripts/fuzz-supervisor.mjs';
 

@@ -1,4 +1,7 @@
-/** Our checkers on histories whose verdict is known: written down, made by a correct store, or found by trying every order. */
+/**
+ * Tests our history checkers on known verdicts: fixed examples, histories of a correct store, and
+ * brute-force search.
+ */
 import { describe, expect, test } from 'vitest';
 import { RESERVED_VERSIONS } from '../../src/modules/volatile/operations.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
@@ -38,7 +41,7 @@ function whyOf(verdict: Verdict): string {
   return verdict.status === 'good' ? 'good' : `${verdict.status}: ${verdict.why}`;
 }
 
-test('a history orders calls as they happened, and leaves unanswered ones unknown', () => {
+test('a history records calls in order and marks unfinished ones unknown', () => {
   const history = new History<string, number>();
   const [first, second] = [history.begin('a'), history.begin('b')];
   second.fail();
@@ -86,7 +89,7 @@ describe('linearizability', () => {
     expect(checkRegisters(calls).status).toBe(status);
   });
 
-  test('agrees with trying every order', () => {
+  test('agrees with brute-force search', () => {
     function step(state: number, { input, output, ending }: RegisterCall): number | null {
       if (input.kind === 'write') return input.value;
       if (input.kind === 'read') return ending === 'ok' && output !== state ? null : state;
@@ -105,19 +108,19 @@ describe('linearizability', () => {
     expect(bad).toBeGreaterThan(SMALL_HISTORIES / 5);
   });
 
-  test('passes a long history with many unknown calls', () => {
+  test('accepts a long history with many unknown calls', () => {
     const shape = { calls: 20_000, overlap: 5, unknown: 0.005 };
     const calls = registerHistory(createRandom(1), shape, 1e9);
     expect(whyOf(checkRegisters(calls))).toBe('good');
   });
 
-  test('names the stale read behind a hundred unknown writes', () => {
+  test('reports a stale read after a hundred unknown writes', () => {
     const lost = Array.from({ length: 100 }, (_, at) => unknown(write(at, 10 + at)));
     const calls = [...lost, write(200, 1), write(202, 2), read(204, 1)];
     expect(whyOf(checkRegisters(calls))).toMatch(/^bad.*state 2:\n.*"read".* -> 1$/);
   });
 
-  test('says so when it gives up, and still finds another key bad', () => {
+  test('reports undecided at its search limit, and still finds a violation on another key', () => {
     const hard = [...Array.from({ length: 30 }, (_, at) => write(0, at)), read(2, 99)];
     expect(checkRegisters(hard, 10_000).status).toBe('undecided');
     expect(checkRegisters([...hard, read(0, 0, 1)], 10_000).status).toBe('undecided');
@@ -158,7 +161,7 @@ describe('list-append', () => {
     expect(whyOf(checkListAppend(transactions))).toMatch(why);
   });
 
-  test('agrees with trying every order', () => {
+  test('agrees with brute-force search', () => {
     function step(before: number[][], { input, output }: ListTransaction): number[][] | null {
       const lists = before.map((list) => [...list]);
       for (const one of output ?? input) {
@@ -179,7 +182,7 @@ describe('list-append', () => {
     expect(bad).toBeGreaterThan(SMALL_HISTORIES / 5);
   });
 
-  test('passes a long history', () => {
+  test('accepts a long history', () => {
     const shape = { calls: 20_000, overlap: 10, unknown: 0.05 };
     expect(whyOf(checkListAppend(listHistory(createRandom(1), shape, 200)))).toBe('good');
   });

@@ -1,4 +1,7 @@
-/** Histories made from a seed, to judge checkers by: those of a correct store, and the same with one answer changed. */
+/**
+ * Seeded histories for testing the checkers: those of a correct store, and the same with one
+ * response changed.
+ */
 import type { Random } from '../../src/runtime/virtual/random.ts';
 import type { Call, CallStatus } from '../../src/simulator/checkers/history.ts';
 import type { ListStep, ListTransaction } from '../../src/simulator/checkers/list-append.ts';
@@ -8,15 +11,15 @@ import type {
   RegisterOutput,
 } from '../../src/simulator/checkers/register.ts';
 
-/** How many calls there are, and how many others each may overlap on either side. */
+/** The number of calls, and how many others each may overlap on either side. */
 export interface Shape {
   readonly calls: number;
   readonly overlap: number;
-  /** The share of calls whose outcome is unknown; as many fail. */
+  /** The fraction of calls with an unknown outcome. The same fraction fails. */
   readonly unknown: number;
 }
 
-/** Calls of a correct store: `ask` makes one up, `apply` lets it take effect. */
+/** Generates calls on a correct store. `ask` generates an input and `apply` executes it. */
 function correctHistory<Input, Output>(
   random: Random,
   { calls, overlap, unknown }: Shape,
@@ -56,7 +59,10 @@ export function registerHistory(random: Random, shape: Shape, values: number): R
   });
 }
 
-/** One call says something else: what another one read, the opposite, or that it failed. The history may still be good. */
+/**
+ * Changes one call to return another call's value, the opposite result, or a failure. The history
+ * may still be valid.
+ */
 export function spoilRegisters(random: Random, calls: readonly RegisterCall[]): RegisterCall[] {
   const victim = random.pick(calls);
   const read = calls.flatMap(({ output }) => (typeof output === 'number' ? [output] : []));
@@ -88,7 +94,9 @@ export function listHistory(random: Random, shape: Shape, keys: number): ListTra
   );
 }
 
-/** One transaction fails, moves in time, or reads something else. The history may still be good. */
+/**
+ * Makes one transaction fail, move in time, or read another value. The history may still be valid.
+ */
 export function spoilLists(random: Random, calls: readonly ListTransaction[]): ListTransaction[] {
   const victim = random.pick(calls);
   const values = calls.flatMap(({ input }) =>

@@ -1,4 +1,7 @@
-/** What clients do with a counter and a lock, written down as calls on registers: the value of a lock is the token of its holder, or 0. */
+/**
+ * Records counter and lock calls as register operations. A lock's value is its holder's fencing
+ * token, or 0.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { patientClient } from '../kit/process-cluster.ts';
@@ -7,7 +10,9 @@ import { now, type Operation } from './registers.ts';
 const COUNTER = 100;
 const LOCK = 101;
 
-/** Lets a client at each node call until `isOver`. They wait for every answer, and no lease ends. */
+/**
+ * Runs one client per node until `isOver`. Clients wait for every response, and no lease expires.
+ */
 export async function recordModules(
   urls: readonly string[],
   isOver: () => boolean,

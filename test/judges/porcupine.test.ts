@@ -1,4 +1,7 @@
-/** Our checker of linearizability and Porcupine give the same verdicts. `PORCUPINE=1 npx vitest run test/judges/porcupine` needs Go. */
+/**
+ * Compares our linearizability checker with Porcupine. Run with `PORCUPINE=1 npx vitest run
+ * test/judges/porcupine`; needs Go.
+ */
 import { expect, test } from 'vitest';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
 import { checkRegisters, type RegisterCall } from '../../src/simulator/checkers/register.ts';
@@ -25,17 +28,21 @@ function operationsOf(calls: readonly RegisterCall[], Key: number): Operation[] 
     }));
 }
 
-test.skipIf(IS_OFF)(`both agree on ${HISTORIES} histories${WHY}`, { timeout: 600_000 }, () => {
-  const histories = Array.from({ length: HISTORIES }, (_, seed) => {
-    const random = createRandom(seed);
-    const shape = { calls: 150, overlap: random.below(7), unknown: random.pick([0, 0.02]) };
-    return spoilRegisters(random, registerHistory(random, shape, random.pick([4, 1000])));
-  });
-  const operations = histories.map(operationsOf);
-  const ours = histories.map(
-    (calls, key) => `${key} ${operations[key]!.length} ${WORDS[checkRegisters(calls).status]}`,
-  );
-  expect(judge(operations.flat()).sort()).toEqual(ours.sort());
-  for (const word of ['Ok', 'Illegal'])
-    expect(ours.filter((line) => line.endsWith(word)).length).toBeGreaterThan(HISTORIES / 5);
-});
+test.skipIf(IS_OFF)(
+  `our checker and Porcupine agree on ${HISTORIES} histories${WHY}`,
+  { timeout: 600_000 },
+  () => {
+    const histories = Array.from({ length: HISTORIES }, (_, seed) => {
+      const random = createRandom(seed);
+      const shape = { calls: 150, overlap: random.below(7), unknown: random.pick([0, 0.02]) };
+      return spoilRegisters(random, registerHistory(random, shape, random.pick([4, 1000])));
+    });
+    const operations = histories.map(operationsOf);
+    const ours = histories.map(
+      (calls, key) => `${key} ${operations[key]!.length} ${WORDS[checkRegisters(calls).status]}`,
+    );
+    expect(judge(operations.flat()).sort()).toEqual(ours.sort());
+    for (const word of ['Ok', 'Illegal'])
+      expect(ours.filter((line) => line.endsWith(word)).length).toBeGreaterThan(HISTORIES / 5);
+  },
+);

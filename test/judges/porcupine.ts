@@ -1,4 +1,4 @@
-/** Asks Porcupine, a checker of linearizability in Go, about a history of registers. */
+/** Runs Porcupine, a linearizability checker in Go, on a history of registers. */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Operation } from './registers.ts';

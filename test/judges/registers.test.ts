@@ -1,7 +1,7 @@
 /**
- * An outside judge: Porcupine, a checker of linearizability in Go, on what clients of real processes saw while these were killed
- * and stopped. `PORCUPINE=30 npx vitest run test/judges` records for so many seconds; it needs Go. Node.js, Deno and Bun are the
- * nodes where they are installed.
+ * Checks with Porcupine the histories that clients record while real processes are killed and
+ * paused. `PORCUPINE=30 npx vitest run test/judges` records for 30 seconds; it needs Go. Nodes run
+ * on Node.js, Deno and Bun, where installed.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -14,7 +14,7 @@ import { type Operation, recordHistory, SCHEMA } from './registers.ts';
 const SECONDS = Number(process.env['PORCUPINE'] ?? 0);
 const WHY = SECONDS === 0 ? ' (needs PORCUPINE=seconds, and Go)' : '';
 
-test.skipIf(SECONDS === 0)(`the judge notices a read that is late by one write${WHY}`, () => {
+test.skipIf(SECONDS === 0)(`Porcupine detects a read that is stale by one write${WHY}`, () => {
   const call = { Key: 0, From: 0, Swapped: false };
   const write: Operation = { ...call, Kind: 'write', Value: 1, Called: 0, Returned: 1 };
   const read: Operation = { ...call, Kind: 'read', Value: 0, Called: 2, Returned: 3 };
@@ -23,7 +23,7 @@ test.skipIf(SECONDS === 0)(`the judge notices a read that is late by one write${
 });
 
 test.skipIf(SECONDS === 0)(
-  `rows, counters and locks at all nodes are linearizable, whoever dies${WHY}`,
+  `rows, counters and locks are linearizable while nodes crash and pause${WHY}`,
   {
     timeout: 1000 * (SECONDS + 600),
   },
@@ -51,7 +51,7 @@ test.skipIf(SECONDS === 0)(
   },
 );
 
-/** Kills a node, or stops one for longer than an election takes, again and again. */
+/** Repeatedly kills a node, or pauses one for longer than an election takes. */
 async function breakNodes(cluster: ProcessCluster, isOver: () => boolean): Promise<void> {
   while (!isOver()) {
     await sleep(300 + 1500 * Math.random());

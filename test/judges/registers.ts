@@ -1,16 +1,16 @@
-/** What clients do with a few registers while processes are killed and stopped, written down for a judge. */
+/** Records a history of register operations for Porcupine while processes are killed and paused. */
 import type { NodeProcess } from '../kit/process-cluster.ts';
 
 /** One call, as `porcupine/main.go` reads it. */
 export interface Operation {
   readonly Key: number;
   readonly Kind: 'read' | 'write' | 'swap';
-  /** Microseconds of one clock. `Returned` is -1 when nobody knows what became of the call. */
+  /** Microseconds on one clock. `Returned` is -1 if the outcome is unknown. */
   readonly Called: number;
   readonly Returned: number;
-  /** What was read, or is to be written. */
+  /** The value read or written. */
   readonly Value: number;
-  /** What a swap expects. */
+  /** The value that a swap expects. */
   readonly From: number;
   readonly Swapped: boolean;
 }
@@ -19,13 +19,12 @@ const KEYS = 4;
 const CLIENTS = 8;
 const CALL_MS = 4_000;
 
-/** Makes the registers. */
 export const SCHEMA = `CREATE TABLE registers (key INTEGER PRIMARY KEY, value INTEGER NOT NULL);
   INSERT INTO registers VALUES ${Array.from({ length: KEYS }, (_, key) => `(${key}, 0)`)}`;
 
 /**
- * Lets clients call all nodes until `isOver`. Writes whose outcome is unknown and whose value nobody saw are left out, and with
- * them the swaps that missed, which they may explain.
+ * Runs clients against all nodes until `isOver`. Omits writes with an unknown outcome whose value
+ * was never observed, and the failed swaps that they might explain.
  */
 export async function recordHistory(
   nodes: readonly NodeProcess[],
@@ -75,7 +74,10 @@ function valuesSeen({ Kind, Value, Swapped, From }: Operation): number[] {
   return Swapped ? [From] : [];
 }
 
-/** What was read, how many rows were changed, that nothing was done, or that nobody knows. */
+/**
+ * Returns the value read or the number of changed rows, or reports that the call had no effect or
+ * an unknown outcome.
+ */
 async function call(
   url: string,
   kind: Operation['Kind'],

@@ -1,8 +1,9 @@
 /**
- * An outside judge: of a seventh of SQLite's suite, 825,661 records, none differs. Of its folder `evidence` six do: views that are
- * TEMP are refused, two statements do not go as one, and an integer sum that overflows is an error, not an empty result.
- * `SQLLOGICTEST=folder` runs all `.test` files below a checkout of SQLite's suite, `SQLLOGICTEST_EACH=n` every nth of them;
- * without it the judge itself is tried.
+ * Runs SQLite's sqllogictest suite. In a seventh of it (825,661 records) no result differs. In its
+ * folder `evidence` six do: TEMP views are rejected, one call cannot hold two statements, and an
+ * overflowing integer sum is an error rather than an empty result.
+ * `SQLLOGICTEST=folder` runs all `.test` files in a checkout of the suite, and
+ * `SQLLOGICTEST_EACH=n` every nth file. Without it, only the runner itself is tested.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -57,14 +58,17 @@ SELECT a FROM t WHERE a > 0
 2 values hashing to 0a88863510308751293f4b91afc07dd6
 `;
 
-test.skipIf(FOLDER !== undefined)('results are compared as the files write them', async () => {
-  expect(await differencesIn(SAMPLE)).toEqual([]);
-  const wrong = SAMPLE.replace('statement error', 'statement ok').replace('0.500', '0.501');
-  expect(await differencesIn(wrong)).toMatchObject([
-    { line: 8, got: expect.stringMatching(/no such table: nowhere/), expected: 'ok' },
-    { line: 17, got: expect.stringMatching(/^1\n0\.500\n/) },
-  ]);
-});
+test.skipIf(FOLDER !== undefined)(
+  'the runner compares results in the sqllogictest format',
+  async () => {
+    expect(await differencesIn(SAMPLE)).toEqual([]);
+    const wrong = SAMPLE.replace('statement error', 'statement ok').replace('0.500', '0.501');
+    expect(await differencesIn(wrong)).toMatchObject([
+      { line: 8, got: expect.stringMatching(/no such table: nowhere/), expected: 'ok' },
+      { line: 17, got: expect.stringMatching(/^1\n0\.500\n/) },
+    ]);
+  },
+);
 
 if (FOLDER !== undefined) {
   const files = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })

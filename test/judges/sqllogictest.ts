@@ -1,7 +1,7 @@
 /**
- * SQLite's sqllogictest (https://sqlite.org/sqllogictest) through the client of a node: statements that must succeed or fail,
- * queries whose results are known. Its thousands of files are not part of this repository; `sqllogictest.test.ts`
- * takes a checkout of them.
+ * A runner for SQLite's sqllogictest (https://sqlite.org/sqllogictest) that uses a node's client.
+ * The suite's thousands of files are not in this repository; `sqllogictest.test.ts` takes a
+ * checkout of them.
  */
 import { createHash } from 'node:crypto';
 import type { Client } from '../../src/client/contract.ts';
@@ -9,16 +9,15 @@ import type { SqlValue } from '../../src/wire/value.ts';
 
 /** One statement or query of a file. */
 export interface Record {
-  /** Where it begins, from 1. */
+  /** 1-based. */
   readonly line: number;
   readonly sql: string;
-  /** Of a statement: whether it must succeed. */
+  /** For a statement: whether it must succeed. */
   readonly succeeds: boolean;
-  /** Of a query: what comes out of each column (`I`, `R`, `T`), how rows are sorted, the result. */
+  /** For a query: the column types (`I`, `R`, `T`), the sort mode and the expected result. */
   readonly query: { readonly types: string; readonly sort: string; readonly result: string } | null;
 }
 
-/** What differed. */
 export interface Difference {
   readonly line: number;
   readonly sql: string;
@@ -59,7 +58,7 @@ export function parseRecords(text: string): Record[] {
   return records;
 }
 
-/** Runs the records in order and gives what differed. */
+/** Runs the records in order and returns the differences. */
 export async function judge(client: Client, records: readonly Record[]): Promise<Difference[]> {
   const differences: Difference[] = [];
   for (const { line, sql, succeeds, query } of records) {
@@ -100,7 +99,7 @@ async function answer(
   return `${values.length} values hashing to ${hash.digest('hex')}`;
 }
 
-/** A value as the files write it. */
+/** Formats a value as sqllogictest does. */
 function textOf(value: SqlValue, type: string): string {
   if (value === null) return 'NULL';
   if (type === 'I') return String(typeof value === 'bigint' ? value : Math.trunc(numberOf(value)));
@@ -109,12 +108,12 @@ function textOf(value: SqlValue, type: string): string {
   return text === '' ? '(empty)' : text.replace(/[^ -~]/g, '@');
 }
 
-/** With three decimals, and not more than sixteen digits that say something. */
+/** Formats with three decimals and at most sixteen significant digits. */
 function realText(value: number): string {
   return Math.abs(value) < 1e15 ? value.toFixed(3) : `${Number(value.toPrecision(16))}.000`;
 }
 
-/** As SQLite reads a number at the beginning of a text. */
+/** Parses the numeric prefix of a string, as SQLite does. */
 function numberOf(value: SqlValue): number {
   return typeof value === 'number' ? value : Number.parseFloat(String(value)) || 0;
 }

@@ -1,4 +1,7 @@
-/** An application in a process of its own, to be killed or frozen: a few lines around the built client. */
+/**
+ * Runs a small application with the built client in its own process, so that tests can kill or
+ * pause it.
+ */
 import { spawn } from 'node:child_process';
 import { onTestFinished } from 'vitest';
 import { eventually } from './process-cluster.ts';
@@ -7,7 +10,7 @@ const CLIENT = new URL('../../dist/node/client.js', import.meta.url).href;
 
 /** A running application. */
 export interface App {
-  /** Resolves when it has said this; rejects when it ends before. */
+  /** Resolves when the application has printed this line. Rejects if it exits first. */
   says(line: string): Promise<void>;
   signal(signal: NodeJS.Signals): void;
 }

@@ -1,7 +1,10 @@
-/** The real engine, with something that happens whenever a command begins: as if it took long, say. */
+/**
+ * Wraps the real engine with a hook that runs when a command begins, for example to simulate a slow
+ * one.
+ */
 import type { Engine, Writer } from '../../wasm/engine.ts';
 
-/** `real`, which calls `begun` before each command that it applies. */
+/** Wraps `real` to call `begun` before each command. */
 export function whenBegun(real: Engine, begun: () => void): Engine {
   const watched = (writer: Writer): Writer =>
     new Proxy(writer, {

@@ -1,4 +1,4 @@
-/** Runs of checkpoints on disks that fail, and what must be left after each. */
+/** Runs sequences of checkpoints on faulty disks and checks the state that survives. */
 import { expect } from 'vitest';
 import type { FileFolder } from '../../src/platform/files.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
@@ -24,20 +24,19 @@ export class Later {
     while (this.step());
   }
 
-  /** Runs the next one; false when there is none. */
+  /** Runs the next callback. Returns false if there is none. */
   step(): boolean {
     const next = this.#queue.shift();
     next?.();
     return next !== undefined;
   }
 
-  /** Forgets what waits. */
   clear(): void {
     this.#queue.length = 0;
   }
 }
 
-/** What the disk may hold after a run. */
+/** The state of a run, from which the allowed disk contents follow. */
 export interface Run {
   readonly folder: MemoryFolder;
   readonly later: Later;
@@ -49,16 +48,21 @@ export interface Run {
   died: boolean;
 }
 
-/** How checkpoints follow each other in a run. */
+/** The sequence of checkpoints in a run. */
 export interface Shape {
   readonly rounds: number;
-  /** Rounds before which the store is opened anew, and at which a peer sends the checkpoint. */
+  /**
+   * The round before which the store is reopened, and the round whose checkpoint comes from a peer.
+   */
   readonly reopened: number;
   readonly received: number;
   readonly levelBytes?: number | undefined;
-  /** Checkpoints take no older files along: these are merged while the next ones are written. */
+  /**
+   * If true, checkpoints merge no older files. Merges run in the background while later checkpoints
+   * are written.
+   */
   readonly beside?: boolean | undefined;
-  /** Changes of round 1 and up. */
+  /** Applies the changes of a round, starting at round 1. */
   change(world: World, round: number): void;
 }
 
@@ -75,10 +79,10 @@ export function change(world: World, round: number): void {
 /** Six checkpoints, a restart, a snapshot from a peer, and one checkpoint on top. */
 export const FEW: Shape = { rounds: 8, reopened: 5, received: 7, change };
 
-/** The same, and nothing is merged but beside. */
+/** Like `FEW`, with background merges only. */
 export const BESIDE: Shape = { ...FEW, rounds: 9, received: 8, beside: true };
 
-/** Takes checkpoints as `shape` says on a disk that `plan` spoils. */
+/** Takes the checkpoints of `shape` on a disk with the faults of `plan`. */
 export function runWith(plan: FaultPlan, shape: Shape = FEW): Run {
   const later = new Later();
   const folder = createMemoryFolder({ later: later.push });
@@ -108,14 +112,16 @@ export function runWith(plan: FaultPlan, shape: Shape = FEW): Run {
   return run;
 }
 
-/** A store in `folder`, opened. */
 export function opened(folder: FileFolder, levelBytes?: number): SnapshotStore {
   const store = createSnapshotStore({ folder, levelBytes });
   store.open()?.content.close();
   return store;
 }
 
-/** Takes a checkpoint of `world` and notes how it went. With `merging`, a merge comes a step further beside it. */
+/**
+ * Takes a checkpoint of `world` and records the result. With `merging`, also advances a background
+ * merge by one step.
+ */
 export function take(run: Run, store: SnapshotStore, world: World, merging?: Later): void {
   const cut = world.cut(store.newest?.index ?? 0);
   const number = run.worlds.push(world.copy());
@@ -144,7 +150,9 @@ function settled(run: Run, number: number, error: Error | null): void {
   else run.failure = error;
 }
 
-/** Opens what is left, checks it against the worlds that may be there, then takes another checkpoint on top. */
+/**
+ * Reopens the store, checks that it holds one of the allowed states, then takes another checkpoint.
+ */
 export function expectSafe(run: Run): void {
   const found = createSnapshotStore({ folder: run.folder }).open();
   if (found === null) {
@@ -169,7 +177,7 @@ export function expectSafe(run: Run): void {
   content.close();
 }
 
-/** What of unsynced changes survives a power failure, from a seed. */
+/** Chooses from a seed which unsynced changes survive a power failure. */
 export function chooser(seed: number): () => Survival {
   let state = seed | 1;
   const decide = (): boolean => {

@@ -1,16 +1,19 @@
-/** Which engine the suites of state machine and cluster run on. */
+/** Selects the engine for the state machine and cluster suites. */
 import { afterAll, describe, expect, test } from 'vitest';
 import type { Engine } from '../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 
 let load: () => Engine = loadSqliteEngine;
 
-/** The engine for state machines and nodes of tests: the default one, unless `suitesOn` says otherwise. */
+/** The default engine, unless `suitesOn` has selected another. */
 export function engineUnderTest(): Engine {
   return load();
 }
 
-/** Registers the tests of other test files again, on the engine that `other` loads. Paths count from the root. */
+/**
+ * Registers the tests of other files again, on the engine that `other` loads. Paths are relative to
+ * the repository root.
+ */
 export async function suitesOn(
   name: string,
   other: () => Engine,
@@ -24,7 +27,7 @@ export async function suitesOn(
     expect(engineUnderTest().id.name).toBe(name);
   });
   for (const path of paths) {
-    // A module of its own for each engine: the file's tests are registered anew.
+    // The query makes a separate module per engine, so the file registers its tests again.
     const url = `${new URL(`../../${path}`, import.meta.url).pathname}?on=${name}`;
     await describe(`${path} on ${name}`, async () => {
       await import(/* @vite-ignore */ url);

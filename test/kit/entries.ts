@@ -1,4 +1,4 @@
-/** Log entries made of operations, and a state machine to apply them to: for tests of every room. */
+/** Builds log entries from operations and applies them to a test state machine. */
 
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import type { EntryThread } from '../../src/state-machine/database/offload.ts';
@@ -13,7 +13,7 @@ import { type Operation, operationIsSlow, writeOperation } from '../../src/wire/
 import type { CommandOutcome, OperationResult, StatementResult } from '../../src/wire/result.ts';
 import { engineUnderTest } from './engine.ts';
 
-/** A command of an entry; without a session it is one of the node's own. */
+/** A command in an entry. Without a session it is internal to the node. */
 export interface TestCommand {
   readonly operation: Operation | Uint8Array;
   readonly session?: number | undefined;
@@ -22,20 +22,18 @@ export interface TestCommand {
   readonly key?: IdempotencyKey | undefined;
 }
 
-/** What an entry is stamped with. */
 export interface TestStamp {
   readonly index: number;
   readonly term?: number | undefined;
   readonly wall?: number | undefined;
   readonly elapsed?: number | undefined;
-  /** Made from the index unless given. */
+  /** Derived from the index by default. */
   readonly seed?: Uint8Array | undefined;
 }
 
-/** 2026-01-02T03:04:05.678Z: the wall clock of test entries unless they say otherwise. */
+/** 2026-01-02T03:04:05.678Z: the default wall clock time of test entries. */
 export const TEST_WALL = 1_767_323_045_678;
 
-/** Bytes of an operation. */
 export function operationBytes(operation: Operation): Uint8Array {
   const out = new ByteWriter();
   writeOperation(out, operation);
@@ -78,7 +76,6 @@ export function raiseLevel(machine: StateMachine, level?: number): void {
   applyEntry(machine, levelEntry(machine.applied.index + 1, level));
 }
 
-/** An `execute`. */
 export function execute(
   sql: string,
   params?: (Operation & { op: 'execute' })['params'],
@@ -86,7 +83,6 @@ export function execute(
   return { op: 'execute', sql, params };
 }
 
-/** Options of a test state machine. */
 export interface TestMachineOptions {
   readonly checkpoint?: CheckpointContent | null | undefined;
   readonly maxPageBytes?: number | undefined;
@@ -132,7 +128,7 @@ export function applyNext(
   return applyEntry(machine, entryOf({ index, elapsed: machine.elapsed + 1 }, commands));
 }
 
-/** The result of an outcome that must be good. */
+/** Returns the result of a successful outcome, or throws its error. */
 export function resultOf(outcome: CommandOutcome | undefined): OperationResult {
   if (outcome === undefined) throw new Error('there is no outcome');
   if (!outcome.ok) throw outcome.error;
@@ -164,7 +160,7 @@ export class MemoryCheckpoint {
   readonly #sections = new Map<string, Map<string, [Uint8Array, Uint8Array]>>();
   #meta: CheckpointCut['meta'] | null = null;
 
-  /** Takes what a cut holds and releases it. */
+  /** Copies the content of a cut and releases it. */
   add(cut: CheckpointCut): this {
     if (cut.since === 0) this.#clear();
     for (const number of cut.pages) {
@@ -194,7 +190,7 @@ export class MemoryCheckpoint {
     }
   }
 
-  /** What a restart would read. */
+  /** The content that a restart would read. */
   content(): CheckpointContent {
     const meta = this.#meta;
     if (meta === null) throw new Error('there is no checkpoint');
@@ -212,7 +208,7 @@ export class MemoryCheckpoint {
     };
   }
 
-  /** Pairs by section, as text, for comparing. */
+  /** The key-value pairs of all sections as strings, for comparison. */
   dump(): string[] {
     const lines: string[] = [];
     for (const [section, pairs] of this.#sections) {
@@ -223,7 +219,7 @@ export class MemoryCheckpoint {
   }
 }
 
-/** What a command that was refused answers. */
+/** The outcome of a rejected command. */
 export function failure(code: string, more: object = {}): object {
   return { ok: false, error: { code, outcome: 'not-applied', ...more } };
 }

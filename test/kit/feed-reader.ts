@@ -1,10 +1,10 @@
-/** Reads the change feed: of a state machine, of a client, over HTTP. */
+/** Reads the change feed from a state machine, from a client, or over HTTP. */
 import type { ChangeEvent } from '../../src/modules/changes/client.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { CHANGES } from '../../src/modules/changes/operations.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 
-/** All events behind a position, page by page. */
+/** Reads all events after a position, page by page. */
 export function eventsBehind(
   machine: StateMachine,
   after: string | number,
@@ -30,7 +30,7 @@ export async function nextEvents(
   return events;
 }
 
-/** The fields of each Server-Sent Event of an answer, where each field has one line. */
+/** Yields the fields of each Server-Sent Event in a response. Each field must fit on one line. */
 export async function* sentEvents(
   response: Response,
 ): AsyncGenerator<{ id: string; event?: string; data?: string }> {

@@ -1,4 +1,4 @@
-/** Beginnings that many tests of whole nodes share. */
+/** Setup helpers shared by tests of virtual clusters. */
 import { expect } from 'vitest';
 import type { NodeService, WriteRequest } from '../../src/node/contract.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
@@ -17,12 +17,15 @@ export function founded(
   return cluster;
 }
 
-/** Numbers of the living members other than `id`. */
+/** The ids of the running members other than `id`. */
 export function others(cluster: VirtualCluster, id: number): number[] {
   return cluster.alive.map((member) => member.id).filter((one) => one !== id);
 }
 
-/** Lets the member `late` miss 40 rounds of `write` and rows, so that it comes back by a snapshot. */
+/**
+ * Makes the member `late` miss 40 rounds of `write` and of row inserts, so that it catches up from
+ * a snapshot.
+ */
 export function returnBySnapshot(
   cluster: VirtualCluster,
   late: number,
@@ -42,24 +45,24 @@ export function returnBySnapshot(
   expect(bytes).toBeGreaterThan(0);
 }
 
-/** Kills all members at once and starts them again, until one leads. */
+/** Kills all members together, restarts them and waits for a leader. */
 export function restartAll(cluster: VirtualCluster): void {
   for (const { process } of cluster.members) process.kill();
   for (const { process } of cluster.members) process.restart();
   cluster.elect(20_000);
 }
 
-/** A write under way. */
+/** A pending write. */
 export interface Started {
   outcome: CommandOutcome | null;
-  /** Virtual time when it was answered. */
+  /** Virtual time of the response. */
   at: number;
-  /** How often it was answered. */
+  /** Number of responses. */
   answers: number;
   giveUp(): void;
 }
 
-/** Starts a write without waiting for what becomes of it. */
+/** Starts a write without waiting for its outcome. */
 export function startWrite(
   cluster: VirtualCluster,
   service: NodeService,
@@ -82,7 +85,7 @@ export function startWrite(
   return started;
 }
 
-/** Runs an administrative request to its end; null is success. */
+/** Runs an administrative request to completion. Returns null on success. */
 export function administer(
   cluster: VirtualCluster,
   id: number,

@@ -1,4 +1,7 @@
-/** Three servers in this process that ask for a token, each with a folder of its own: what observers follow. */
+/**
+ * Three in-process servers that require a token, each with its own data directory. Observer tests
+ * follow them.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,20 +11,20 @@ import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { engineUnderTest } from './engine.ts';
 import { freePorts } from './process-cluster.ts';
 
-/** Whoever has it may do everything but be a member. */
+/** Grants every right except membership. */
 export const TOKEN = 'the API secret of this suite';
 
 /** A cluster whose nodes may be stopped one by one. */
 export interface GuardedCluster {
   readonly urls: readonly string[];
-  /** By number, less one. */
+  /** Indexed by node id minus one. */
   readonly nodes: RunningNode[];
   readonly directory: string;
   restart(id: number): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Starts it; resolves when it has a leader. `config` is for all nodes. */
+/** Resolves when the cluster has a leader. `config` applies to all nodes. */
 export async function startGuardedCluster(config: NodeConfig = {}): Promise<GuardedCluster> {
   const directory = mkdtempSync(join(tmpdir(), 'quorlite-observed-'));
   const ports = await freePorts(3);

@@ -1,4 +1,4 @@
-/** What tests of live queries share. */
+/** Helpers for tests of live queries. */
 import { onTestFinished } from 'vitest';
 import type { LiveQuery, LiveRows } from '../../src/client/live/contract.ts';
 

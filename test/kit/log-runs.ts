@@ -1,4 +1,7 @@
-/** Scripts run on a file log whose disk fails or rots, and what must be there afterwards. */
+/**
+ * Runs scripted operations on a file log with disk faults or corruption, and checks the state that
+ * survives.
+ */
 import { expect } from 'vitest';
 import type { FileFolder } from '../../src/platform/files.ts';
 import type { LogStore, RecoveredLog, SyncMode } from '../../src/storage/contract.ts';
@@ -17,7 +20,7 @@ import type { Entry } from '../../src/wire/entry.ts';
 import { entries, shape, write } from '../conformance/log-store.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
-/** So small that a script fills several. */
+/** Small enough that a script fills several segments. */
 export const SEGMENT_BYTES = 4096;
 
 type Step =
@@ -29,7 +32,7 @@ type Step =
   | { readonly do: 'reopen' }
   | { readonly do: 'timers' };
 
-/** What the log should be after a step, compaction left out: everything since the last reset. */
+/** The expected log after a step, ignoring compaction: all entries since the last reset. */
 export interface Expected {
   readonly term: number;
   readonly vote: number;
@@ -37,7 +40,7 @@ export interface Expected {
   readonly entries: readonly Entry[];
 }
 
-/** Runs steps and notes what was acknowledged when. */
+/** Runs steps and records which states were acknowledged. */
 export class Run {
   readonly states: Expected[] = [{ term: 0, vote: 0, base: 0, entries: [] }];
   /** Number of the last state that was acknowledged. */
@@ -108,7 +111,7 @@ export class Run {
     this.#finish();
   }
 
-  /** Work in slices goes on in later turns. */
+  /** Sliced work continues in later event-loop ticks. */
   #finish(): void {
     if (this.#sliceBytes !== undefined) this.#time.advance(0);
   }
@@ -160,7 +163,7 @@ export function openStore(
   });
 }
 
-/** Whether `found` is `state`, give or take compaction. */
+/** Whether `found` equals `state`, ignoring compaction. */
 export function matches(found: RecoveredLog, state: Expected): boolean {
   if (found.hardState.term !== state.term || found.hardState.vote !== state.vote) return false;
   if (found.compacted.index < state.base) return false;
@@ -175,7 +178,10 @@ function sameEntry(a: Entry, b: Entry): boolean {
   return a.bytes.every((byte, i) => byte === b.bytes[i]);
 }
 
-/** Opens what is left and checks that it is the state after some step that was not lost; then that the log still works. */
+/**
+ * Reopens the log and checks that it equals the state after step `from` or a later one, and that it
+ * still accepts appends.
+ */
 export function expectSafe(
   folder: MemoryFolder,
   run: Run,
@@ -213,7 +219,7 @@ export function expectSafe(
   return found;
 }
 
-/** Everything that is asked of a log. */
+/** A script that uses every log operation. */
 export const SCRIPT: readonly Step[] = [
   { do: 'vote' },
   { do: 'append', count: 3, size: 40 },
@@ -288,15 +294,15 @@ function decisions(seed: number): () => boolean {
   };
 }
 
-/** Keeps, drops and tears what was not synced. */
+/** Keeps, drops or tears unsynced writes. */
 export function chooser(seed: number): () => Survival {
   const decide = decisions(seed);
   return () => (decide() ? decide() : () => decide());
 }
 
-/** Operations on files that the script makes: a fault can be at any of them. */
+/** The number of file operations in the script. A fault can be injected at each. */
 export const OPERATIONS: number = countOperations();
-/** So small that nearly every append and every segment takes several turns of the loop. */
+/** Small enough that nearly every append and segment takes several event-loop ticks. */
 export const SLICE_BYTES = 500;
-/** The same with such slices. */
+/** Like `OPERATIONS`, with slices of `SLICE_BYTES`. */
 export const SLICED_OPERATIONS: number = countOperations(SLICE_BYTES);

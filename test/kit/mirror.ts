@@ -1,4 +1,7 @@
-/** Tables that are rebuilt from the change feed alone, strictly: a change that does not fit what came before is an error. */
+/**
+ * Rebuilds tables from the change feed alone. Throws on a change that is inconsistent with earlier
+ * ones.
+ */
 import { deepStrictEqual, ok } from 'node:assert';
 import type { Row } from '../../src/client/contract.ts';
 import type { Change } from '../../src/modules/changes/client.ts';
@@ -50,7 +53,7 @@ export class Mirror {
   }
 }
 
-/** Rows in a form that compares whatever the order of rows and columns. */
+/** Normalizes rows for comparison, ignoring the order of rows and columns. */
 export function sortedRows(rows: readonly Row[]): string[] {
   return rows.map((row) => Object.entries(row).map(changeJson).sort().join()).sort();
 }

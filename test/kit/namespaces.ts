@@ -1,4 +1,4 @@
-/** Machines of a test's own: network namespaces on one bridge, from which no route leads anywhere else. */
+/** Simulates machines with network namespaces on one bridge, isolated from all other networks. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { onTestFailed, onTestFinished } from 'vitest';
@@ -7,20 +7,20 @@ import { works } from './small-disk.ts';
 
 const BRIDGE = 'ip link add name lan type bridge';
 
-/** Why none can be made here; '' when they can. */
+/** The reason why namespaces are unavailable, or '' if they are available. */
 export function whyNoNamespaces(): string {
   const probe = `nsenter -V && ${BRIDGE} && ip link add name one type veth peer name two`;
   if (works('unshare', ['-Urn', 'sh', '-c', probe])) return '';
   return '(needs Linux with ip, nsenter, and leave to make user and network namespaces)';
 }
 
-/** Where a script runs. Of this process's environment it gets `PATH` alone. */
+/** The working directory and environment of a script. It inherits only `PATH`. */
 export interface Place {
   readonly cwd?: string;
   readonly env?: { readonly [name: string]: string };
 }
 
-/** A shell script, which ends with the test, and with it all that it started. */
+/** A shell script that is killed, with all its children, when the test finishes. */
 export class Script {
   readonly child: ChildProcessWithoutNullStreams;
   readonly #closed: Promise<unknown>;
@@ -38,13 +38,13 @@ export class Script {
     onTestFailed(() => void process.stderr.write(this.output.slice(-3000)));
   }
 
-  /** Resolves when its output matches; rejects when it ends before. */
+  /** Resolves when the output matches. Rejects if the script exits first. */
   async says(pattern: RegExp): Promise<void> {
     await eventually(() => this.#isOver || pattern.test(this.output));
     if (!pattern.test(this.output)) throw new Error(`it did not say ${pattern}:\n${this.output}`);
   }
 
-  /** Its whole output; rejects when it fails. */
+  /** Resolves to the whole output. Rejects if the script fails. */
   async done(): Promise<string> {
     await this.#closed;
     if (this.child.exitCode !== 0) throw new Error(`it failed:\n${this.output}`);
@@ -58,10 +58,13 @@ export class Script {
   }
 }
 
-/** The words before a command that run it on a machine. */
+/** The command prefix that runs a command on a machine. */
 export type Machine = readonly string[];
 
-/** `count` servers from 10.0.0.1 on, and a desk at 10.0.0.100, which holds the bridge and so sees all their packets. */
+/**
+ * Creates `count` servers from 10.0.0.1 on, and a workstation (`desk`) at 10.0.0.100, which holds
+ * the bridge and so sees all their packets.
+ */
 export async function makeNetwork(count: number): Promise<{ desk: Machine; servers: Machine[] }> {
   const desk = enter(await hold(['unshare', '-Urn']));
   await new Script(desk, `${BRIDGE}; ${withAddress('lan', 100)}`).done();
@@ -76,7 +79,7 @@ export async function makeNetwork(count: number): Promise<{ desk: Machine; serve
   return { desk, servers };
 }
 
-/** The process that keeps a new namespace, once it is inside. */
+/** Starts a process that holds a new namespace open, and returns its pid once it is inside. */
 async function hold(unshare: readonly string[]): Promise<number> {
   const holder = new Script(unshare, 'ip link set lo up; echo inside; exec cat');
   await holder.says(/^inside/);

@@ -1,10 +1,12 @@
 /**
- * The origin private file system as far as the drivers use it, in memory: one synchronous handle per file, writes that
- * last when flushed. Browsers run the same suites over the real one.
+ * An in-memory model of the OPFS subset that the drivers use: one synchronous handle per file, and
+ * writes that are durable once flushed. Browser tests run the same suites on the real OPFS.
  */
 
 class File {
-  /** Made since the last start: its name is not durable yet, and nobody can ask for that. */
+  /**
+   * Created since the last start. The name is not durable yet, and OPFS cannot sync a directory.
+   */
   isNew = true;
   bytes: Uint8Array = new Uint8Array(0);
   durable: Uint8Array = new Uint8Array(0);
@@ -78,7 +80,7 @@ export class PrivateFiles {
     return !this.#accesses.has(access);
   }
 
-  /** What the drivers take; of no use any more to a worker that was killed. */
+  /** The handle for the drivers. Its calls never settle after the worker is killed. */
   get handle(): FileSystemDirectoryHandle {
     const life = this.#life;
     const alive = <T>(work: () => T): Promise<T> =>
@@ -107,13 +109,15 @@ export class PrivateFiles {
     return access;
   }
 
-  /** The power fails: what was not flushed is gone, and so is every file that was made since the last start. */
+  /**
+   * Simulates a power failure: drops unflushed writes and every file created since the last start.
+   */
   cutPower(): void {
     for (const [name, { isNew }] of this.#files) if (isNew) this.#files.delete(name);
     this.kill(true);
   }
 
-  /** The worker ends; the machine too, when `lost`: then what was not flushed is gone. */
+  /** Kills the worker. With `lost`, the machine crashes too and unflushed writes are dropped. */
   kill(lost: boolean): void {
     this.#accesses = new Set();
     this.#life++;

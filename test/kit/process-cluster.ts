@@ -1,4 +1,4 @@
-/** Clusters of real processes on loopback: `quorlite serve` from the build, each with a folder of its own. */
+/** Clusters of real `quorlite serve` processes on loopback, each with its own data directory. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -14,23 +14,24 @@ import { engineUnderTest } from './engine.ts';
 
 /** The built command. */
 export const MAIN: string = join(import.meta.dirname, '../../dist/node/quorlite.js');
-/** How often a condition on another process is looked at again. */
 const POLL_MS = 20;
-/** What a call of `patientClient` waits. */
+/** Call timeout of `patientClient`. */
 const PATIENCE_MS = 60_000;
-/** Output kept of one process. */
+/** Output retained per process. */
 const OUTPUT_CHARS = 200_000;
 
-/** Below what systems give to outgoing connections, one of which could take a port before the node does. */
+/**
+ * Below the ephemeral range, where an outgoing connection could take a port before the node binds
+ * it.
+ */
 const FIRST_PORT = 11_000;
-/** Test files run in several processes: each has ports of its own. */
+/** Each test worker process has its own port range. */
 const PORTS_PER_WORKER = 2_000;
 const WORKERS = 10;
 const firstPort =
   FIRST_PORT + (Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS) * PORTS_PER_WORKER;
 let portsTaken = process.pid % PORTS_PER_WORKER;
 
-/** Ports of this machine on which nobody listens. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
@@ -48,7 +49,10 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** Waits until `look` gives something; the test's own timeout ends a wait in vain. */
+/**
+ * Polls until `look` returns a value other than null, undefined or false. Only the test's timeout
+ * bounds the wait.
+ */
 export async function eventually<T>(look: () => T | Promise<T>): Promise<NonNullable<T>> {
   for (;;) {
     const found = await look();
@@ -57,7 +61,7 @@ export async function eventually<T>(look: () => T | Promise<T>): Promise<NonNull
   }
 }
 
-/** A client whose calls wait as long as a busy machine may take; the test's own timeout ends a wait in vain. */
+/** A client with a timeout long enough for a busy machine. */
 export function patientClient(
   urls: string | readonly string[],
   options: ConnectOptions = {},
@@ -65,15 +69,14 @@ export function patientClient(
   return connect(urls, { timeoutMs: PATIENCE_MS, ...options });
 }
 
-/** Processes that still run; none outlives this one, however it ends. */
+/** Running child processes. All are killed when this process exits. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** How one start differs from the others. */
 export interface StartOptions {
-  /** Flags behind the node's own. */
+  /** Flags appended to the node's own. */
   readonly args?: readonly string[] | undefined;
   readonly env?: { readonly [name: string]: string } | undefined;
   /** Runs the node through another program, such as `nsenter -t PID -m`. */
@@ -82,10 +85,10 @@ export interface StartOptions {
   readonly command?: readonly string[] | undefined;
 }
 
-/** The command line that runs `quorlite` unless a node has another one: on the Node that runs the tests. */
+/** The default command line for `quorlite`, on the Node.js that runs the tests. */
 const OWN_RUNTIME: readonly string[] = [process.execPath, MAIN];
 
-/** How a process ended: its exit code, or the signal that ended it. */
+/** A process's exit code, or the signal that terminated it. */
 export type Ending = number | NodeJS.Signals;
 
 /** One node's process. */
@@ -98,7 +101,7 @@ export class NodeProcess {
   #child: ChildProcess | null = null;
   #ended: Promise<Ending> = Promise.resolve(0);
   readonly #listeners = new Set<() => void>();
-  /** What it wrote since it was last started, its standard error included. */
+  /** Standard output and standard error since the last start. */
   output = '';
 
   constructor(
@@ -123,18 +126,18 @@ export class NodeProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** Resolves when the process that was started last has ended and its output is complete. */
+  /** Resolves when the most recently started process has exited and its output is complete. */
   get ended(): Promise<Ending> {
     return this.#ended;
   }
 
-  /** Starts it; resolves when it says that it is ready. */
+  /** Starts the node and resolves when it prints that it is ready. */
   start(options: StartOptions = {}): Promise<void> {
     this.launch(options);
     return this.says(/^ready /m).then(() => {});
   }
 
-  /** Starts it and waits for nothing. */
+  /** Starts the node without waiting. */
   launch({ args = [], env = {}, through = [], command }: StartOptions = {}): void {
     if (this.#child) throw new Error(`node ${this.id} runs already`);
     this.#command = command ?? this.#command;
@@ -166,7 +169,7 @@ export class NodeProcess {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** Resolves when it has written something that matches since its start; rejects when it ends before. */
+  /** Resolves when the output since the last start matches. Rejects if the process exits first. */
   says(pattern: RegExp): Promise<RegExpExecArray> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
@@ -181,7 +184,7 @@ export class NodeProcess {
     });
   }
 
-  /** Sends a signal and waits for the end; returns the exit code, or the signal when that was what ended it. */
+  /** Sends a signal and waits for the process to exit. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<Ending | null> {
     if (!this.#child) return null;
     this.#child.kill(signal);
@@ -193,7 +196,7 @@ export class NodeProcess {
     this.#child?.kill(signal);
   }
 
-  /** What it says of the cluster, null while it does not answer. */
+  /** The node's view of the cluster, or null if it does not respond. */
   async status(): Promise<ClusterStatus | null> {
     try {
       const response = await fetch(`${this.url}/v1/cluster`);
@@ -212,7 +215,7 @@ export class NodeProcess {
 export class ProcessCluster {
   readonly nodes: readonly NodeProcess[];
   readonly directory: string;
-  /** Others that were started beside it and end with it. */
+  /** Extra processes that are disposed of with the cluster. */
   readonly #guests: NodeProcess[] = [];
 
   private constructor(nodes: readonly NodeProcess[], directory: string) {
@@ -221,8 +224,8 @@ export class ProcessCluster {
   }
 
   /**
-   * Makes a cluster of `size` nodes; `args` are flags that all of them get, `commands` the command lines that run
-   * `quorlite`, node by node, where it is not Node that does. Nothing is started yet.
+   * Creates a cluster of `size` nodes without starting them. `args` are flags for all nodes.
+   * `commands` gives, per node, the command line that runs `quorlite` instead of the default.
    */
   static async create(
     size: number,
@@ -252,7 +255,7 @@ export class ProcessCluster {
     return cluster;
   }
 
-  /** Shows what the nodes wrote when the test that made this cluster fails; one made in a hook belongs to no test. */
+  /** Prints the nodes' output if the test fails. Has no effect on a cluster created in a hook. */
   #tellWhenFailed(): void {
     try {
       onTestFailed(() => {
@@ -292,7 +295,10 @@ export class ProcessCluster {
     await Promise.all(stopped.map((node) => node.start(options)));
   }
 
-  /** The node that leads, as a node that answers sees it; `but` neither leads nor is asked. */
+  /**
+   * Waits for the leader, as any responding node sees it. `but` is neither queried nor accepted as
+   * leader.
+   */
   async leader(but: NodeProcess | null = null): Promise<NodeProcess> {
     const others = this.nodes.filter((node) => node !== but);
     return eventually(async () => {

@@ -1,4 +1,7 @@
-/** Tests say what they show, and where: the support table is made of their results. */
+/**
+ * Tags tests with the features and runtimes that they verify. The support table is generated from
+ * their results.
+ */
 import { FEATURES, RUNTIMES } from '../../scripts/support-table.mjs';
 
 declare module 'vitest' {
@@ -7,18 +10,18 @@ declare module 'vitest' {
   }
 }
 
-/** A feature that a test shows on a runtime. */
+/** A feature that a test verifies on a runtime. */
 export interface Proof {
   readonly feature: string;
   readonly runtime: string;
 }
 
 /**
- * Options of a test, or of all tests of a suite, whose passing shows a feature (or several) on these runtimes. Throws for
- * words that the table does not have.
+ * Returns options for a test or suite that verifies these features on these runtimes. Throws for a
+ * name that is not in the support table.
  *
  * @example
- * test('comes back', { timeout: 60_000, ...proves('Read replicas', 'Node 20') }, async () => {});
+ * test('restarts', { timeout: 60_000, ...proves('Read replicas', 'Node 20') }, async () => {});
  */
 export function proves(
   feature: string | readonly string[],

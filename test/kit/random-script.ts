@@ -1,4 +1,4 @@
-/** Random SQL scripts whose statements are known, for tests of what cuts texts. */
+/** Random SQL scripts with known statement boundaries, for tests of SQL splitters. */
 import fc from 'fast-check';
 
 const blank = fc.constantFrom(' ', '\n', '\t', " /* ; ' */ ", '/**/', " -- it's; END;\n", '\r\n');
@@ -14,7 +14,7 @@ const expression = fc.constantFrom(
 );
 const name = fc.constantFrom('a', '"a;""b"', '[a;]', '`a;``b`', '"END"', 'ü$1', '"BEGIN"');
 
-/** Joins parts with blanks of all kinds between them. */
+/** Joins parts with random whitespace and comments. */
 function spaced(...parts: (fc.Arbitrary<string> | string)[]): fc.Arbitrary<string> {
   const all = parts.flatMap((part) => [blank, typeof part === 'string' ? fc.constant(part) : part]);
   return fc.tuple(...all).map((texts) => texts.join(''));

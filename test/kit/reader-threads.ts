@@ -9,7 +9,7 @@ import type {
 import { createNodeThreads } from '../../src/runtime/servers/reader-threads.ts';
 import { ROOT } from '../tidy/source.ts';
 
-/** Shared by all test files of a process, so it must not be a file that goes with one of them. */
+/** Shared by all test files of a process, so it must not be a file that one of them deletes. */
 let bundled: Promise<URL> | null = null;
 
 async function bundle(): Promise<URL> {
@@ -25,13 +25,13 @@ async function bundle(): Promise<URL> {
   return new URL(`data:text/javascript;base64,${script}`);
 }
 
-/** A thread that a test can end from outside. */
+/** A thread that a test can terminate. */
 export interface TestThread extends ReaderThread {
-  /** Ends it as a crash does: its owner is told. */
+  /** Terminates the thread as a crash does, and notifies its owner. */
   crash(): void;
 }
 
-/** Threads of this process, and those that were started. */
+/** A thread factory that tracks its threads. */
 export interface TestThreads extends ReaderThreads {
   /** Threads that run, oldest first. */
   readonly running: readonly TestThread[];

@@ -1,4 +1,7 @@
-/** A receiver of webhooks on the loopback interface, for one test. It checks signatures with Node's own HMAC. */
+/**
+ * A webhook receiver on the loopback interface, for one test. It verifies signatures with Node's
+ * own HMAC.
+ */
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -19,7 +22,7 @@ export interface Received {
 export interface Receiver {
   readonly target: { readonly url: string; readonly secret: string };
   readonly requests: Received[];
-  /** The status of the next answers; null for none at all. */
+  /** The status of subsequent responses, or null to send none. */
   status: number | null;
 }
 

@@ -15,7 +15,9 @@ const SHARED_CLASSES = `
   // The virtual disk throws the class of this tree.
   Object.defineProperty(FileError, Symbol.hasInstance, { value: (error) => error?.name === 'FileError' });`;
 
-/** What `openVirtualNode` and `serveClients` do, in the words of the first release. */
+/**
+ * The equivalent of `openVirtualNode` and `serveClients`, written against the first release's API.
+ */
 const FIRST_ENTRY = `
   import { createStreamServer } from './src/api/stream/server.ts';
   import { DEFAULT_LIMITS } from './src/config/limits.ts';
@@ -88,7 +90,10 @@ const MACHINE_ENTRY = `
     });
   }`;
 
-/** Bundles `contents` with the sources of `commit`, beside the loader of its engine, whose files are found from there. */
+/**
+ * Bundles `contents` with the sources of `commit`. The bundle is written next to the engine's
+ * loader, which resolves its files relative to itself.
+ */
 function importBundle(commit: string, name: string, contents: string) {
   const folder = releasedBuild(commit);
   const outfile = join(folder, 'wasm', 'load', `${name}.mjs`);
@@ -106,7 +111,7 @@ function importBundle(commit: string, name: string, contents: string) {
 export async function releasedNode(commit: string): Promise<Release> {
   const entry = commit === RELEASES[0] ? FIRST_ENTRY : ENTRY;
   const bundle = await importBundle(commit, 'virtual-node', entry);
-  // Workloads that post to a node get its errors as they are.
+  // Workloads that call a node directly receive its error objects unconverted.
   Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);
   return bundle.release;
 }

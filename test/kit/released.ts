@@ -1,4 +1,4 @@
-/** Earlier releases, built from the history: whole commands and clients of theirs beside those of this tree. */
+/** Builds earlier releases from the git history, and provides their commands and clients. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,10 +17,10 @@ export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
 /** The commits that were released, oldest first. */
 export const RELEASES: readonly string[] = Object.keys(RELEASED_LEVELS);
 
-/** Builds last until `node_modules` is made anew. */
+/** Builds are cached until `node_modules` is reinstalled. */
 const KEPT = join(ROOT, 'node_modules', '.released');
 
-/** Where the release is built; builds it when that was not done yet. */
+/** Returns the release's build directory, building it if necessary. */
 export function releasedBuild(commit: string): string {
   const folder = join(KEPT, commit);
   const release = acquire(`released-${commit}`);
@@ -32,7 +32,7 @@ export function releasedBuild(commit: string): string {
   return folder;
 }
 
-/** In a folder beside it first: one that was left half done is no build. */
+/** Builds in a temporary sibling directory, so that an interrupted build is never used. */
 function build(commit: string, folder: string): void {
   const work = `${folder}.work`;
   rmSync(work, { recursive: true, force: true });
@@ -57,12 +57,12 @@ function run(command: string, args: readonly string[], cwd: string): void {
   execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] });
 }
 
-/** The command line that runs its `quorlite`. */
+/** The command line that runs the release's `quorlite`. */
 export function releasedCommand(commit: string): readonly string[] {
   return [process.execPath, join(releasedBuild(commit), 'dist', 'node', 'quorlite.js')];
 }
 
-/** A client of its. */
+/** Connects with the release's client. */
 export async function releasedClient(
   commit: string,
   urls: readonly string[],
@@ -71,7 +71,7 @@ export async function releasedClient(
   return (await releasedPackage(commit)).connect(urls, options);
 }
 
-/** What `import 'quorlite'` gives in that release. */
+/** The exports of `quorlite` in that release. */
 export function releasedPackage(
   commit: string,
 ): Promise<typeof import('../../src/exports/index.ts')> {

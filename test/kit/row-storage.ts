@@ -5,10 +5,10 @@ import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { CommandHost, limits } from '../conformance/engine-support.ts';
 
-/** Most bytes of one value there. */
+/** A Durable Object's maximum value size. */
 const VALUE_BYTES_MAX = 2_000_000;
 
-/** The rows of one object: they outlive whatever is opened over them. */
+/** The rows of one object. They outlive the stores that are opened on them. */
 export class RowDatabase implements RowStorage {
   /** Called before each statement; throws to inject a fault. */
   before: (sql: string) => void = () => {};
@@ -47,7 +47,7 @@ export class RowDatabase implements RowStorage {
   }
 }
 
-/** Bytes come as buffers there. */
+/** Durable Objects return blobs as ArrayBuffers. */
 function plain(value: unknown): unknown {
   return value instanceof Uint8Array ? value.slice().buffer : value;
 }

@@ -1,17 +1,19 @@
-/** A virtual cluster whose time passes by itself until the test is over, for tests that await their clients. */
+/**
+ * A virtual cluster whose clock advances automatically until the test finishes, for tests that
+ * await their clients.
+ */
 import { onTestFinished } from 'vitest';
 import { keepDriving, ServedCluster, type ServedClusterOptions } from './virtual-clients.ts';
 
-/** See the file's comment. */
 export interface RunningCluster {
   readonly cluster: ServedCluster;
-  /** Waits for so many virtual milliseconds. */
+  /** Waits for `ms` virtual milliseconds. */
   pass(ms: number): Promise<void>;
   /** A metric of a node, by its name without `quorlite_`. */
   metric(id: number, name: string): number;
 }
 
-/** Starts one, with a leader. */
+/** Starts a cluster and elects a leader. */
 export function runningCluster(seed: string, options: ServedClusterOptions = {}): RunningCluster {
   const cluster = new ServedCluster(seed, options);
   cluster.elect();

@@ -1,4 +1,4 @@
-/** The runtimes that are servers, as commands of this machine. */
+/** The server runtimes installed on this machine, and the commands that run them. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ export interface ServerRuntime {
   readonly command: readonly string[];
 }
 
-/** Deno keeps what it compiled in a folder; one of its own leaves the user's alone. */
+/** Gives Deno a separate compile cache, to leave the user's cache untouched. */
 function denoEnvironment(): readonly string[] {
   const cache = join(tmpdir(), 'quorlite-deno');
   mkdirSync(cache, { recursive: true });
@@ -47,7 +47,6 @@ export const SERVER_RUNTIMES: readonly ServerRuntime[] = [
   installed('bun', 'Bun', 'bun', /^bun 1\./),
 ];
 
-/** The runtime of that name. */
 export function serverRuntime(name: ServerRuntime['name']): ServerRuntime {
   return SERVER_RUNTIMES.find((runtime) => runtime.name === name)!;
 }

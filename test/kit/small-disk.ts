@@ -1,14 +1,16 @@
-/** Small file systems of a test's own, where users may make namespaces. */
+/** Small private file systems for tests, on systems that allow user namespaces. */
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 
-/** A file system that lives until it is closed; only what runs `through` these words sees it. */
+/**
+ * A file system that exists until it is closed. Only commands run with the prefix `through` see it.
+ */
 export interface SmallDisk {
   readonly through: readonly string[];
-  /** Where this process finds its files. */
+  /** The path at which this process can access its files. */
   readonly outside: string;
   resize(megabytes: number): void;
-  /** Nobody may have a file open for writing when it becomes read-only. */
+  /** No file may be open for writing when the disk becomes read-only. */
   setReadOnly(isReadOnly: boolean): void;
   close(): void;
 }
@@ -28,7 +30,6 @@ export function canMount(): boolean {
   return works('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']);
 }
 
-/** Makes one at `folder`. */
 export async function mountSmallDisk(folder: string, megabytes: number): Promise<SmallDisk> {
   mkdirSync(folder, { recursive: true });
   const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$0" && echo mounted && exec cat`;

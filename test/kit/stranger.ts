@@ -1,4 +1,7 @@
-/** Somebody who talks to real nodes over the peer protocol: the real transport, saying whatever a test wants. */
+/**
+ * A scripted peer that connects to real nodes with the real transport and sends whatever a test
+ * wants.
+ */
 
 import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
@@ -8,18 +11,18 @@ import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { TRANSPORT_LIMITS } from './connection-limits.ts';
 
-/** What becomes of a stranger: its first refusal, or the hello of the node that took it in. */
+/** The result of a handshake: the first refusal, or the hello of the node that accepted it. */
 export type Reception =
   | { readonly refused: string; readonly by: null }
   | { readonly refused: null; readonly by: Hello };
 
-/** A stranger at one node's door. */
+/** A scripted peer connected to one node. */
 export interface Stranger {
   readonly transport: Transport;
   readonly reception: Promise<Reception>;
 }
 
-/** A newcomer's hello that any node of a cluster without a secret would take. */
+/** The hello of a new node, which any node of a cluster without a secret accepts. */
 export function newcomer(node: number, engine: string): Hello {
   return {
     cluster: 0,
@@ -39,7 +42,7 @@ export function newcomer(node: number, engine: string): Hello {
   };
 }
 
-/** Dials node `target` at `url` and says `hello`. Close its transport at the end. */
+/** Dials node `target` at `url` and sends `hello`. The caller must close the transport. */
 export function approach(
   url: string,
   target: number,

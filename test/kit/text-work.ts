@@ -1,11 +1,10 @@
 /**
- * Counts how much text a piece of work looks at: the characters that it reads one by one, and those that it gives to
- * searches, regular expressions and encoders. That is the same on every machine, unlike time.
+ * Counts the characters that a function reads, individually or through searches, regular
+ * expressions and encoders. Unlike time, this count is the same on every machine.
  */
 
 type Method = (this: unknown, ...args: never[]) => unknown;
 
-/** Characters that `run` looked at. */
 export function charactersReadBy(run: () => void): number {
   let characters = 0;
   const restore: (() => void)[] = [];

@@ -8,7 +8,7 @@ import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
 import { runNode } from '../../src/runtime/servers/run-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 
-/** Starts it, in memory unless `config` says otherwise, and waits until it serves. */
+/** Starts a node, in memory by default, and waits until it is ready. */
 export async function startThreaded(
   threads: ReaderThreads,
   config: NodeConfig = {},
@@ -28,7 +28,7 @@ export async function startThreaded(
   return node;
 }
 
-/** A number of the node, without `quorlite_`. */
+/** Reads a metric. `name` omits the prefix `quorlite_`. */
 export function metricOf(node: RunningNode, name: string): number {
   return node.service.metrics().find((one) => one.name === `quorlite_${name}`)!.value;
 }

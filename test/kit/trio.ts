@@ -1,15 +1,16 @@
 /**
- * Replicas of the state machine that live through the same log differently. What they answer and the pages they
- * end up with must be the same:
+ * State machine replicas that apply the same log in different ways. Their outcomes and pages must
+ * be identical:
  *
  * - `live` applies entry after entry;
- * - `restored` has a page cache of 16 pages and is restored from a checkpoint after every third entry;
- * - `troubled` answers reads all the time, goes back to an older checkpoint and replays, and its engine crashes and
- *   runs into its soft limit wherever the chooser says;
- * - `left` has many entries applied as a thread does it.
+ * - `restored` has a page cache of 16 pages and is restored from a checkpoint after every third
+ *   entry;
+ * - `troubled` serves reads constantly, returns to an older checkpoint and replays, and its engine
+ *   crashes and hits its soft limit at seeded points;
+ * - `left` applies many entries as a worker thread does.
  *
- * Beside them an observer gets the entries as `live` would feed them, and every seventh time a snapshot instead: its pages
- * must be the same, too.
+ * An observer also receives the entries as `live` would feed them, and every seventh time a
+ * snapshot instead. Its pages must be identical too.
  */
 
 import { expect } from 'vitest';
@@ -47,7 +48,7 @@ export function seededChooser(seed: number): (bound: number) => number {
   };
 }
 
-/** How often the troubled engine fails: once in so many commands. 0 for never. */
+/** Failure rates of the troubled engine: once in this many commands, or 0 for never. */
 export interface Trouble {
   readonly crashes: number;
   readonly softLimits: number;
@@ -55,10 +56,10 @@ export interface Trouble {
   readonly commits?: boolean | undefined;
 }
 
-/** Runs after a failure in which the engine does not fail again: as many as one command may take. */
+/** Runs without faults after each failure: as many as one command may need. */
 const CALM_RUNS = 8;
 
-/** An engine whose writer fails behind commands that did their work, and around COMMIT. */
+/** An engine whose writer fails after commands have done their work, and around COMMIT. */
 function troubledEngine(
   engine: Engine,
   choose: (bound: number) => number,
@@ -136,10 +137,10 @@ function smallCache(engine: Engine): Engine {
   };
 }
 
-/** Of the entries that may be left to a thread, one in so many is. */
+/** One in this many eligible entries is delegated to a thread. */
 const LEFT_ONE_IN = 3;
 
-/** An engine whose writer does not begin what is to be left to a thread. */
+/** An engine whose writer delegates some commands to a thread instead of starting them. */
 function leaving(engine: Engine): Engine {
   let begun = 0;
   return {
@@ -159,7 +160,7 @@ function leaving(engine: Engine): Engine {
   };
 }
 
-/** Does what a thread does, at once; what goes there and comes back is copied. */
+/** Does a thread's work synchronously, and copies its input and output. */
 function sameThread(engine: Engine): EntryThread {
   return {
     isUsable: true,
@@ -192,9 +193,8 @@ function overriding(writer: Writer, overrides: Partial<Writer>): Writer {
   });
 }
 
-/** See the file's comment. */
 export class Trio {
-  /** Makers, since what an engine does depends on when it is opened. */
+  /** Factories, because an engine's behaviour depends on when it is opened. */
   readonly #engines: readonly (() => Engine)[];
   readonly #machines: StateMachine[];
   #observer: StateMachine;
@@ -234,7 +234,7 @@ export class Trio {
     return this.applyAt(1, commands);
   }
 
-  /** The same, `elapsedMs` of replicated time after the entry before. */
+  /** Like `apply`, `elapsedMs` of replicated time after the previous entry. */
   applyAt(elapsedMs: number, commands: readonly (TestCommand | Operation)[]): CommandOutcome[] {
     const index = this.#log.length + 1;
     this.#wall += 1000;
@@ -280,7 +280,7 @@ export class Trio {
     expect(hashes, `hashes after ${this.live.applied.index}`).toEqual(hashes.map(() => hashes[0]));
   }
 
-  /** What an observer has in its checkpoints, and what of that `live` has. */
+  /** The observer's checkpoint content, and the corresponding sections of `live`. */
   observed(): { readonly own: string[]; readonly live: string[] } {
     const dump = (machine: StateMachine): string[] =>
       new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).dump();
@@ -288,7 +288,7 @@ export class Trio {
     return { own: dump(this.#observer), live: dump(this.live).filter((line) => shared.test(line)) };
   }
 
-  /** All of the state in one list of lines, from each replica: pages by hash, sections by content. */
+  /** The whole state of each replica as a list of lines: pages by hash, sections by content. */
   dumps(): string[][] {
     return this.#machines.map((machine) => {
       const checkpoint = new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP));

@@ -16,7 +16,6 @@ import { urlOf, VirtualCluster, type VirtualClusterOptions } from './virtual-clu
 
 export { clientRuntime };
 
-/** How a cluster with stream servers is made. */
 export interface ServedClusterOptions extends VirtualClusterOptions {
   readonly token?: string;
   readonly streamLimits?: Partial<StreamLimits>;
@@ -24,7 +23,7 @@ export interface ServedClusterOptions extends VirtualClusterOptions {
 
 /** A cluster whose nodes serve clients. */
 export class ServedCluster extends VirtualCluster {
-  /** The stream server of each node's newest life. */
+  /** The stream server of each node's current process. */
   readonly servers: Map<number, StreamServer>;
 
   constructor(seed: number | string, options: ServedClusterOptions = {}) {
@@ -53,12 +52,14 @@ export class ServedCluster extends VirtualCluster {
   }
 }
 
-/** Lets promises that can go on do so: a chain of any length, but only one. */
+/** Waits one event-loop tick, so that all pending promise callbacks run. */
 function settlePromises(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Lets virtual time pass until the promise is settled; promises get their turn after every millisecond. */
+/**
+ * Advances virtual time until the promise settles. Promise callbacks run after every millisecond.
+ */
 export async function drive<T>(
   world: VirtualWorld,
   promise: Promise<T>,

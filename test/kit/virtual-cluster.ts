@@ -29,7 +29,7 @@ export { urlOf };
 
 export interface VirtualClusterOptions {
   readonly size?: number;
-  /** Nodes that are started at once; default all. */
+  /** Nodes that start immediately; default all. */
   readonly started?: readonly number[];
   readonly world?: VirtualWorldOptions;
   readonly sync?: SyncMode;
@@ -40,27 +40,27 @@ export interface VirtualClusterOptions {
   readonly foundWith?: readonly number[];
   /** Secret by node; default the same for all. */
   readonly secrets?: { readonly [node: number]: string };
-  /** Numbers that each node is configured with; default 1 to `size`. */
+  /** The node ids in each node's configuration; default 1 to `size`. */
   readonly configured?: { readonly [node: number]: readonly number[] };
   readonly roles?: { readonly [node: number]: 'voter' | 'learner' };
   /** Memory that nodes can give to their engines. */
   readonly engineBytes?: { readonly [node: number]: number };
   /** Nodes whose database may be larger than their memory. */
   readonly large?: readonly number[];
-  /** Learners that sleep when they are shut down, and for how long at least. */
+  /** Learners that hibernate when shut down, and their minimum sleep time. */
   readonly wakeMs?: { readonly [node: number]: number };
   readonly expectExisting?: { readonly [node: number]: boolean };
-  /** Feature levels that nodes do not go beyond, as of each start. */
+  /** Maximum feature level by node, as of each start. */
   readonly featureLevel?: { readonly [node: number]: number };
   /** URLs that nodes advertise instead of their own, as of each start. */
   readonly advertised?: { readonly [node: number]: string };
-  /** What a node has in the place of its engine and its transport: they wrap the real ones. */
+  /** Wrappers for a node's engine and transport. */
   readonly engine?: (engine: Engine, id: number, runtime: VirtualProcess) => Engine;
   readonly transport?: (transport: Transport, id: number) => Transport;
   readonly openBackups?: OpenBackups | undefined;
-  /** Called again and again with the parts of a node that leads. */
+  /** Called repeatedly with the parts of the leading node. */
   readonly leading?: (node: NodeParts) => void;
-  /** Called with each life of a node, after it was opened. */
+  /** Called after each start of a node, once it is open. */
   readonly opened?: (id: number, service: NodeService, runtime: VirtualProcess) => void;
 }
 
@@ -68,9 +68,9 @@ export interface VirtualClusterOptions {
 export interface VirtualMember {
   readonly id: number;
   readonly process: VirtualProcess;
-  /** The service of the newest life that got so far. */
+  /** The service of the latest start that finished opening. */
   service: NodeService;
-  /** The life it belongs to. */
+  /** The number of the start that `service` belongs to. */
   life: number;
 }
 
@@ -143,14 +143,14 @@ export class VirtualCluster {
     );
   }
 
-  /** The member that leads in the highest term, among the living. */
+  /** The running leader with the highest term. */
   leader(): VirtualMember | null {
     const leaders = this.alive.filter(({ service }) => service.status().role === 'leader');
     leaders.sort((a, b) => b.service.status().term - a.service.status().term);
     return leaders[0] ?? null;
   }
 
-  /** Runs until somebody leads and is ready; throws after `maxMs`. */
+  /** Runs until a leader is ready. Throws after `maxMs`. */
   elect(maxMs = 10_000): VirtualMember {
     this.until(() => this.leader()?.service.readiness().ok === true, maxMs, 'no leader');
     return this.leader()!;
@@ -162,7 +162,7 @@ export class VirtualCluster {
     throw new Error(`seed ${this.world.seed}: ${what} within ${maxMs} ms\n${statuses.join('\n')}`);
   }
 
-  /** Runs an operation on a node and waits for what became of it. */
+  /** Runs an operation on a node and waits for its outcome. */
   write(id: number, operation: Operation, timeoutMs = 10_000): CommandOutcome {
     let outcome: CommandOutcome | null = null;
     this.opened(id).service.write(
@@ -227,7 +227,7 @@ export class VirtualCluster {
     return answer.rows as unknown[][];
   }
 
-  /** Runs until all living members have applied the same index and hold the same database. */
+  /** Runs until all running members have applied the same index and hold the same database. */
   converge(maxMs = 20_000): { index: number; hash: string } {
     for (const { id, process } of this.members) if (process.alive) this.opened(id);
     const same = (): boolean => {
@@ -240,7 +240,7 @@ export class VirtualCluster {
     return this.alive[0]!.service.databaseHash();
   }
 
-  /** Runs until a node that was started or restarted is there. */
+  /** Runs until a started or restarted node is open. */
   opened(id: number): VirtualMember {
     this.until(() => this.alive.some((one) => one.id === id), 1000, `node ${id} is not open`);
     return this.member(id);

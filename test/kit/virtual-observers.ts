@@ -1,4 +1,4 @@
-/** Observers of virtual clusters, each in a process of its own with a disk that outlives it. */
+/** Observers of virtual clusters, each in its own process with a disk that survives restarts. */
 
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
@@ -14,7 +14,6 @@ import { engineUnderTest } from './engine.ts';
 import { clientRuntime, type ServedCluster } from './virtual-clients.ts';
 import { urlOf } from './virtual-cluster.ts';
 
-/** How an observer is made. */
 export interface VirtualObserverOptions {
   readonly nodes?: readonly number[];
   readonly token?: string;
@@ -26,7 +25,6 @@ export interface VirtualObserverOptions {
   readonly onMessage?: (bytes: Uint8Array) => void;
 }
 
-/** One observer. */
 export class VirtualObserver {
   readonly process: VirtualProcess;
   readonly #cluster: ServedCluster;
@@ -40,7 +38,7 @@ export class VirtualObserver {
     });
   }
 
-  /** The service of the newest life. */
+  /** The service of the current process. */
   get service(): ObserverService {
     if (this.#service === null) {
       this.#cluster.until(() => this.#service !== null, 1000, 'the observer is not open');
@@ -48,7 +46,6 @@ export class VirtualObserver {
     return this.#service!;
   }
 
-  /** Forgets the life that ends now. */
   kill(): void {
     this.#service = null;
     this.process.kill();

@@ -1,4 +1,4 @@
-/** Two processes of a virtual world that talk, and what they hear. */
+/** Two connected processes in a virtual world, and recorders of their link events. */
 import type { Link, LinkEvents } from '../../src/platform/links.ts';
 import type {
   PathOptions,
@@ -8,7 +8,7 @@ import type {
 import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
 import { assert } from '../../src/wire/assert.ts';
 
-/** Writes down when what happened. */
+/** Records link events with their times. */
 export class Ear implements LinkEvents {
   readonly told: string[] = [];
   readonly messages: number[] = [];
@@ -30,7 +30,6 @@ export class Ear implements LinkEvents {
   }
 }
 
-/** See `connectedPair`. */
 export interface Pair {
   readonly world: VirtualWorld;
   readonly one: VirtualProcess;
@@ -62,7 +61,7 @@ export function connectedPair(path: Partial<PathOptions> = {}, seed = 1): Pair {
   return { world, one, two, link, near, far, farLinks };
 }
 
-/** Of `first`, `size` times. */
+/** `size` bytes with the value `first`. */
 export function bytes(first: number, size = 1): Uint8Array {
   return new Uint8Array(size).fill(first);
 }

@@ -1,4 +1,7 @@
-/** Restores into virtual clusters. Backups are checkpoints in memory: a store's promises would not keep to virtual time. */
+/**
+ * Restores into virtual clusters. Backups are in-memory checkpoints, because a store's promises
+ * would not follow virtual time.
+ */
 
 import { replaceWith } from '../../src/backup/restore/running-cluster.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
@@ -16,7 +19,7 @@ export interface Copy {
   readonly snapshots: SnapshotStore;
 }
 
-/** A cluster whose leader takes copies and restores them. */
+/** A cluster whose leader takes and restores backups. */
 export class RestoringCluster extends ServedCluster {
   readonly #seen: { node: NodeParts | null };
 
@@ -53,7 +56,7 @@ export class RestoringCluster extends ServedCluster {
     return { cluster: node.status().clusterId, snapshots };
   }
 
-  /** `paused` is awaited in the place of the backup of the way back. */
+  /** `paused` is awaited instead of backing up the undo point. */
   restore({ cluster, snapshots }: Copy, paused?: () => Promise<unknown>): Promise<RestoreResult> {
     const { options, session, replica } = this.#leader();
     const place = { ...options, storage: { snapshots } };

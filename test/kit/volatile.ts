@@ -6,12 +6,12 @@ import { writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import type { VirtualCluster } from './virtual-cluster.ts';
 
-/** A change of the cache `c`, which is volatile unless it says otherwise. */
+/** A change to the cache `c`, which is volatile by default. */
 export type Change = Partial<CacheChange> & { readonly volatile?: boolean };
 /** A value as JSON, and a version. */
 export type Row = readonly [value: string | null, version: number];
 
-/** The request for a change; it answers what was there. */
+/** The request for a change. It returns the previous value. */
 export function changeRequest(change: Change, timeoutMs = 20_000): WriteRequest {
   const whole = { cache: 'c', volatile: true, ...change };
   const {
@@ -37,7 +37,7 @@ export function getRequest(
   };
 }
 
-/** What a change answered; throws its error. */
+/** Returns the row of a change's outcome, or throws its error. */
 export function rowOf(outcome: CommandOutcome): Row {
   if (!outcome.ok) throw outcome.error;
   if (outcome.result.type !== 'statement')
@@ -45,7 +45,7 @@ export function rowOf(outcome: CommandOutcome): Row {
   return outcome.result.result.rows![0] as unknown as Row;
 }
 
-/** Runs a change to its end. */
+/** Runs a change to completion. */
 export function change(
   cluster: VirtualCluster,
   id: number,
@@ -60,7 +60,7 @@ export function change(
   return rowOf(outcomes[0]!);
 }
 
-/** The values below some keys; null where there is none. */
+/** The values of the keys, with null for a missing key. */
 export function valuesAt(
   cluster: VirtualCluster,
   id: number,
@@ -76,7 +76,7 @@ export function valuesAt(
   return answers[0]!;
 }
 
-/** The metric `quorlite_volatile_NAME` of each living node. */
+/** The metric `quorlite_volatile_NAME` of each running node. */
 export function gauges(cluster: VirtualCluster, name: string): number[] {
   return cluster.alive.map(
     ({ service }) =>

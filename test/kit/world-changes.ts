@@ -1,4 +1,4 @@
-/** Random changes of what checkpoints are made of, for properties over them. */
+/** Random changes to pages and sections, for property tests of checkpoints. */
 import fc from 'fast-check';
 import type { World } from '../conformance/snapshot-store.ts';
 
@@ -28,10 +28,8 @@ export function worldChanges(pages: number) {
   );
 }
 
-/** What `worldChanges` gives. */
 export type WorldChange = ReturnType<typeof worldChanges> extends fc.Arbitrary<infer T> ? T : never;
 
-/** Does one to a world. */
 export function change(world: World, it: WorldChange): void {
   if (it.do === 'page') world.page(it.page, it.fill);
   else if (it.do === 'resize') world.resize(it.pages);

@@ -1,4 +1,4 @@
-/** What an operator sees of a cluster of processes as it falls ill: `doctor`, `top`, and the log. */
+/** Tests `doctor`, `top` and the log on a cluster of processes with injected problems. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,7 +10,7 @@ import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
 import { runHere } from '../support/cli.ts';
 import { clientOf, clusterOf, logOf, SECRET } from './kit.ts';
 
-/** Waits until the doctor says so. */
+/** Waits until `doctor` reports a matching finding. */
 async function diagnosis(url: string, pattern: RegExp, ...more: string[]): Promise<Finding> {
   const line = ({ status, name, detail }: Finding): string => `${status} ${name}: ${detail}`;
   let checks: Finding[] = [];
@@ -26,12 +26,12 @@ async function diagnosis(url: string, pattern: RegExp, ...more: string[]): Promi
   return checks.find((one) => pattern.test(line(one)))!;
 }
 
-/** Runs the command with which the advice ends. */
+/** Runs the command at the end of the suggested fix. */
 async function follow({ fix }: Finding): Promise<void> {
   expect(await runHere(fix!.split('quorlite ').at(-1)!.split(' '))).toMatchObject({ code: 0 });
 }
 
-test('the doctor finds a full database, a lost node and a lost majority, and its commands mend', async () => {
+test('doctor reports a full database, a lost node and a lost majority, and its suggested commands fix them', async () => {
   const cluster = await clusterOf(3);
   await cluster.start({ args: ['--backup', join(cluster.directory, 'backups')] });
   await diagnosis(cluster.urls[0]!, /ok voters: 3 of 3 connected; failures tolerated: 1/);
@@ -74,7 +74,7 @@ test('the doctor finds a full database, a lost node and a lost majority, and its
   await diagnosis(leader.url, /fail cluster: .*ECONNREFUSED/);
 }, 120_000);
 
-test('and an older release, a wrong clock, a small disk, backups on one node alone', async () => {
+test('doctor reports an older release, clock skew, a small disk and backups configured on only one node', async () => {
   const cluster = await clusterOf(3);
   const [small, early, old] = cluster.nodes;
   const { url } = small!;
@@ -98,7 +98,7 @@ test('and an older release, a wrong clock, a small disk, backups on one node alo
   });
 }, 120_000);
 
-test('top shows rates, codes and plans, and sends no control character of a statement', async () => {
+test('top shows rates, error codes and plans, and escapes control characters in statements', async () => {
   const cluster = await clusterOf(1, ['--secret-api', SECRET, '--slow-query-ms', '0']);
   await cluster.start();
   const url = cluster.urls[0]!;

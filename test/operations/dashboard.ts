@@ -24,7 +24,7 @@ function query(expr: string, legend: string): DataqueryBuilder {
   return new DataqueryBuilder().refId('A').expr(expr).legendFormat(legend);
 }
 
-/** `colors`: from which value on each holds. */
+/** `colors` maps each color to the threshold at which it starts. */
 function stat(
   title: string,
   unit: string,

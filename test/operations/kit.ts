@@ -1,4 +1,7 @@
-/** What the tests of operations share: clusters that end with their test, and what a node logs and counts. */
+/**
+ * Helpers for operations tests: clusters that stop with their test, and readers of logs and
+ * metrics.
+ */
 import { onTestFinished } from 'vitest';
 import { type Labels, parseScrape, total } from '../../src/cli/survey/scrape.ts';
 import type { Client } from '../../src/client/contract.ts';
@@ -8,7 +11,7 @@ import { type NodeProcess, ProcessCluster, patientClient } from '../kit/process-
 export const SECRET = 'the-secret-of-these-tests';
 const AUTHORIZED = { authorization: `Bearer ${SECRET}`, 'content-type': 'application/json' };
 
-/** Nothing is started yet. */
+/** Creates a cluster without starting it. */
 export async function clusterOf(
   ...given: Parameters<typeof ProcessCluster.create>
 ): Promise<ProcessCluster> {

@@ -1,4 +1,4 @@
-/** The log of a process: slow queries, and a log that cannot be written. */
+/** Tests a process's log: slow queries, and a log that cannot be written. */
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { eventually } from '../kit/process-cluster.ts';
 import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
 import { clientOf, clusterOf, logOf, metric } from './kit.ts';
 
-test('slow reads and writes come with shape and plan, and without their values', async () => {
+test('slow reads and writes are logged with shape and plan, and without values', async () => {
   const [node] = (await clusterOf(1, ['--slow-query-ms', '0'])).nodes;
   await node!.start();
   const db = clientOf(node!.url);
@@ -25,7 +25,8 @@ test('slow reads and writes come with shape and plan, and without their values',
   expect(
     await planOf('UPDATE people SET name = ? WHERE city = ?; DELETE FROM people WHERE name = ?'),
   ).toBe('SEARCH people USING INDEX by_city (city=?)\nSCAN people');
-  // The first text is cut inside its quotes, which must not turn the second inside out.
+  // The first statement is truncated inside a quoted string, which must not invert the quoting of
+  // the second.
   await db.txn([{ sql: `SELECT '${'private'.repeat(2000)}'` }, { sql: "VALUES ('private')" }]);
   await planOf('SELECT ?');
   expect(node!.output).not.toContain('private');
@@ -63,14 +64,14 @@ describe.skipIf(process.platform !== 'linux').each(['node', 'deno', 'bun'] as co
       return { node, flood };
     }
 
-    test.skipIf(runtime.missing)('a node goes on when the disk of its log is full', async () => {
+    test.skipIf(runtime.missing)("a node keeps running when its log's disk is full", async () => {
       const { node, flood } = await loggingTo(() => '/dev/full');
       await flood();
       expect(await node.stop()).toBe(0);
     });
 
     test.skipIf(runtime.missing)(
-      'and when its reader is stuck, comes back, goes, and is stuck at the end',
+      'a node keeps running when its log reader stalls, resumes, closes, or stalls at shutdown',
       async () => {
         let pipe = '';
         let fd = 0;
@@ -105,7 +106,7 @@ describe.skipIf(process.platform !== 'linux').each(['node', 'deno', 'bun'] as co
   },
 );
 
-test('a logger of the program that throws stops nothing', async () => {
+test('a custom logger that throws does not stop the node', async () => {
   const fail = (): never => {
     throw new Error('closed');
   };

@@ -1,4 +1,7 @@
-/** Every door counts its requests under the same names, and the operator's commands work with TLS and a token that only reads. */
+/**
+ * Tests that every protocol counts requests under the same metric names, and that operator commands
+ * work with TLS and a read-only token.
+ */
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
@@ -40,7 +43,7 @@ async function overHranaSocket(url: string, jwt: string, sql?: string): Promise<
   socket.close();
 }
 
-test('by protocol, operation and code, each request once', async () => {
+test('each request is counted once, by protocol, operation and code', async () => {
   const cluster = await clusterOf(1, ['--secret-api', SECRET]);
   await cluster.start();
   const url = cluster.urls[0]!;
@@ -93,7 +96,7 @@ test('by protocol, operation and code, each request once', async () => {
     expect(await metric(url, `${what}_duration_seconds_sum`)).toBeGreaterThan(0);
 });
 
-test('calls of the embedded client', async () => {
+test('calls of the embedded client are counted', async () => {
   const node = await startNode({ storage: 'memory', log: 'silent' });
   onTestFinished(() => node.shutdown());
   await node.client.execute(TABLE);
@@ -106,7 +109,7 @@ test('calls of the embedded client', async () => {
   });
 });
 
-test('over TLS a token that only reads serves doctor and top, and reloads nothing', async () => {
+test('over TLS a read-only token can run doctor and top, but cannot reload', async () => {
   const authority = new OwnAuthority('operations');
   const { all, urls, nodes } = await secureNodes(MIXED.slice(0, 1));
   const pair = authority.issue('node', { to: 3 });

@@ -28,7 +28,7 @@ async function project(args: readonly string[] = []) {
   };
 }
 
-test('from a new file over a trial on the real rows to drift', async () => {
+test('migrate creates a file, dry-runs it on real rows, applies it and detects drift', async () => {
   const { dir, TMPDIR, db, migrate, write, check, states } = await project();
   expect((await runHere(['migrate', 'new', '../Add users', '--dir', dir])).stdout).toBe(
     `${dir}/0001_add_users.sql\n`,
@@ -72,7 +72,7 @@ test('from a new file over a trial on the real rows to drift', async () => {
   expect((await migrate('status')).code).toBe(1);
 }, 90_000);
 
-test('a baseline runs nothing: not below feature level 2, and not when the log is replayed', async () => {
+test('a baseline runs no SQL, even on log replay, and needs feature level 2', async () => {
   const { cluster, dir, db, migrate, write } = await project();
   const old = await project(['--feature-level', '1']);
   for (const one of [db, old.db]) await one.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1)');

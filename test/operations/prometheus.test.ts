@@ -1,4 +1,7 @@
-/** `deploy/monitoring`, judged by Prometheus: each rule on series that are made up, then all of it on a cluster of processes. */
+/**
+ * Tests `deploy/monitoring` with Prometheus: each rule on synthetic series, then everything on a
+ * cluster of processes.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +18,7 @@ const FOLDER = join(ROOT, 'deploy/monitoring');
 const RULES = readFileSync(join(FOLDER, 'alerts.yml'), 'utf8');
 const DASHBOARD = join(FOLDER, 'dashboard.json');
 
-/** Series by name and labels, each as start+step of a minute. */
+/** Series by name and labels, each as start+increment per minute. */
 type Series = { readonly [series: string]: string };
 
 const HEALTHY: Series = {
@@ -94,7 +97,10 @@ function promtool(args: readonly string[], input = ''): string {
   return stdout + stderr;
 }
 
-/** With the files as they are shipped, but for ports and pace. Resolves to how its API is asked. */
+/**
+ * Starts Prometheus with the shipped files, changing only ports and intervals. Resolves to a
+ * function that queries its API.
+ */
 async function startPrometheus({
   directory,
   urls,
@@ -122,7 +128,7 @@ async function startPrometheus({
     fetch(`http://${address}/api/v1/${path}`).then((answer) => answer.text(), String);
 }
 
-test('the dashboard is what its source says', () => {
+test('dashboard.json matches its source', () => {
   const built = `${JSON.stringify(buildDashboard(), null, 2)}\n`;
   if (process.env['UPDATE_DOCS'] !== undefined) {
     writeFileSync(DASHBOARD, built);
@@ -131,8 +137,8 @@ test('the dashboard is what its source says', () => {
   expect(JSON.parse(readFileSync(DASHBOARD, 'utf8'))).toEqual(JSON.parse(built));
 });
 
-describe.skipIf(!works('promtool', ['--version']))('where Prometheus is installed', () => {
-  test('each trouble fires its alert and no other, and health fires none', () => {
+describe.skipIf(!works('promtool', ['--version']))('with Prometheus installed', () => {
+  test('each problem fires only its own alert, and a healthy cluster fires none', () => {
     expect(Object.keys(TROUBLES)).toEqual(RULES.match(/(?<=alert: Quorlite)\w+/g));
     const folder = mkdtempSync(join(tmpdir(), 'quorlite-rules-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -187,7 +193,7 @@ describe.skipIf(!works('promtool', ['--version']))('where Prometheus is installe
 
     const leader = cluster.nodes[(await db.status()).leader! - 1]!;
     const remarks = promtool(['check', 'metrics'], await scrape(leader.url)).split('\n');
-    // Gauges in milliseconds keep the names that 0.1 gave them and their like.
+    // Gauges in milliseconds keep the `_ms` naming of release 0.1.
     expect(remarks.filter((line) => line && !/_ms .*abbreviated units/.test(line))).toEqual([]);
 
     const raised = (name: string): Promise<boolean> =>

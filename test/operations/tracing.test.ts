@@ -1,4 +1,6 @@
-/** Traces in OpenTelemetry's own SDK, from a span of this process to the apply in another. */
+/**
+ * Tests tracing with the OpenTelemetry SDK, from a span in this process to the apply in another.
+ */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as api from '@opentelemetry/api';
@@ -72,7 +74,10 @@ function within(
   });
 }
 
-/** What is below a span, as `a(b c)`. Without `sync`: a majority may be quicker than one node's disk. */
+/**
+ * Formats a span's descendants as `a(b c)`. Omits `sync`, because a majority may be faster than one
+ * node's disk.
+ */
 function tree(spans: readonly Plain[], { spanId, traceId }: Plain): string {
   return spans
     .filter((span) => span.parent === spanId && span.traceId === traceId && span.name !== 'sync')
@@ -80,7 +85,7 @@ function tree(spans: readonly Plain[], { spanId, traceId }: Plain): string {
     .join(' ');
 }
 
-test('one trace leads from the caller to the apply, on every way into a cluster', async () => {
+test('one trace spans from the caller to the apply, over every protocol', async () => {
   const cluster = await clusterOf(3, ['--election-ms', '2000']);
   const args = ['--tracing', guideModule(cluster.directory)];
   await cluster.start({ args });
@@ -170,7 +175,7 @@ test('one trace leads from the caller to the apply, on every way into a cluster'
   expect(JSON.stringify(spans)).not.toMatch(/private|unsampled/);
 }, 120_000);
 
-test('the phases of an embedded write follow each other, inside its span', async () => {
+test('the phases of an embedded write are sequential and inside its span', async () => {
   const node = await startNode({ storage: 'memory', log: 'silent', tracing: openTelemetry(api) });
   onTestFinished(() => node.shutdown());
   await within('mine', () => node.client.execute('CREATE TABLE t (a)'));
@@ -207,7 +212,7 @@ test('a node of the last release serves a traced client', async () => {
   expect(exporter.getFinishedSpans()).toHaveLength(2);
 }, 120_000);
 
-test('a tracer that throws amid an apply is told of once, and stops nothing', async () => {
+test('a tracer that throws during an apply is reported once and does not stop the node', async () => {
   const told = vi.spyOn(console, 'error').mockImplementation(() => {});
   onTestFinished(() => told.mockRestore());
   const tracing = tracingWith({
@@ -220,7 +225,7 @@ test('a tracer that throws amid an apply is told of once, and stops nothing', as
   expect(told).toHaveBeenCalledOnce();
 });
 
-test('what is no tracing is refused with a sentence', async () => {
+test('an invalid tracing option is rejected with an explanation', async () => {
   expect(() => openTelemetry(api.trace as never)).toThrow('import * as api');
   expect(() => clientOf('http://127.0.0.1:1', { tracing: api as never })).toThrow(
     'quorlite/tracing',

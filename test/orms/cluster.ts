@@ -1,4 +1,7 @@
-/** Three processes for the tests of one file, a folder that looks like a user's project, and the tools of the ORMs. */
+/**
+ * A three-node cluster per test file, a directory that resembles a user's project, and the ORMs'
+ * tools.
+ */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +16,10 @@ import { ROOT } from '../tidy/source.ts';
 export const MINIFLARE = join(ROOT, 'test', 'runtimes', 'node_modules', 'miniflare');
 export const MODULES = join(import.meta.dirname, 'node_modules');
 
-/** Prisma neither looks for updates nor reports, and downloads no engine when it is told of one: `generate` never starts it. */
+/**
+ * Disables Prisma's update check and telemetry. Naming an engine binary prevents its download;
+ * `generate` never runs it.
+ */
 const OFFLINE = { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CI: '1' };
 
 class Project {
@@ -69,7 +75,7 @@ export function useProject(nodes: number = 3): Project {
   return project;
 }
 
-/** So many calls at a time. */
+/** Runs `count` calls concurrently. */
 export function together<T>(count: number, call: (i: number) => PromiseLike<T>): Promise<T[]> {
   return Promise.all(Array.from({ length: count }, (_, i) => call(i)));
 }

@@ -1,4 +1,7 @@
-/** `quorlite/d1` on three nodes, beside the binding of workerd itself where that is installed. */
+/**
+ * Tests `quorlite/d1` on three nodes, and compares it with workerd's D1 binding if that is
+ * installed.
+ */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -31,7 +34,10 @@ beforeEach(async () => {
   await DB.exec(TABLES);
 });
 
-/** What a program sees, but for what `meta` cannot count. It runs in workerd too, as text. */
+/**
+ * Collects the observable results, except `meta` fields that we cannot count. Its source also runs
+ * in workerd.
+ */
 async function tour(db: D1Database): Promise<string[]> {
   const add = db.prepare('INSERT INTO t (v) VALUES (?1)');
   const all = db.prepare('SELECT * FROM t ORDER BY id');
@@ -171,7 +177,7 @@ async function inWorkerd<T>(program: (db: D1Database) => Promise<T>): Promise<T>
   return (await fetch(await theirs.ready)).json() as Promise<T>;
 }
 
-test.skipIf(!existsSync(MINIFLARE))("answers as workerd's binding does", async () => {
+test.skipIf(!existsSync(MINIFLARE))("returns the same results as workerd's binding", async () => {
   const expected = await inWorkerd(tour);
   expect(await tour(d1(project.client, { doubleQuotedStrings: true }))).toEqual(expected);
 });
@@ -197,11 +203,11 @@ test.skipIf(!existsSync(MINIFLARE))(
   },
 );
 
-test('a misspelt column is no string unless that is asked for', async () => {
+test('a misspelt double-quoted column is an error by default, not a string', async () => {
   await expect(DB.prepare('SELECT "w" FROM t').all()).rejects.toThrow('no such column');
 });
 
-test('exec is all or nothing', async () => {
+test('exec is atomic', async () => {
   expect(await DB.exec('INSERT INTO t\nVALUES (1, 1); SELECT 1')).toMatchObject({ count: 2 });
   await expect(DB.exec('DELETE FROM t; nonsense')).rejects.toThrow(
     'D1_EXEC_ERROR: Error in statement 2',
@@ -209,7 +215,7 @@ test('exec is all or nothing', async () => {
   expect(await DB.prepare('SELECT v FROM t').first('v')).toBe(1);
 });
 
-test('exec takes a statement a line, without semicolons', async () => {
+test('exec accepts one statement per line, without semicolons', async () => {
   expect(
     await DB.exec('INSERT INTO t VALUES (1, 1) -- one\nINSERT INTO t VALUES (2, 2)'),
   ).toMatchObject({ count: 2 });
@@ -217,18 +223,21 @@ test('exec takes a statement a line, without semicolons', async () => {
   expect(await DB.prepare('SELECT v FROM t').raw()).toEqual([[1], [2]]);
 });
 
-test.each([8, 70])('a batch of %i reads sees one moment, beside writes', async (length) => {
-  const reads = Array.from({ length }, () => DB.prepare('SELECT count(*) AS n FROM t'));
-  await together(4, async () => {
-    const [results] = await Promise.all([
-      DB.batch<{ n: number }>(reads),
-      DB.exec('INSERT INTO t DEFAULT VALUES'),
-    ]);
-    expect(new Set(results.map(({ results: [row] }) => row!.n)).size).toBe(1);
-  });
-});
+test.each([8, 70])(
+  'a batch of %i reads sees one snapshot during concurrent writes',
+  async (length) => {
+    const reads = Array.from({ length }, () => DB.prepare('SELECT count(*) AS n FROM t'));
+    await together(4, async () => {
+      const [results] = await Promise.all([
+        DB.batch<{ n: number }>(reads),
+        DB.exec('INSERT INTO t DEFAULT VALUES'),
+      ]);
+      expect(new Set(results.map(({ results: [row] }) => row!.n)).size).toBe(1);
+    });
+  },
+);
 
-test('a bookmark carries a write to every node', async () => {
+test('a bookmark gives read-your-writes on every node', async () => {
   const session = DB.withSession();
   expect(session.getBookmark()).toBe(null);
   for (const [i, url] of project.cluster.urls.entries()) {
@@ -244,7 +253,7 @@ test('a bookmark carries a write to every node', async () => {
   await expect(ahead.prepare('SELECT 1').all()).rejects.toThrow('D1_ERROR');
 });
 
-test('rebuilds keep the children: by batch, exec and migrations', async () => {
+test('a table rebuild by batch, exec or migration keeps child rows', async () => {
   await DB.exec('INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1)');
   await DB.batch(REBUILD.map((sql) => DB.prepare(sql)));
   await DB.exec(REBUILD.join(';'));
@@ -256,7 +265,7 @@ test('rebuilds keep the children: by batch, exec and migrations', async () => {
   expect(await DB.prepare('SELECT * FROM child').raw()).toEqual([[1]]);
 });
 
-test('an export of D1 is imported, and its migrations go on', async () => {
+test('a D1 export can be imported, and its migrations continue', async () => {
   const dump = `PRAGMA defer_foreign_keys=TRUE;
     CREATE TABLE applied(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE);
     INSERT INTO "applied" ("id","name") VALUES(1,'1.sql');
@@ -272,7 +281,7 @@ test('an export of D1 is imported, and its migrations go on', async () => {
   });
 });
 
-test("drizzle's driver for D1 takes it, and dump gives a file", async () => {
+test("drizzle's D1 driver works with the binding, and dump returns a SQLite file", async () => {
   const t = sqliteTable('t', { id: integer().primaryKey() });
   const db = drizzle(DB);
   expect((await db.batch([db.insert(t).values({}), db.select().from(t)]))[1]).toEqual([{ id: 1 }]);

@@ -48,7 +48,7 @@ function names(): Promise<string[]> {
 }
 
 describe('queries', () => {
-  test('values come back as they went in', async () => {
+  test('values round-trip', async () => {
     const ada = {
       id: 1,
       name: 'ada',
@@ -71,7 +71,7 @@ describe('queries', () => {
     expect(await db.all(sql`SELECT 1 AS a, ${2n ** 60n} AS a`)).toEqual([{ a: 2n ** 60n }]);
   });
 
-  test('joins keep columns of one name, and relations are loaded', async () => {
+  test('joins keep columns with the same name, and relations are loaded', async () => {
     await add(db, 'ada', 'bob');
     await db.insert(posts).values({ id: 7, userId: 1 });
     expect(await db.select().from(users).leftJoin(posts, eq(posts.userId, users.id))).toMatchObject(
@@ -107,7 +107,7 @@ describe('queries', () => {
     });
   });
 
-  test('a batch is all or nothing', async () => {
+  test('a batch is atomic', async () => {
     const [, all, one] = await db.batch([
       add(db, 'a'),
       db.query.users.findMany(),
@@ -118,14 +118,14 @@ describe('queries', () => {
     expect(await names()).toEqual(['a']);
   });
 
-  test('the small client does all but transactions', async () => {
+  test('connectSql supports everything except transactions', async () => {
     const small = drizzle(connectSql(project.cluster.urls), OPTIONS);
     await add(small, 'a');
     expect(await small.$count(users)).toBe(1);
     await expect(small.transaction(async () => {})).rejects.toThrow('does not support begin()');
   });
 
-  test('mistakes are told at once', () => {
+  test('invalid arguments throw immediately', () => {
     expect(() => drizzle('http://127.0.0.1:1' as never)).toThrow('needs a client');
     expect(() => drizzle(project.client, { shema: {} } as never)).toThrow(
       'accepts only the options',
@@ -144,7 +144,7 @@ describe('migrations', () => {
   }
   const adding = (name: string): string => `INSERT INTO users (name) VALUES ('${name}')`;
 
-  test("two rebuilds in one of drizzle-kit's files keep the children of both", async () => {
+  test('two table rebuilds in one drizzle-kit file keep the child rows of both', async () => {
     async function generate(more: string): Promise<void> {
       project.write(
         'schema.ts',
@@ -174,7 +174,7 @@ describe('migrations', () => {
     expect(await db.values('SELECT * FROM c')).toEqual([]);
   }, 60_000);
 
-  test('servers that start together apply each file once, of two folders', async () => {
+  test('concurrent servers apply each file of two folders once', async () => {
     const results = await together(8, (i) =>
       migrate(db, journalOf(`of "${i % 2}`, [1, adding(`a${i % 2}`)], [2, adding(`b${i % 2}`)])),
     );
@@ -182,7 +182,7 @@ describe('migrations', () => {
     expect((await names()).sort()).toEqual(['a0', 'a1', 'b0', 'b1']);
   });
 
-  test('a file that fails is undone, and can be mended', async () => {
+  test('a failed file is rolled back, and can be fixed and applied', async () => {
     const source = (last: string) =>
       journalOf('failing', [1, '-- empty'], [2, `${adding('a')}--> statement-breakpoint\n${last}`]);
     await expect(migrate(db, source('nonsense'))).rejects.toMatchObject({
@@ -193,7 +193,7 @@ describe('migrations', () => {
     expect(await migrate(db, source(adding('b')))).toEqual({ applied: ['f1'] });
   });
 
-  test('an imported database goes on where it was, also with times out of order', async () => {
+  test('an imported database resumes its migrations, even with timestamps out of order', async () => {
     await db.$client.batch(
       "CREATE TABLE imported (id, hash, created_at); INSERT INTO imported VALUES (NULL, '', 5)",
     );
@@ -204,7 +204,7 @@ describe('migrations', () => {
     expect(await names()).toEqual(['c', 'd']);
   });
 
-  test('a folder that is not there is named', async () => {
+  test('the error for a missing folder names it', async () => {
     await expect(migrate(db, { migrationsFolder: 'nowhere' })).rejects.toThrow(
       'cannot read nowhere/meta',
     );
@@ -230,7 +230,7 @@ describe('transactions', () => {
     expect(await names()).toEqual(['a', 'c']);
   });
 
-  test('nested ones that run side by side fail together', async () => {
+  test('concurrent nested transactions fail together', async () => {
     const both = db.transaction((tx) =>
       Promise.allSettled([
         tx.transaction((nested) => add(nested, 'a')),
@@ -242,7 +242,7 @@ describe('transactions', () => {
   });
 
   test.each([{}, { behavior: 'deferred', retries: 1 } as const])(
-    'sixteen at a time lose nothing: %j',
+    'sixteen concurrent transactions lose no update: %j',
     async (config) => {
       await together(16, () =>
         db.transaction(async (tx) => add(tx, `${await tx.$count(users)}`), config),
@@ -251,7 +251,7 @@ describe('transactions', () => {
     },
   );
 
-  test('a deferred one tells of its conflict', async () => {
+  test('a deferred transaction reports a conflict', async () => {
     const late = db.transaction(
       async (tx) => {
         await tx.$count(users);
@@ -263,7 +263,7 @@ describe('transactions', () => {
     await expect(late).rejects.toMatchObject({ cause: { code: 'SQLITE_BUSY_SNAPSHOT' } });
   });
 
-  test('a cache holds nothing uncommitted, and is emptied by commits and batches', async () => {
+  test('the query cache holds no uncommitted data, and commits and batches invalidate it', async () => {
     const kept = new Map<string, unknown[]>();
     const cache = new (class extends Cache {
       strategy = () => 'all' as const;
@@ -283,7 +283,7 @@ describe('transactions', () => {
     expect(await cached.select().from(users)).toHaveLength(2);
   });
 
-  test('with retries one outlives its leader, and writes once', async () => {
+  test('with retries a transaction survives failover and commits once', async () => {
     let runs = 0;
     await db.transaction(
       async (tx) => {

@@ -50,7 +50,7 @@ const REBUILD = [
   'PRAGMA foreign_keys = ON',
 ];
 
-test('ids, counts, values and errors', async () => {
+test('returns ids, row counts, values and SQLite error codes', async () => {
   expect(await add(db, 'a')).toEqual({ insertId: 1n, numInsertedOrUpdatedRows: 1n });
   await expect(add(db, 'a')).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT_UNIQUE' });
   const { rows } =
@@ -69,7 +69,7 @@ test('blobs are buffers', async () => {
   expect(rows.map(({ blob }) => (blob as Buffer).toString('hex'))).toEqual(['ff', 'ff']);
 });
 
-test('streams, also of writes', async () => {
+test('reads and writes can be streamed', async () => {
   await together(25, (i) => add(db, `${i}`));
   const ids = [];
   for await (const { id } of db.selectFrom('users').select('id').stream(10)) ids.push(id);
@@ -77,7 +77,7 @@ test('streams, also of writes', async () => {
   expect([ids.length, new Set(ids).size]).toEqual([50, 25]);
 });
 
-test('a transaction has savepoints, is logged, and holds up no read', async () => {
+test('a transaction supports savepoints, is logged, and blocks no read', async () => {
   const trx = await db.startTransaction().execute();
   await add(trx, 'a');
   const saved = await trx.savepoint('x"y').execute();
@@ -89,14 +89,14 @@ test('a transaction has savepoints, is logged, and holds up no read', async () =
   expect(await names()).toEqual(['a']);
 });
 
-test('sixteen transactions at a time lose nothing', async () => {
+test('sixteen concurrent transactions lose no update', async () => {
   await together(16, () =>
     db.transaction().execute(async (trx) => add(trx, `${(await names(trx)).length}`)),
   );
   expect(await names()).toHaveLength(16);
 });
 
-test('a write in a read-only transaction and a begin of its own are refused', async () => {
+test('a write in a read-only transaction and a raw BEGIN are rejected', async () => {
   const reading = db.transaction().setAccessMode('read only');
   await expect(reading.execute((trx) => add(trx, 'a'))).rejects.toMatchObject({
     cause: { code: 'SQL_READ_ONLY' },
@@ -106,7 +106,7 @@ test('a write in a read-only transaction and a begin of its own are refused', as
   });
 });
 
-test('a rebuild keeps the children; without a transaction it is refused', async () => {
+test('a table rebuild keeps child rows, and is rejected without a transaction', async () => {
   await add(db, 'a');
   await sql`INSERT INTO posts VALUES (1)`.execute(db);
   expect(String((await migrate(REBUILD, true)).error)).toContain('FOREIGN KEY');
@@ -116,15 +116,12 @@ test('a rebuild keeps the children; without a transaction it is refused', async 
   expect(await project.client.queryColumn('SELECT * FROM posts')).toEqual([1]);
 });
 
-test.each([false, true])(
-  'servers that start together migrate once (no transactions: %s)',
-  async (plain) => {
-    const all = await together(4, () => migrate(["INSERT INTO users (name) VALUES ('a')"], plain));
-    expect(all.map(({ error, results }) => error ?? results!.length).sort()).toEqual([0, 0, 0, 1]);
-  },
-);
+test.each([false, true])('concurrent servers migrate once (no transactions: %s)', async (plain) => {
+  const all = await together(4, () => migrate(["INSERT INTO users (name) VALUES ('a')"], plain));
+  expect(all.map(({ error, results }) => error ?? results!.length).sort()).toEqual([0, 0, 0, 1]);
+});
 
-test('destroy closes only a client that the dialect made', async () => {
+test('destroy closes only a client that the dialect created', async () => {
   const made = patientClient(project.cluster.urls);
   for (const one of [db, new Kysely<Tables>({ dialect: new QuorliteDialect(() => made) })]) {
     await names(one);
@@ -134,7 +131,7 @@ test('destroy closes only a client that the dialect made', async () => {
   await expect(made.query('SELECT 1')).rejects.toThrow('closed');
 });
 
-test('a transaction whose leader dies leaves nothing, also when it is used on', async () => {
+test('a transaction whose leader dies writes nothing, even if it is used afterwards', async () => {
   const trx = await db.startTransaction().execute();
   await add(trx, 'a');
   await project.killLeader();

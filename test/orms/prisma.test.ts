@@ -105,7 +105,7 @@ test("the guide's program runs", async () => {
   expect(await project.node(`${app}.js`)).toContain('Hello');
 });
 
-test('values come back as they went in', async () => {
+test('values round-trip', async () => {
   const data = {
     on: true,
     at: new Date(1234),
@@ -309,7 +309,7 @@ test("errors have Prisma's codes", async () => {
   await expect(late).rejects.toMatchObject({ code: 'P2034' });
 });
 
-test('transactions are all or nothing, and nest', async () => {
+test('transactions are atomic and can nest', async () => {
   await expect(prisma.$transaction([add(prisma, 'a'), add(prisma, 'a')])).rejects.toThrow('Unique');
   await prisma.$transaction(async (tx: Generated) => {
     await add(tx, 'b');
@@ -330,19 +330,19 @@ test('deferred foreign keys are checked at the commit', async () => {
   expect(await prisma.post.count()).toBe(1);
 });
 
-test('sixteen transactions at a time lose nothing', async () => {
+test('sixteen concurrent transactions lose no update', async () => {
   await together(16, () =>
     prisma.$transaction(async (tx: Generated) => add(tx, `${await tx.user.count()}`)),
   );
   expect(await prisma.post.count()).toBe(16);
 });
 
-test('ten thousand rows go in at once', async () => {
+test('createMany inserts ten thousand rows', async () => {
   const data = Array.from({ length: 10_000 }, (_, i) => ({ email: `${i}` }));
   expect(await prisma.user.createMany({ data })).toEqual({ count: 10_000 });
 });
 
-test('a rebuild keeps the children', async () => {
+test('a table rebuild keeps child rows', async () => {
   await add(prisma, 'a');
   const changed = SCHEMA.replace('@unique', '@unique @default("")');
   expect(await migrateTo('2_default', SCHEMA, changed)).toEqual({
@@ -352,14 +352,14 @@ test('a rebuild keeps the children', async () => {
   expect(await prisma.post.count()).toBe(1);
 });
 
-test('a migration that Prisma left half done stops the others', async () => {
+test('a migration that Prisma left unfinished blocks further migrations', async () => {
   await project.client.execute(
     "INSERT INTO _prisma_migrations (id, checksum, migration_name) VALUES ('', '', 'half')",
   );
   await expect(migrate(project.client, { migrations: [] })).rejects.toThrow('"half" was started');
 });
 
-test('a transaction whose leader dies asks to be run again', async () => {
+test('a transaction whose leader dies fails with the retryable code P2034', async () => {
   const doomed = prisma.$transaction(async (tx: Generated) => {
     await add(tx, 'a');
     await project.killLeader();

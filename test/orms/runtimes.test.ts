@@ -1,4 +1,7 @@
-/** The built entries as a project imports them: over an embedded node on each runtime, with lesser tokens, and their types. */
+/**
+ * Tests the built ORM entry points as a project imports them: on an embedded node in each runtime,
+ * with restricted tokens, and in the type checker.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -49,7 +52,7 @@ beforeAll(() => {
 
 for (const { name, missing, command } of SERVER_RUNTIMES) {
   test.skipIf(missing)(
-    `${name}: embedded, and with a token that only reads ${missing}`,
+    `${name}: the adapters work embedded and with a read-only token ${missing}`,
     async () => {
       const [port] = await freePorts(1);
       const program = project.write(
@@ -77,7 +80,7 @@ for (const { name, missing, command } of SERVER_RUNTIMES) {
 }
 
 test.skipIf(!existsSync(MINIFLARE))(
-  'workerd: over a Durable Object, without the modules of Node.js',
+  'workerd: the adapters work on a Durable Object, without Node.js modules',
   async () => {
     const worker = project.write(
       'worker.js',

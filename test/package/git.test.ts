@@ -1,4 +1,4 @@
-/** `npm install git+…`: the package that npm makes of a clone, of the commit that is checked out here. */
+/** Tests `npm install git+…` of the checked-out commit. */
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-test('a git install gives a package that is built, and answers a query', async () => {
+test('a git install yields a built package that runs a query', async () => {
   const user = join(scratch, 'user');
   mkdirSync(user);
   writeFileSync(join(user, 'package.json'), '{"private": true, "type": "module"}');
@@ -33,8 +33,8 @@ test('a git install gives a package that is built, and answers a query', async (
   expect({ stdout, stderr }).toEqual({ stdout: '{ answer: 42 }\n', stderr: '' });
 }, 600_000);
 
-describe('what npm calls in the sources', () => {
-  /** Runs it in a folder that has the scripts alone. */
+describe('the prepare script', () => {
+  /** Runs the script in a directory that contains only `scripts`. */
   function prepare(name: string, env: NodeJS.ProcessEnv): { readonly folder: string } {
     const folder = join(scratch, name);
     cpSync(join(ROOT, 'scripts'), join(folder, 'scripts'), { recursive: true });
@@ -45,11 +45,11 @@ describe('what npm calls in the sources', () => {
     return { folder };
   }
 
-  test('builds nothing after npm ci: what needs a build makes one', () => {
+  test('builds nothing after npm ci', () => {
     expect(existsSync(join(prepare('clone', {}).folder, 'dist'))).toBe(false);
   });
 
-  test('says what to do when the sources are linked and cannot be built', () => {
+  test('explains the fix when linked sources cannot be built', () => {
     const env = { npm_package_resolved: 'file:../quorlite' };
     expect(() => prepare('linked', env)).toThrow(/run "npm ci" in .*linked/);
   });

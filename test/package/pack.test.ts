@@ -22,7 +22,7 @@ import { ROOT } from '../tidy/source.ts';
 import { testSingleFiles } from './single-file.ts';
 import { testWorkerTypes } from './worker-types.ts';
 
-/** What the package is built from, besides its dependencies. */
+/** The inputs of the package build, besides its dependencies. */
 const SOURCES =
   /^(src|wasm|worker|ui|scripts|docs|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 
@@ -37,7 +37,7 @@ interface Ran {
   readonly stderr: string;
 }
 
-/** What was said of the package when it was packed, and where it is. */
+/** The output of packing, and the tarball's path. */
 let packed: Ran = { code: 1, stdout: '', stderr: 'not packed yet' };
 let tarball = '';
 
@@ -72,13 +72,16 @@ afterAll(() => {
   if (tarball.endsWith('.tgz')) rmSync(dirname(tarball), { recursive: true });
 });
 
-test('contents, publint and attw', () => {
+test('the tarball passes the content check, publint and attw', () => {
   const { code, stdout, stderr } = packed;
   expect(stdout + stderr).not.toMatch(/FAILED/);
   expect(code, stderr).toBe(0);
 });
 
-/** The folder of a dependency. npm runs `prepare` in a folder, as it never does in what a registry sends: such a one is copied without it. */
+/**
+ * Returns a dependency's directory. npm runs `prepare` for a directory but not for a registry
+ * tarball, so a dependency with that script is copied without it.
+ */
 function installed(name: string): string {
   const folder = join(ROOT, 'node_modules', name);
   const { scripts, ...rest } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
@@ -142,7 +145,7 @@ describe('installed by npm in another folder', () => {
     expect(program).toEqual({ code: 0, stdout: '{"answer":42} true\n', stderr: '' });
   });
 
-  test('the second engine comes with the package, by name and as an object', async () => {
+  test('the package includes the sql.js engine, by name and as an object', async () => {
     writeFileSync(
       join(user, 'engines.mjs'),
       `import { startNode } from 'quorlite';
@@ -159,7 +162,7 @@ describe('installed by npm in another folder', () => {
     expect(program).toEqual({ code: 0, stdout: '[{"n":0}]\n[{"n":0}]\n', stderr: '' });
   });
 
-  test('the console comes with the package, as files and as an object', async () => {
+  test('the package includes the console, as files and as an object', async () => {
     writeFileSync(
       join(user, 'console.mjs'),
       `import { startNode } from 'quorlite';
@@ -178,7 +181,7 @@ describe('installed by npm in another folder', () => {
     expect(program).toEqual({ code: 0, stdout: '200 200 ', stderr: '' });
   });
 
-  test('bundlers find what pages and Workers load', async () => {
+  test('bundlers resolve the assets for web pages and Workers', async () => {
     const options = { absWorkingDir: user, bundle: true, write: false, format: 'esm' } as const;
     const page = await build({
       ...options,
@@ -205,7 +208,7 @@ describe('installed by npm in another folder', () => {
     expect(modules.length).toBe(4);
   });
 
-  test("types are found by a strict program that has Node's alone", async () => {
+  test("a strict program with only Node's types resolves the package's types", async () => {
     const file = `import { createServer } from 'node:http';
       import { connect, type Client, QuorliteError, startNode } from 'quorlite';
       import { connect as remote } from 'quorlite/client';
@@ -241,7 +244,7 @@ describe('installed by npm in another folder', () => {
   }, 60_000);
 
   describe.each(['5.9.3', '7.0.2'])(
-    'TypeScript %s, as it comes, in an empty project',
+    'TypeScript %s with default settings in an empty project',
     (version) => {
       let project = '';
       let tsc = '';
@@ -259,13 +262,13 @@ describe('installed by npm in another folder', () => {
         await must(tsc, ['--init'], project);
       }, 120_000);
 
-      /** Compiles `code` as the only file of the project, and looks into the package's types as well. */
+      /** Compiles `code` as the project's only file, and checks the package's declarations too. */
       function compile(code: string, flags: readonly string[] = []): Promise<string> {
         writeFileSync(join(project, 'index.ts'), code);
         return must(tsc, ['--noEmit', '--skipLibCheck', 'false', ...flags], project);
       }
 
-      test('takes every entry', async () => {
+      test('compiles an import of every entry point', async () => {
         const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
           exports: { readonly [path: string]: unknown };
         };
@@ -278,7 +281,7 @@ describe('installed by npm in another folder', () => {
         await compile(imports.join('\n'));
       }, 60_000);
 
-      test('gives pages the types of pages', async () => {
+      test('resolves the browser types under the browser condition', async () => {
         await compile(
           `import { type BrowserNode, opfs, startNode } from 'quorlite';
          import { startNode as sameStart } from 'quorlite/browser';

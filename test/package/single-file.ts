@@ -1,4 +1,7 @@
-/** One program in five shapes: as it is, as one file for Node in both module formats and for Deno, and as an executable of Bun. */
+/**
+ * Runs one program in five forms: unbundled, bundled for Node.js as CommonJS and ESM, bundled for
+ * Deno, and as a Bun executable.
+ */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -6,7 +9,7 @@ import { fencedBlocks } from '../docs/blocks.ts';
 import { serverRuntime } from '../kit/runtimes.ts';
 import { ROOT } from '../tidy/source.ts';
 
-/** Writes, then reads for so long that a thread does it, and says how many there are. */
+/** Writes, runs a read that is long enough to move to a thread, and prints the thread count. */
 const PROGRAM = `import { startNode } from 'quorlite';
 
 async function main() {
@@ -35,9 +38,12 @@ const DENO = 'DENO_NO_UPDATE_CHECK=1 DENO_TLS_CA_STORE=system,mozilla';
 /** Runs a command in a folder; its output, or a failed expectation. */
 export type Run = (command: string, args: readonly string[], cwd: string) => Promise<string>;
 
-/** Tests with the package that is installed in `user()`. What was built runs in a folder where nothing else is. */
+/**
+ * Registers tests for the package installed in `user()`. Each bundle runs in an otherwise empty
+ * directory.
+ */
 export function testSingleFiles(user: () => string, run: Run): void {
-  /** Runs the command of a guide beside the program, and what it wrote in a folder of its own. */
+  /** Runs a guide's build command on the program, then runs the output in a separate directory. */
   async function builtAndRun(
     guide: 'node' | 'deno' | 'bun',
     command: string,
@@ -60,13 +66,13 @@ export function testSingleFiles(user: () => string, run: Run): void {
   }
 
   describe('a program', () => {
-    test('as it is', async () => {
+    test('runs unbundled', async () => {
       writeFileSync(join(user(), 'app.js'), PROGRAM);
       expect(await run(process.execPath, ['app.js'], user())).toBe(OUTPUT);
     }, 60_000);
 
     test.each(['app.cjs', 'app.mjs'])(
-      'as one file for Node: %s',
+      'runs as a single file on Node.js: %s',
       async (file) => {
         expect(await builtAndRun('node', `--outfile=${file}`, file)).toBe(OUTPUT);
       },
@@ -74,7 +80,7 @@ export function testSingleFiles(user: () => string, run: Run): void {
     );
 
     test.skipIf(serverRuntime('deno').missing !== '')(
-      'as one file for Deno',
+      'runs as a single file on Deno',
       async () => {
         expect(await builtAndRun('deno', 'deno bundle', 'app.bundle.js')).toBe(OUTPUT);
       },
@@ -83,7 +89,7 @@ export function testSingleFiles(user: () => string, run: Run): void {
 
     const bun = serverRuntime('bun');
     test.skipIf(bun.missing !== '')(
-      'as an executable of Bun',
+      'runs as a Bun executable',
       async () => {
         expect(await builtAndRun('bun', '--outfile app', 'app')).toBe(OUTPUT);
       },

@@ -1,4 +1,4 @@
-/** A Worker in TypeScript, as the platform's own templates begin one: with types that `wrangler types` writes. */
+/** Type-checks a Worker set up as Cloudflare's templates do, with types from `wrangler types`. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'vitest';
@@ -26,7 +26,7 @@ export default {
 } satisfies ExportedHandler<Env>;
 `;
 
-/** What the templates write into `tsconfig.json`, but for looking into files of types as well. */
+/** The templates' `tsconfig.json` options, except that declaration files are checked too. */
 const OPTIONS = {
   target: 'es2024',
   lib: ['es2024'],
@@ -44,7 +44,7 @@ const OPTIONS = {
 /** Tests with the package that is installed in `user()`. */
 export function testWorkerTypes(user: () => string, run: Run): void {
   test.skipIf(!existsSync(WRANGLER))(
-    'a Worker has the types of its platform',
+    'a Worker type-checks with the types from wrangler',
     async () => {
       const folder = join(user(), 'worker');
       mkdirSync(folder);

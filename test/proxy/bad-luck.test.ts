@@ -1,4 +1,7 @@
-/** `quorlite proxy` while nodes stop, die, freeze or are strangers, and while it has bad luck itself. */
+/**
+ * Tests `quorlite proxy` when nodes stop, crash, freeze or belong to another cluster, and when the
+ * proxy itself has faults.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { eventually, ProcessCluster } from '../kit/process-cluster.ts';
 import { prepareLoad, startLoad } from '../upgrade/load.ts';
@@ -10,7 +13,7 @@ async function clusterOf(size: number): Promise<ProcessCluster> {
   return cluster;
 }
 
-test('no write fails, is lost or doubled while leaders stop, die and freeze', async () => {
+test('no write fails, is lost or is duplicated while leaders stop, crash and freeze', async () => {
   const cluster = await clusterOf(3);
   await cluster.start();
   const proxy = await startProxy(cluster.urls, ['--timeout', '60000']);
@@ -45,7 +48,7 @@ test('no write fails, is lost or doubled while leaders stop, die and freeze', as
   expect(await db.queryOne(sql)).toEqual({ rows: all, different: all });
 }, 120_000);
 
-test('while its cluster is away it says so, and serves when that is back', async () => {
+test('the proxy reports an unavailable cluster, and serves again when it returns', async () => {
   const cluster = await clusterOf(1);
   const { url } = await launchProxy([...cluster.urls, '--timeout', '200']);
   expect((await fetch(`${url}/livez`)).status).toBe(200);
@@ -66,7 +69,7 @@ test('while its cluster is away it says so, and serves when that is back', async
   expect((await waiting).status).toBe(200);
 });
 
-test('its metrics tell what callers met, also while the cluster is away', async () => {
+test('metrics count the responses to callers, also while the cluster is unavailable', async () => {
   const cluster = await clusterOf(1);
   const proxy = await launchProxy([
     ...cluster.urls,
@@ -98,7 +101,7 @@ test('its metrics tell what callers met, also while the cluster is away', async 
   expect((await fetch(url!.replace('metrics', 'v1/cluster'))).status).toBe(404);
 });
 
-test('a node of another cluster gets nothing, also when it is the last one', async () => {
+test('a node of another cluster gets no requests, even if no other node is left', async () => {
   const [ours, other] = [await clusterOf(1), await clusterOf(1)];
   await Promise.all([ours.start(), other.start()]);
   const proxy = await launchProxy([...ours.urls, ...other.urls, '--timeout', '500']);
@@ -107,7 +110,7 @@ test('a node of another cluster gets nothing, also when it is the last one', asy
   expect((await post(`${proxy.url}/v1/query`, { sql: 'SELECT 1' })).status).toBe(503);
 });
 
-test('a proxy that stops answers what runs, and its clients go on at another', async () => {
+test('a stopping proxy completes running requests, and its clients move to another', async () => {
   const cluster = await clusterOf(1);
   await cluster.start();
   const [one, two] = await Promise.all([startProxy(cluster.urls), startProxy(cluster.urls)]);

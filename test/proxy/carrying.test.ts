@@ -1,4 +1,4 @@
-/** What `quorlite proxy` carries to which node of a healthy cluster, and what it sends twice. */
+/** Tests how `quorlite proxy` routes and retries requests in a healthy cluster. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -36,34 +36,37 @@ function sendRaw(url: string, bytes: string): Promise<string> {
 }
 
 for (const runtime of SERVER_RUNTIMES) {
-  test.skipIf(runtime.missing)(`HTTP, WebSocket and events, on ${runtime.name}`, async () => {
-    const proxy = await startProxy(cluster.urls, [], quorliteOn(runtime));
-    await proxy.says(new RegExp(`^ready ${proxy.url}$`, 'm'));
-    const events = (await fetch(`${proxy.url}/v1/topics/news/events`)).body!.getReader();
-    await post(`${proxy.url}/v1/topics/news`, 'extra');
-    await eventually(async () => Buffer.from((await events.read()).value!).includes('extra'));
-    const long = 'x'.repeat(1_500_000);
-    const echoed = await post(`${proxy.url}/v1/query`, { sql: 'SELECT ?', params: [long] });
-    expect(String(echoed.body['rows']) === long).toBe(true);
-    const body = new Blob([JSON.stringify({ sql: 'SELECT length(?)', params: [long] })]).stream();
-    const chunked = {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body,
-      duplex: 'half',
-    };
-    expect(await (await fetch(`${proxy.url}/v1/query`, chunked)).text()).toContain('[[1500000]]');
-    const db = clientOf(proxy.url);
-    expect((await db.queryOne('SELECT ? AS v', [long]))['v'] === long).toBe(true);
-    const hrana = new WebSocket(proxy.url, 'hrana2');
-    hrana.once('open', () => hrana.send('{"type":"hello","jwt":null}'));
-    expect(String(await once(hrana, 'message'))).toContain('hello_ok');
-    proxy.child.kill('SIGTERM');
-    expect(await proxy.ended).toBe(0);
-  });
+  test.skipIf(runtime.missing)(
+    `the proxy forwards HTTP, WebSocket and events on ${runtime.name}`,
+    async () => {
+      const proxy = await startProxy(cluster.urls, [], quorliteOn(runtime));
+      await proxy.says(new RegExp(`^ready ${proxy.url}$`, 'm'));
+      const events = (await fetch(`${proxy.url}/v1/topics/news/events`)).body!.getReader();
+      await post(`${proxy.url}/v1/topics/news`, 'extra');
+      await eventually(async () => Buffer.from((await events.read()).value!).includes('extra'));
+      const long = 'x'.repeat(1_500_000);
+      const echoed = await post(`${proxy.url}/v1/query`, { sql: 'SELECT ?', params: [long] });
+      expect(String(echoed.body['rows']) === long).toBe(true);
+      const body = new Blob([JSON.stringify({ sql: 'SELECT length(?)', params: [long] })]).stream();
+      const chunked = {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body,
+        duplex: 'half',
+      };
+      expect(await (await fetch(`${proxy.url}/v1/query`, chunked)).text()).toContain('[[1500000]]');
+      const db = clientOf(proxy.url);
+      expect((await db.queryOne('SELECT ? AS v', [long]))['v'] === long).toBe(true);
+      const hrana = new WebSocket(proxy.url, 'hrana2');
+      hrana.once('open', () => hrana.send('{"type":"hello","jwt":null}'));
+      expect(String(await once(hrana, 'message'))).toContain('hello_ok');
+      proxy.child.kill('SIGTERM');
+      expect(await proxy.ended).toBe(0);
+    },
+  );
 }
 
-test('over HTTP the leader gets what must be newest, the followers share the rest', async () => {
+test('over HTTP the leader gets writes and linearizable reads, and followers share other reads', async () => {
   const { url } = await startProxy(cluster.urls);
   const leader = await cluster.leader();
   const written = await post(`${url}/v1/execute`, insert('fresh'));
@@ -114,7 +117,7 @@ test('a WebSocket reads at a follower, survives its loss, and follows the leader
   });
 });
 
-test('clients are told no address of a node', async () => {
+test('the proxy hides node addresses from clients', async () => {
   const { url } = await startProxy(cluster.urls);
   async function greeting(at: string): Promise<string> {
     const headers = { 'content-type': 'application/octet-stream' };
@@ -126,7 +129,7 @@ test('clients are told no address of a node', async () => {
   await clientOf(url, { webSocket: false }).execute("INSERT INTO t VALUES ('plain')");
 });
 
-test('clients of every release have no way round a proxy that has ended', async () => {
+test('clients of every release cannot bypass a stopped proxy', async () => {
   const proxy = await startProxy(cluster.urls);
   const clients = [clientOf(proxy.url), await releasedClient(RELEASES[0]!, [proxy.url])];
   for (const db of clients) await db.query('SELECT 1', [], { consistency: 'stale' });
@@ -138,7 +141,7 @@ test('clients of every release have no way round a proxy that has ended', async 
   }
 }, 240_000);
 
-test('a write whose answer is lost goes again only where that is exactly-once', async () => {
+test('a write whose response is lost is retried only if it stays exactly-once', async () => {
   const wires = await wiresTo(cluster.urls);
   const { url, says } = await startProxy(wires.urls, ['--metrics', '127.0.0.1:0']);
   wires.lose = 'unkeyed';
@@ -159,7 +162,7 @@ test('a write whose answer is lost goes again only where that is exactly-once', 
   expect(await (await fetch(metrics!)).text()).toMatch(/^quorlite_proxy_retries_total [1-9]/m);
 });
 
-test("transactions, Hrana's streams and rqlite's API get to the right node", async () => {
+test('transactions, Hrana streams and rqlite requests reach the right node', async () => {
   const [one, two] = await Promise.all([startProxy(cluster.urls), startProxy(cluster.urls)]);
   const { body } = await post(`${one.url}/v1/transactions`, {});
   await post(`${two.url}/v1/transactions/${body['id']}/execute`, insert('carried'));
@@ -186,7 +189,7 @@ test("transactions, Hrana's streams and rqlite's API get to the right node", asy
   await expect(once(new WebSocket(one.url, 'hrana9'), 'open')).rejects.toThrow('400');
 });
 
-test('an export that breaks off does not look whole', async () => {
+test('an interrupted export fails instead of appearing complete', async () => {
   const wires = await wiresTo(cluster.urls);
   const { url } = await startProxy(wires.urls);
   await post(`${url}/v1/execute`, insert(`${'y'.repeat(900_000)}${'the end '.repeat(9)}`));
@@ -194,7 +197,7 @@ test('an export that breaks off does not look whole', async () => {
   await expect((await fetch(`${url}/v1/export?format=sql`)).text()).rejects.toThrow();
 });
 
-test('one URL is enough: members are learnt from what a client is told', async () => {
+test('with one URL the proxy discovers the members from responses to clients', async () => {
   const [follower] = await cluster.followers();
   const proxy = await startProxy([follower!.url]);
   await clientOf(proxy.url).execute("INSERT INTO t VALUES ('one URL')");
@@ -202,7 +205,7 @@ test('one URL is enough: members are learnt from what a client is told', async (
   expect((await post(`${proxy.url}/v1/execute`, insert('x'))).node).not.toBe(follower!.id);
 });
 
-test('nodes judge origins as ever, and their own endpoint is not carried', async () => {
+test('nodes still check origins, and the peer endpoint is not forwarded', async () => {
   const { url } = await startProxy(cluster.urls);
   const origin = 'https://other.example';
   expect((await post(`${url}/v1/query`, { sql: 'SELECT 1' }, { origin })).status).toBe(403);
@@ -215,7 +218,7 @@ test('nodes judge origins as ever, and their own endpoint is not carried', async
   }
 });
 
-test('a cluster without tokens is not opened to other machines', async () => {
+test('a cluster without tokens is not exposed to other machines', async () => {
   // Loopback, in a spelling that counts as any other address.
   const proxy = await launchProxy([...cluster.urls, '--listen', '127.1:0', '--timeout', '100']);
   await proxy.says(/(does not require a token.*){3}/s);
@@ -223,7 +226,7 @@ test('a cluster without tokens is not opened to other machines', async () => {
   expect(await rowsWith('exposed')).toBe(0);
 });
 
-test('slow, malformed and oversized requests end, and harm nobody', async () => {
+test('slow, malformed and oversized requests are rejected without affecting others', async () => {
   const { url } = await startProxy(cluster.urls, ['--limits', 'headersMs=1000']);
   const head = 'HTTP/1.1\r\nHost: localhost\r\n';
   const last = `${head}Connection: close\r\n\r\n`;

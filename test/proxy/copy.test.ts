@@ -1,4 +1,7 @@
-/** A WebSocket reads the proxy's copy only while the node that let it in would hear of a revocation. */
+/**
+ * A WebSocket may read from the proxy's replica only while the node that authenticated it can learn
+ * of revocations.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { DEFAULT_LIMITS as limits } from '../../src/config/limits.ts';
 import { Pool } from '../../src/proxy/cluster/pool.ts';
@@ -13,7 +16,7 @@ import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
 import { eventually, ProcessCluster } from '../kit/process-cluster.ts';
 import { clientOf, whoReads, wiresTo } from './kit.ts';
 
-test('a client that stays at a node without a leader loses the copy', async () => {
+test("a client whose node has no leader stops reading from the proxy's replica", async () => {
   const cluster = await ProcessCluster.create(1);
   onTestFinished(() => cluster.dispose());
   await cluster.start();

@@ -1,4 +1,7 @@
-/** A proxy as a process, and wires between it and its nodes that show what passes and can lose an answer. */
+/**
+ * Runs a proxy process, with taps between it and its nodes that record traffic and can drop a
+ * response.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -16,7 +19,7 @@ export interface ProxyProcess {
   says(pattern: RegExp): Promise<RegExpExecArray>;
 }
 
-/** Starts one that ends with the test; resolves when it listens. */
+/** Starts a proxy that stops with the test. Resolves when it listens. */
 export async function launchProxy(
   args: readonly string[],
   [program, ...words]: readonly string[] = [process.execPath, MAIN],
@@ -37,7 +40,7 @@ export async function launchProxy(
   return { url: url!, child, ended: end, says, output: () => output };
 }
 
-/** The same; resolves when it uses all of `urls`. */
+/** Like `launchProxy`, but resolves when the proxy uses all of `urls`. */
 export async function startProxy(
   urls: readonly string[],
   flags: readonly string[] = [],
@@ -55,10 +58,9 @@ export function clientOf(...args: Parameters<typeof patientClient>): Client {
   return client;
 }
 
-/** An answer over HTTP. */
 export interface Answered {
   readonly status: number;
-  /** Who served it; 0 is the copy. */
+  /** The node that served it, or 0 for the proxy's replica. */
   readonly node: number;
   readonly body: { readonly [field: string]: unknown };
 }
@@ -78,16 +80,16 @@ export async function post(
   return { status: response.status, node, body: (await response.json()) as Answered['body'] };
 }
 
-/** Wires to nodes. */
+/** Taps on the connections to nodes. */
 export interface Wires {
   readonly urls: readonly string[];
-  /** The next answer that holds this text is lost, with its connection. */
+  /** The next response that contains this string is dropped, with its connection. */
   lose: string | null;
-  /** Numbers of the nodes whose answers held this text. */
+  /** The ids of the nodes whose responses contained this string. */
   answered(text: string): number[];
 }
 
-/** Lays a wire to each node, until the test ends. */
+/** Puts a tap in front of each node until the test finishes. */
 export async function wiresTo(nodes: readonly string[]): Promise<Wires> {
   const urls: string[] = [];
   const heard = nodes.map(() => '');
@@ -122,7 +124,7 @@ export async function wiresTo(nodes: readonly string[]): Promise<Wires> {
 
 let marks = 0;
 
-/** Makes a stale read; the numbers of the nodes that answered it. */
+/** Makes a stale read and returns the ids of the nodes that served it. */
 export async function whoReads(db: Client, wires: Wires): Promise<number[]> {
   const mark = `<read ${marks++}>`;
   await db.queryOne('SELECT ? AS mark', [mark], { consistency: 'stale' });

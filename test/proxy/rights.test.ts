@@ -1,4 +1,7 @@
-/** `quorlite proxy` lends nobody its token or its certificate, also when it answers from its own copy; and it ends TLS. */
+/**
+ * Tests that `quorlite proxy` terminates TLS and never lends callers its token or certificate, even
+ * when it reads from its own replica.
+ */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -28,7 +31,7 @@ const ADMIN = 'the-secret-that-opens-everything';
 const STALE = { consistency: 'stale' } as const;
 const FORBIDDEN = { code: 'FORBIDDEN' };
 
-test('callers keep their own rights behind a proxy that holds the API secret and a copy', async () => {
+test('callers keep their own rights through a proxy that has the API secret and a replica', async () => {
   const cluster = await ProcessCluster.create(2, ['--secret-api', ADMIN]);
   onTestFinished(() => cluster.dispose());
   await cluster.start();
@@ -91,7 +94,7 @@ test('callers keep their own rights behind a proxy that holds the API secret and
   expect((await read(ADMIN)).body['rows']).toEqual([[8]]);
 }, 90_000);
 
-test('it ends TLS, takes a renewed certificate, and checks those of the nodes', async () => {
+test('the proxy terminates TLS, loads a renewed certificate, and verifies those of the nodes', async () => {
   const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
   await all[0]!.start({ args: [...nodes, ...AUTO] });
   const authority = new OwnAuthority('public');
@@ -126,7 +129,7 @@ test('it ends TLS, takes a renewed certificate, and checks those of the nodes', 
   await eventually(async () => (await serialAt(proxies[0]!.url)) !== before);
 }, 90_000);
 
-test('nodes that ask clients for a certificate get one only for callers who showed theirs', async () => {
+test('nodes that require client certificates get one only for callers that presented theirs', async () => {
   const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
   const authority = new OwnAuthority('clients');
   const mutual = `ca=${authority.ca},clients=app`;

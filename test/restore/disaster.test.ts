@@ -1,4 +1,7 @@
-/** Three processes are killed with all their disks and come back from a real S3 server, by the commands of the disaster recovery guide. */
+/**
+ * Destroys three nodes with their disks and restores them from a real S3 server, with the commands
+ * of the disaster recovery guide.
+ */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +31,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
   let env: { [name: string]: string };
   let db: Client;
   let keyFile: string;
-  /** What takes the place of the guide's samples. */
+  /** Replacements for the guide's sample values. */
   const samples = new Map<string, string>();
 
   beforeAll(async () => {
@@ -79,13 +82,13 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     );
   }
 
-  test('the cluster comes back, and lacks exactly the writes behind the restored index', async () => {
+  test('the restored cluster lacks exactly the writes after the restored index', async () => {
     await startAll();
     await db.execute('CREATE TABLE t (n, chance DEFAULT (random()))');
     await db.backups.flush();
     const acknowledged: { index: number; at: number }[] = [];
     let safe = 0;
-    // Until the log was shipped by itself, and some more.
+    // Write until continuous backup has uploaded part of the log, then write some more.
     for (let more = 50; more > 0; more -= Number(safe > acknowledged[0]!.index)) {
       const { index } = await db.execute('INSERT INTO t (n) VALUES (?)', [acknowledged.length]);
       acknowledged.push({ index, at: Date.now() });
@@ -103,7 +106,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     expect(printed).toContain('matches the recorded hash');
     const restored = Number(/, index (\d+),/.exec(printed)![1]);
     expect(restored).toBeGreaterThanOrEqual(safe);
-    // The third disk turns up again: its longer log must not win.
+    // The third disk reappears. Its longer log must not win.
     await first.start({ env });
     third.launch({ env });
     await third.says(/connection refused.*cluster ID mismatch/);
@@ -120,7 +123,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     );
   });
 
-  test('it goes back in time and forth again', async () => {
+  test('a point-in-time restore can be undone', async () => {
     const rows = await numbers(db);
     await db.backups.flush();
     samples.set('2027-01-31T02:55Z', new Date().toISOString());
@@ -135,7 +138,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     const key = readFileSync(keyFile, 'utf8');
     await new Function('db', 'key', `return (async () => {${block('db.backups')}\n})()`)(db, key);
     expect(await numbers(db)).toEqual([]);
-    // Clients go to the leader; a request over HTTP stays where it came in.
+    // Clients connect to the leader, but an HTTP request is handled by the node that receives it.
     const response = await fetch(`${(await cluster.followers())[0]!.url}/v1/restore`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },

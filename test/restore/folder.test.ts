@@ -17,7 +17,7 @@ test.each([
   ['sqlite', 1],
   ['sqljs', 3],
 ] as const)(
-  'any index and any time have the hash of then: %s, level %i',
+  'a restore to any index or time has the original hash: %s, level %i',
   async (engine, featureLevel) => {
     const site = new Site();
     const { client: db, service } = await site.begin({}, { engine, featureLevel });
@@ -43,7 +43,7 @@ test.each([
   },
 );
 
-test('modules come back; no fence, version or id goes back, also in a second restore', async () => {
+test('module data is restored, and fencing tokens, versions and ids never decrease, even after a second restore', async () => {
   const site = new Site();
   let { client: db } = await site.begin();
   await db.settings.set({ changeMs: 3_600_000 });
@@ -82,7 +82,7 @@ test('modules come back; no fence, version or id goes back, also in a second res
   }
 });
 
-test('a folder with data is refused, or moved aside whole; one restore at a time', async () => {
+test('a non-empty directory is rejected or moved aside, and restores do not run concurrently', async () => {
   const site = new Site();
   const node = await site.begin();
   const index = await insert(node.client, 1);
@@ -105,7 +105,7 @@ test('a folder with data is refused, or moved aside whole; one restore at a time
   expect(both.map(({ code }) => code).sort()).toEqual([0, 2]);
 });
 
-test('a copy can leave webhooks out', async () => {
+test('a restore can omit webhooks', async () => {
   const site = new Site();
   const { client: db, url } = await site.begin({}, { listen: '127.0.0.1:0' });
   await db.settings.set({ changeMs: 3_600_000 });
@@ -117,7 +117,7 @@ test('a copy can leave webhooks out', async () => {
   expect(await (await site.start('copy')).client.webhooks.list()).toEqual([]);
 });
 
-test('no restore brings a revoked token back unasked', async () => {
+test('a restore brings back a revoked token only on request', async () => {
   const site = new Site();
   const { client: db } = await site.begin();
   await db.tokens.create('revoked', { rights: ['read'] });
@@ -134,7 +134,7 @@ test('no restore brings a revoked token back unasked', async () => {
   ]);
 });
 
-test('the indexes of a new cluster pass through HTTP, live queries and observers', async () => {
+test('the log indexes of a restored cluster work in HTTP, live queries and observers', async () => {
   const site = new Site();
   await insert((await site.begin()).client, 1);
   await site.restored('new');
@@ -149,7 +149,7 @@ test('the indexes of a new cluster pass through HTTP, live queries and observers
   expect((await fetch(`${url}/v1/counters/n?minIndex=${index}`)).status).toBe(200);
 });
 
-test('a start finishes the move of a restore that was killed', async () => {
+test('startup completes the file move of an interrupted restore', async () => {
   const site = new Site();
   await insert((await site.begin()).client, 1);
   await site.restored('new');
@@ -160,7 +160,7 @@ test('a start finishes the move of a restore that was killed', async () => {
   expect(await numbers((await site.start('new')).client)).toEqual([1]);
 });
 
-/** A piece whose checksums are right, and whose last recorded hash is not. */
+/** Rewrites a log segment with valid checksums and a wrong last recorded hash. */
 async function misrecord(site: Site, key: string): Promise<void> {
   const [store, codec] = [openServerStore(site.backups), await createServerCodec({})];
   const { header, body } = (await getObject<object>(store, key))!;
@@ -174,22 +174,25 @@ test.each([
   ['has no valid first line', -1, (site: Site, key: string) => site.damage(key, 40)],
   ['is missing', -2, (site: Site, key: string) => rmSync(join(site.backups, key))],
   ['produces the hash', -2, misrecord],
-])('a piece that %s is named; the moment before it works', async (problem, at, spoil) => {
-  const site = new Site();
-  const { client: db } = await site.begin();
-  const indexes = [await insert(db, 1), await insert(db, 2), await insert(db, 3)];
-  const key = site.keys('log').at(at)!;
-  await spoil(site, key);
-  const { code, stderr } = await site.restore('new');
-  const good = indexes.at(at - 1)!;
-  expect(code).toBe(1);
-  expect(stderr).toContain(`${key} ${problem}`);
-  expect(stderr).toContain(`--index ${good}`);
-  await site.restored('new', '--index', good);
-  expect(await numbers((await site.start('new')).client)).toEqual([1, 2, 3].slice(0, at));
-});
+])(
+  'a log segment that %s is named in the error, and the point before it can be restored',
+  async (problem, at, spoil) => {
+    const site = new Site();
+    const { client: db } = await site.begin();
+    const indexes = [await insert(db, 1), await insert(db, 2), await insert(db, 3)];
+    const key = site.keys('log').at(at)!;
+    await spoil(site, key);
+    const { code, stderr } = await site.restore('new');
+    const good = indexes.at(at - 1)!;
+    expect(code).toBe(1);
+    expect(stderr).toContain(`${key} ${problem}`);
+    expect(stderr).toContain(`--index ${good}`);
+    await site.restored('new', '--index', good);
+    expect(await numbers((await site.start('new')).client)).toEqual([1, 2, 3].slice(0, at));
+  },
+);
 
-test('for a damaged copy an older one is taken; a verification fails all the same', async () => {
+test('a restore falls back from a corrupt full backup to an older one, but verification fails', async () => {
   const site = new Site();
   const { client: db } = await site.begin();
   const index = await insert(db, 1);
@@ -203,7 +206,7 @@ test('for a damaged copy an older one is taken; a verification fails all the sam
   await expect(db.backups.verify()).rejects.toThrow(key);
 });
 
-test('a moment between two backups is refused, with the nearest ones', async () => {
+test('a point between two backups is rejected, and the error names the nearest ones', async () => {
   const site = new Site();
   const { client: db } = await site.begin({ continuous: false });
   const before = await insert(db, 1);
@@ -217,7 +220,7 @@ test('a moment between two backups is refused, with the nearest ones', async () 
   expect((await site.restored('new', '--index', before)).index).toBe(before);
 });
 
-test('no key, a wrong key, the right key', async () => {
+test('an encrypted backup is restored only with the right key', async () => {
   const site = new Site();
   const [right, wrong] = [site.path('right.key'), site.path('wrong.key')];
   const { publicKey, fingerprint } = JSON.parse(
@@ -234,7 +237,7 @@ test('no key, a wrong key, the right key', async () => {
   expect((await site.restored('new', '--key', right)).index).toBe(index);
 });
 
-test('restoreIfEmpty follows a cluster through its losses, and never takes a stray one for it', async () => {
+test('restoreIfEmpty restores a cluster after repeated losses, and never picks an unrelated one', async () => {
   const site = new Site();
   let node = await site.begin({ restoreIfEmpty: true });
   const index = await insert(node.client, 0);
@@ -253,33 +256,39 @@ test('restoreIfEmpty follows a cluster through its losses, and never takes a str
   expect(await numbers((await site.start('new')).client)).toEqual([0]);
 });
 
-test.skipIf(!canMount())('a disk that is too small, or fills (needs user namespaces)', async () => {
-  ensureBuilt();
-  const site = new Site();
-  const { client: db } = await site.begin();
-  const grow = () => db.batch('INSERT INTO t (n) VALUES (randomblob(1000000));'.repeat(3));
-  await grow();
-  await db.backups.create();
-  await grow();
-  await db.backups.flush();
-  const disk = await mountSmallDisk(site.path('disk'), 2);
-  onTestFinished(() => disk.close());
-  const inside = (...words: string[]) =>
-    spawnSync(disk.through[0]!, [...disk.through.slice(1), ...words], { encoding: 'utf8' });
-  const restore = () =>
-    inside(
-      process.execPath,
-      COMMAND,
-      'restore',
-      '--from',
-      site.backups,
-      '--data-dir',
-      site.path('disk'),
-    );
-  expect(restore()).toMatchObject({ status: 1, stderr: expect.stringMatching(/needs [\d.]+ MiB/) });
-  disk.resize(5);
-  expect(restore()).toMatchObject({ status: 1, stderr: expect.stringContaining('no space') });
-  expect(inside('find', site.path('disk'), '-size', '+1k').stdout).toBe('');
-  disk.resize(100);
-  expect(restore().stdout).toContain('matches the recorded hash');
-});
+test.skipIf(!canMount())(
+  'a restore fails cleanly on a disk that is too small or fills up (needs user namespaces)',
+  async () => {
+    ensureBuilt();
+    const site = new Site();
+    const { client: db } = await site.begin();
+    const grow = () => db.batch('INSERT INTO t (n) VALUES (randomblob(1000000));'.repeat(3));
+    await grow();
+    await db.backups.create();
+    await grow();
+    await db.backups.flush();
+    const disk = await mountSmallDisk(site.path('disk'), 2);
+    onTestFinished(() => disk.close());
+    const inside = (...words: string[]) =>
+      spawnSync(disk.through[0]!, [...disk.through.slice(1), ...words], { encoding: 'utf8' });
+    const restore = () =>
+      inside(
+        process.execPath,
+        COMMAND,
+        'restore',
+        '--from',
+        site.backups,
+        '--data-dir',
+        site.path('disk'),
+      );
+    expect(restore()).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/needs [\d.]+ MiB/),
+    });
+    disk.resize(5);
+    expect(restore()).toMatchObject({ status: 1, stderr: expect.stringContaining('no space') });
+    expect(inside('find', site.path('disk'), '-size', '+1k').stdout).toBe('');
+    disk.resize(100);
+    expect(restore().stdout).toContain('matches the recorded hash');
+  },
+);

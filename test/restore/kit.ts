@@ -1,4 +1,4 @@
-/** Nodes in this process that back up to a folder, and the command line beside them. */
+/** In-process nodes that back up to a directory, and helpers that run the CLI on them. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ export class Site {
     return join(this.folder, ...names);
   }
 
-  /** A node on the folder `name`; with `backup` it ships when it is told to. */
+  /** Starts a node in the directory `name`. With `backup`, it uploads only on request. */
   async start(
     name: string,
     backup?: Partial<BackupConfig>,
@@ -66,7 +66,7 @@ export class Site {
     return JSON.parse(stdout);
   }
 
-  /** Keys of the stored pieces of log, or parts of copies, ascending. */
+  /** The keys of stored log segments or full backup parts, ascending. */
   keys(kind: 'log' | 'parts'): string[] {
     const all = readdirSync(this.backups, { recursive: true, encoding: 'utf8' });
     return all.filter((key) => new RegExp(`/${kind}/[^/]+/\\d+$`).test(key)).sort();
@@ -87,7 +87,7 @@ export async function insert(db: Client, n: number): Promise<number> {
   return index;
 }
 
-/** What `insert` has left. */
+/** The values that `insert` has written. */
 export async function numbers(db: Client): Promise<unknown[]> {
   return (await db.queryRaw('SELECT n FROM t')).rows.flat();
 }

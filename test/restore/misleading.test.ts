@@ -1,11 +1,14 @@
-/** Stores that look better than they are, and requests that mean something else than they say. */
+/**
+ * Tests backup stores that look healthier than they are, and restore requests that are easy to get
+ * wrong.
+ */
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { eventually } from '../kit/process-cluster.ts';
 import { runHere } from '../support/cli.ts';
 import { insert, numbers, Site } from './kit.ts';
 
-test('the backup of a cloned disk is not taken for that of the original', async () => {
+test("the backup of a cloned disk is not mistaken for the original's", async () => {
   const site = new Site();
   await (await site.begin()).shutdown();
   cpSync(site.path('old'), site.path('clone'), { recursive: true });
@@ -23,7 +26,7 @@ test('the backup of a cloned disk is not taken for that of the original', async 
   expect(await numbers(db)).toEqual([1, 2, 3]);
 });
 
-test('a backup whose copy was deleted is no reason to start empty', async () => {
+test('--if-empty fails if the full backup was deleted', async () => {
   const site = new Site();
   const node = await site.begin();
   const { name } = await node.client.backups.flush();
@@ -47,7 +50,7 @@ test.each([true, false])(
   },
 );
 
-test('a damaged manifest fails verifications only until there is a newer copy', async () => {
+test('a corrupt manifest fails verification only until there is a newer full backup', async () => {
   const site = new Site();
   const { client: db } = await site.begin();
   await insert(db, 1);
@@ -68,7 +71,7 @@ test('a damaged manifest fails verifications only until there is a newer copy', 
   await expect(db.backups.verify()).rejects.toMatchObject({ code: 'CORRUPT' });
 });
 
-test('an outdated copy stands neither for a later moment nor for a fresh proof', async () => {
+test('an outdated full backup does not count for a later time or as a recent verification', async () => {
   const { client: db } = await new Site().begin({ continuous: false });
   await db.execute('INSERT INTO t (n) VALUES (1)');
   await eventually(async () => (await db.status()).backup!.lagMs > 50);
@@ -78,7 +81,7 @@ test('an outdated copy stands neither for a later moment nor for a fresh proof',
   expect(values.get('quorlite_backup_verified_age_ms')).toBe(values.get('quorlite_backup_lag_ms'));
 });
 
-test('the usual ways to misname the backups are told the right one', async () => {
+test('common mistakes in naming the backup source get a corrective hint', async () => {
   const site = new Site();
   const { name } = await (await site.begin()).client.backups.flush();
   writeFileSync(site.path('today.tar'), '');

@@ -11,7 +11,7 @@ async function metric(db: Client, name: string): Promise<number> {
 }
 
 test.each([true, false])(
-  'the way back has every acknowledged write; continuous: %s',
+  'the undo point has every acknowledged write; continuous: %s',
   async (continuous) => {
     const site = new Site();
     const { client: db } = await site.begin({ continuous });
@@ -34,7 +34,7 @@ test.each([true, false])(
   },
 );
 
-test.each([-1, -2])('the way back does not lead through a damaged piece, %i', async (at) => {
+test.each([-1, -2])('the undo point does not depend on a corrupt log segment, %i', async (at) => {
   const site = new Site();
   const { client: db } = await site.begin();
   const index = await insert(db, 1);
@@ -46,7 +46,7 @@ test.each([-1, -2])('the way back does not lead through a damaged piece, %i', as
   expect(await numbers(db)).toEqual([1, 2, 3]);
 });
 
-test('every moment of a restore can be restored, and long writes go on behind it', async () => {
+test('every point around a restore can be restored, and large writes work afterwards', async () => {
   const site = new Site();
   const { client: db } = await site.begin();
   const index = await insert(db, 1);
@@ -64,7 +64,7 @@ test('every moment of a restore can be restored, and long writes go on behind it
   }
 });
 
-test('a new, empty cluster takes the backups of another one over HTTP, and goes back', async () => {
+test("a new cluster restores another cluster's backups over HTTP, and can undo it", async () => {
   const site = new Site();
   const old = await site.begin();
   await insert(old.client, 1);
@@ -108,7 +108,7 @@ test('a backup with another numberBinding is restored only once the setting matc
   expect(await numbers(db)).toEqual([1]);
 });
 
-test('a backup of a higher feature level is refused', async () => {
+test('a backup of a higher feature level is rejected', async () => {
   const site = new Site();
   const { client: newer } = await site.begin();
   await newer.settings.set({ numberBinding: 0 });
@@ -122,7 +122,7 @@ test('a backup of a higher feature level is refused', async () => {
   });
 });
 
-test('what is refused: a second restore, a mistyped option, no --yes, a cluster of 0.1', async () => {
+test('a concurrent restore, a mistyped option, a missing --yes and a 0.1 cluster are rejected', async () => {
   const { client: db, url } = await new Site().begin({}, { listen: '127.0.0.1:0' });
   const index = await insert(db, 1);
   const both = await Promise.allSettled([
@@ -139,7 +139,7 @@ test('what is refused: a second restore, a mistyped option, no --yes, a cluster 
   await expect(first.backups.restore({})).rejects.toThrow('Quorlite 0.2');
 });
 
-test('a proof from elsewhere reaches the metric; the timer finds damage, and takes a new copy', async () => {
+test('an external verification updates the metric, and a scheduled one detects corruption and takes a new full backup', async () => {
   const site = new Site();
   const node = await site.begin();
   await insert(node.client, 1);

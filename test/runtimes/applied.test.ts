@@ -1,4 +1,4 @@
-/** Nodes that tell of writes, in each runtime: the programs of the guides as they stand but for their ports. */
+/** Tests `onApplied` in each runtime with the guides' programs, changing only their ports. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +25,9 @@ function programOf(guide: string): string {
   return found[0]!.code;
 }
 
-/** What somebody hears, once he is connected by `open`, of a write through the node at `url`. */
+/**
+ * The message that a listener connected by `open` receives for a write through the node at `url`.
+ */
 async function heardOf(url: string, open: () => Promise<string[]>): Promise<string> {
   const client = patientClient(url);
   undo.push(() => client.close());
@@ -35,7 +37,7 @@ async function heardOf(url: string, open: () => Promise<string[]>): Promise<stri
   return eventually(() => said[0]);
 }
 
-/** What a WebSocket says; resolves when it is open. */
+/** Collects a WebSocket's messages. Resolves when it is open. */
 async function openSocket(url: string): Promise<string[]> {
   const said: string[] = [];
   const socket = new WebSocket(url.replace('http', 'ws'));
@@ -45,7 +47,7 @@ async function openSocket(url: string): Promise<string[]> {
   return said;
 }
 
-/** What a stream of events says. */
+/** Collects the messages of an event stream. */
 async function openEvents(url: string): Promise<string[]> {
   const said: string[] = [];
   const ending = new AbortController();
@@ -65,7 +67,7 @@ const SERVERS = [
 for (const [name, open, news] of SERVERS) {
   const runtime = serverRuntime(name);
   test.skipIf(runtime.missing !== '')(
-    `the server of the guide tells: ${name} ${runtime.missing}`,
+    `the guide's server notifies listeners of writes: ${name} ${runtime.missing}`,
     {
       timeout: TIMEOUT_MS,
     },
@@ -85,7 +87,7 @@ for (const [name, open, news] of SERVERS) {
 
 for (const { column, missing, create } of WORKER_HOSTS) {
   test.skipIf(missing !== '')(
-    `an object of the guide tells its sockets: ${column} ${missing}`,
+    `the guide's Durable Object notifies its sockets: ${column} ${missing}`,
     {
       timeout: TIMEOUT_MS,
     },

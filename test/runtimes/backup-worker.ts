@@ -1,4 +1,4 @@
-/** A Worker whose databases are backed up to R2, and fall asleep soon. */
+/** A Worker whose databases are backed up to R2 and hibernate quickly. */
 import { type BackupBucket, backups } from '../../src/exports/backup.ts';
 import {
   createWorker,
@@ -7,7 +7,7 @@ import {
   type WorkerHandler,
 } from '../../src/exports/worker.ts';
 
-/** The class of its objects; `/nodes/1/alarm` tells when one is to be woken, and starts no node. */
+/** `/nodes/1/alarm` returns the object's alarm time without starting its node. */
 export class BackedUp extends QuorliteNode {
   protected override readonly sleepMs = 200;
 

@@ -1,4 +1,4 @@
-/** Tabs with a database of their own hear of each other's writes. */
+/** Tests that tabs which share a database are notified of each other's writes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
@@ -48,7 +48,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`onApplied in pages ${NO_CHROMIUM ?? ''}`,
   }
 
   test.each(["opfs('a')", "indexedDb('a'), inWorker: false"])(
-    'every tab hears of a write: %s',
+    'every tab is notified of a write: %s',
     async (config) => {
       const tabs = [await openTab(config), await openTab(config)];
       const guide = fencedBlocks('docs/guides/browser.md').find(({ code }) =>
@@ -63,7 +63,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`onApplied in pages ${NO_CHROMIUM ?? ''}`,
       }
       await tabs[1]!.evaluate(INSERT);
       for (const tab of tabs) await tab.waitForFunction('shown.at(-1) === 1');
-      // One that has withdrawn hears nothing; who takes the node over goes on.
+      // An unsubscribed tab gets nothing. The tab that takes over the node is still notified.
       await tabs[0]!.evaluate('stop()');
       await tabs[0]!.evaluate(INSERT);
       await tabs[1]!.waitForFunction('shown.at(-1) === 2');
@@ -76,7 +76,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`onApplied in pages ${NO_CHROMIUM ?? ''}`,
   );
 
   test(
-    'a burst is told in a few calls; a listener that throws harms nobody',
+    'a burst of writes is coalesced, and a listener that throws does not affect others',
     async () => {
       const page = await openTab("opfs('a')");
       await page.evaluate(`globalThis.heard = [];
@@ -96,7 +96,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`onApplied in pages ${NO_CHROMIUM ?? ''}`,
   );
 
   test(
-    'says what is wrong with its arguments, and ends with the node',
+    'onApplied rejects invalid arguments, and stops with the node',
     async () => {
       const page = await openTab("opfs('a')");
       const refusal =

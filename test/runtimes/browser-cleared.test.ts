@@ -1,4 +1,7 @@
-/** Tabs whose site's data is cleared while they share a node: they go on together, with an empty database. */
+/**
+ * Tests that tabs which share a node continue with an empty database when the site's data is
+ * cleared.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -88,7 +91,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
   for (const storage of ["Q.opfs('a')", "Q.indexedDb('a')"]) {
     for (const reloaded of [0, 1, null]) {
       const who = reloaded === null ? 'no tab' : `tab ${reloaded + 1}`;
-      test(`two tabs share an empty database when ${who} is loaded again: ${storage}`, async () => {
+      test(`two tabs share an empty database when ${who} is reloaded: ${storage}`, async () => {
         const config = `{ storage: ${storage}, log: 'warn' }`;
         const tabs = await openTabs([config, config]);
         await run(tabs[0]!, 'CREATE TABLE old (x)');
@@ -112,7 +115,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
     }
   }
 
-  test('a node that runs in its page says why it has stopped', async () => {
+  test('a node that runs in its page reports why it stopped', async () => {
     const config = "{ storage: Q.indexedDb('a'), inWorker: false, log: 'warn' }";
     const [tab] = await openTabs([config]);
     await run(tab!, 'CREATE TABLE old (x)');
@@ -125,7 +128,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
     await expectShared([tab!]);
   }, 60_000);
 
-  test('three tabs that are a cluster found a new one', async () => {
+  test('a cluster of three tabs bootstraps a new cluster', async () => {
     const nodes = "{ 1: 'http://1.tab', 2: 'http://2.tab', 3: 'http://3.tab' }";
     const tabs = await openTabs(
       [1, 2, 3].map((id) => `{ id: ${id}, nodes: ${nodes}, log: 'warn' }`),

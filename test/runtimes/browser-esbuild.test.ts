@@ -1,4 +1,4 @@
-/** A page whose script esbuild has bundled, which takes neither workers nor SQLite along. */
+/** Tests a page bundled by esbuild, which copies neither workers nor SQLite. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -38,7 +38,9 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
     rmSync(folder, { recursive: true, force: true });
   });
 
-  /** What a page says whose script starts a node in this way, once the guide's commands have run. */
+  /**
+   * Runs the guide's commands and returns the result of a page that starts its node with `start`.
+   */
   async function opened(start: string): Promise<string> {
     const script = `import { startNode } from 'quorlite/browser';
       globalThis.answer = (async () => {
@@ -61,13 +63,13 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
     return said;
   }
 
-  test('a page that does not say where the worker is hears what to do', async () => {
+  test('a page without a worker URL gets an error with the fix', async () => {
     const said = await opened('const node = await startNode();');
     expect(said).toContain(`cannot be loaded from ${files.url}/worker.js`);
     expect(said).toContain("worker: '/quorlite/worker.js'");
   }, 60_000);
 
-  test('the way of the guide works', async () => {
+  test("the guide's setup works", async () => {
     const { code } = blocks.find(({ code: text }) => text.includes("worker: '/quorlite/"))!;
     expect(await opened(code)).toBe('[{"n":1}]');
   }, 60_000);

@@ -1,4 +1,6 @@
-/** Nodes in a Chromium whose profile is on disk, and clients of them outside of it. */
+/**
+ * Nodes in a Chromium with an on-disk profile, and clients that call them from the test process.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,7 @@ import type { Client } from '../../src/client/contract.ts';
 import type { RuntimeNode } from '../conformance/runtime.ts';
 import { type BrowserPage, type BrowserProfile, launchProfile } from './chromium.ts';
 
-/** Where the node runs and what it keeps. */
+/** The storage and thread of a browser node. */
 export interface BrowserPlace {
   readonly storage: string;
   readonly inWorker: boolean;
@@ -14,14 +16,14 @@ export interface BrowserPlace {
   readonly config?: string | undefined;
 }
 
-/** What a browser's node can do beside what all runtimes do. */
+/** A node with browser-specific controls. */
 export interface BrowserRuntimeNode extends RuntimeNode {
-  /** Ends the page's process, as a tab that crashes; the browser goes on. */
+  /** Kills the page's process, as when a tab crashes. The browser keeps running. */
   crash(): Promise<void>;
   page(): BrowserPage;
 }
 
-/** Values that JSON has no way for, as the page and this process write them to each other. */
+/** Encodes values that JSON cannot represent, between the page and this process. */
 const CODEC = `
   const pack = (value) =>
     JSON.stringify(value, function (key, given) {
@@ -71,7 +73,8 @@ export function browserNode(url: string, place: BrowserPlace): BrowserRuntimeNod
   }
 
   /**
-   * Calls a method of the node's client in the page, or of another `target` there. What comes bit by bit is gathered there.
+   * Calls a method of the node's client, or of another `target`, in the page. Streamed results are
+   * collected there.
    */
   async function call(
     method: string,
@@ -98,7 +101,7 @@ export function browserNode(url: string, place: BrowserPlace): BrowserRuntimeNod
     throw Object.assign(new Error(message), details);
   }
 
-  /** Stands for an object of the page, which is no promise. */
+  /** A proxy for an object in the page. It is not thenable. */
   function standIn(target: string): object {
     const get = (_: object, method: string): unknown =>
       method === 'then' ? undefined : (...args: unknown[]) => call(method, args, target);
@@ -163,7 +166,7 @@ function killBrowser(folder: string): void {
     try {
       command = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
     } catch {
-      // It has ended meanwhile.
+      // The process has already exited.
     }
     if (!command.includes(`--user-data-dir=${folder}\0`) || command.includes('--type=')) continue;
     process.kill(Number(pid), 'SIGKILL');

@@ -76,7 +76,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
   }
 
   for (const storage of ["Q.opfs('a')", "Q.indexedDb('a')"]) {
-    test(`writes, is loaded again, still has it: ${storage}`, async () => {
+    test(`data survives a reload: ${storage}`, async () => {
       await newProfile();
       const page = await openTab();
       expect(await start(page, `{ storage: ${storage}, log: 'warn' }`)).toBe(true);
@@ -93,7 +93,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
       await page.evaluate('node.shutdown()');
     }, 60_000);
 
-    test(`is removed when its tab is gone, and not before: ${storage}`, async () => {
+    test(`storage can be removed only after its tab has closed: ${storage}`, async () => {
       await newProfile();
       const page = await openTab();
       await start(page, `{ storage: ${storage}, log: 'warn' }`);
@@ -127,7 +127,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     },
   );
 
-  test('without a storage it goes on where its data is, whatever files the browser gives later', async () => {
+  test('without a storage option the node stays with its existing data, even if OPFS availability changes', async () => {
     await newProfile();
     const page = await openTab();
     const rowsAfterOneMore = async (): Promise<number> => {
@@ -252,7 +252,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     await server.shutdown();
   });
 
-  test('plain scripts have it too, and a page can run the node itself', async () => {
+  test('the classic script build works, and a page can run the node itself', async () => {
     await newProfile();
     const page = await profile.newPage();
     await page.goto(`${files.url}/index.html`);
@@ -276,7 +276,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     }
   }, 60_000);
 
-  test('says what is wrong', async () => {
+  test('invalid configurations fail with an error code', async () => {
     await newProfile();
     const page = await openTab();
     const failure = (config: string): Promise<unknown> =>

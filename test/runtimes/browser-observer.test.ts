@@ -1,4 +1,4 @@
-/** Pages beside a cluster of servers: observers, which have its data in the browser, and plain clients. */
+/** Tests web pages as observers and as plain clients of a cluster of servers. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/node/contract.ts';
 import { type GuardedCluster, startGuardedCluster, TOKEN } from '../kit/guarded-cluster.ts';
@@ -16,7 +16,6 @@ import {
 } from './chromium.ts';
 
 const TIMEOUT_MS = 60_000;
-/** What a page tells of an error. */
 interface Failure {
   readonly code?: string;
   readonly message?: string;
@@ -27,7 +26,7 @@ const LAST = 'SELECT text FROM notes ORDER BY id DESC LIMIT 1';
 const READY = 'node.client.ready({ timeoutMs: 300 })';
 
 describe.skipIf(NO_CHROMIUM !== null)(
-  `pages beside servers ${NO_CHROMIUM ?? ''}`,
+  `web pages with a cluster of servers ${NO_CHROMIUM ?? ''}`,
   { timeout: TIMEOUT_MS },
   () => {
     let browser: RunningBrowser;
@@ -70,7 +69,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       return page.evaluate("import('/quorlite.js').then((module) => { globalThis.Q = module; })");
     }
 
-    /** Starts an observer as the page's `node`; says whether it runs there. */
+    /** Starts an observer as the page's `node`, and returns whether it runs in that tab. */
     function observe(page: BrowserPage, config: string = ''): Promise<boolean> {
       const own = JSON.stringify({ observe: cluster.urls, token: TOKEN, log: 'info' });
       return page.evaluate(
@@ -86,12 +85,12 @@ describe.skipIf(NO_CHROMIUM !== null)(
       );
     }
 
-    /** Reads what is in the page, whoever is away. */
+    /** Reads the page's local data, without contacting a server. */
     function stale<T>(page: BrowserPage, sql: string): Promise<T[]> {
       return page.evaluate(`node.client.query(\`${sql}\`, [], { consistency: 'stale' })`);
     }
 
-    /** The page and a server at the same index, with the same database. */
+    /** Waits until the page and a server have the same index and database. */
     function agree(page: BrowserPage): Promise<unknown> {
       return eventually(async () => {
         await cluster.nodes[0]!.client.query('SELECT 1');
@@ -101,14 +100,16 @@ describe.skipIf(NO_CHROMIUM !== null)(
       });
     }
 
-    /** What a call of the page fails with. */
+    /** Returns the error of a call in the page. */
     function failure(page: BrowserPage, call: string): Promise<Failure> {
       return page.evaluate(
         `${call}.then(() => ({}), ({ code, message, hint }) => ({ code, message, hint }))`,
       );
     }
 
-    /** The same, as soon as it says why: the page has to have found out. */
+    /**
+     * Repeats `failure` until the message contains `why`, since the page needs time to diagnose it.
+     */
     function explained(page: BrowserPage, call: string, why: string): Promise<Failure> {
       return eventually(async () => {
         const found = await failure(page, call);
@@ -124,7 +125,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
 
     describe('an observer', proves('Read replicas', 'Chromium'), () => {
       test.each(["Q.opfs('copy')", "Q.indexedDb('copy')"])(
-        'goes on from what it stored, without the servers too: %s',
+        'resumes from its stored data, even without the servers: %s',
         async (storage) => {
           const page = await openTab();
           expect(await observe(page, `storage: ${storage}`)).toBe(true);
@@ -151,7 +152,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
         },
       );
 
-      test('a live query in an observer is run by the page, and hears of writes at servers', async () => {
+      test('runs live queries in the page, and updates them for writes at servers', async () => {
         const { client } = cluster.nodes[0]!;
         await client.execute('CREATE TABLE followed (n)');
         const page = await openTab();
@@ -169,7 +170,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
         expect(runs.map(({ value }) => value)).toEqual([0, 0, 0]);
       });
 
-      test('outlives the server that feeds it, and the leader', async () => {
+      test('survives the loss of its feeding server and of the leader', async () => {
         const page = await openTab();
         await observe(page, "storage: Q.memory('copy')");
         await page.evaluate('node.client.ready()');
@@ -184,7 +185,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
         }
       });
 
-      test('is shared by tabs; another goes on with it when its tab goes', async () => {
+      test('is shared by tabs, and another tab takes over when its tab closes', async () => {
         const [first, second] = [await openTab(), await openTab()];
         expect(await observe(first)).toBe(true);
         expect(await observe(second)).toBe(false);
@@ -199,7 +200,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
         await agree(second);
       });
 
-      test('tells every tab what has changed, of the tables that it asked for', async () => {
+      test('notifies every tab of changes to the tables that it subscribed to', async () => {
         const tabs = [await openTab(), await openTab()];
         for (const tab of tabs) await observe(tab);
         await agree(tabs[0]!);
@@ -220,7 +221,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
         }
       });
 
-      test('catches up when it was asleep, and its server went meanwhile', async () => {
+      test('catches up after a freeze during which its server stopped', async () => {
         const page = await openTab();
         await observe(page);
         await page.evaluate('node.client.ready()');
@@ -238,7 +239,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       });
     });
 
-    test('an observer says what is wrong', async () => {
+    test('an observer rejects an invalid configuration', async () => {
       const page = await openTab();
       const asMember = "Q.startNode({ observe: ['http://127.0.0.1:9'], id: 1 })";
       expect(await failure(page, asMember)).toMatchObject({
@@ -249,7 +250,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       await explained(page, READY, 'the token is invalid');
     });
 
-    test('a page of an origin that the servers do not know is told so', async () => {
+    test('a page with a disallowed origin gets an error that explains it', async () => {
       const elsewhere = await serveFiles(BROWSER_FOLDER);
       try {
         const page = await openTab(elsewhere.url);
@@ -285,7 +286,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       }
     });
 
-    test('clients come over a WebSocket and over plain requests', {
+    test('clients connect over WebSocket and over plain HTTP', {
       ...proves('WebSocket and HTTP clients', 'Chromium'),
     }, async () => {
       const page = await openTab();

@@ -49,7 +49,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
 
   afterAll(() => browser?.close());
 
-  /** A tab with a node; tells whether the node runs in it. */
+  /** Opens a tab with a node. */
   async function openTab(): Promise<BrowserPage> {
     const page = await profile.newPage();
     await page.goto(`${files.url}/index.html`);
@@ -71,7 +71,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     expect(await second.evaluate('node.runsHere')).toBe(true);
   }
 
-  test('a tab that waits takes over when the server is gone', async () => {
+  test('a standby tab takes over while the server is down', async () => {
     cpSync(BROWSER_FOLDER, folder, { recursive: true });
     const first = await openTab();
     const sqlite = join(folder, 'sqlite3-hot.wasm');
@@ -84,7 +84,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     await expectTakeover(first, second);
   }, 60_000);
 
-  test('a tab that lacks a file asks for it until it comes', async () => {
+  test('a tab retries a missing file until it is available', async () => {
     cpSync(BROWSER_FOLDER, folder, { recursive: true });
     const first = await openTab();
     const hot = join(folder, 'sqlite3-hot.wasm');

@@ -1,4 +1,4 @@
-/** Nodes in browsers that share nothing but a room for texts: a cluster over WebRTC. */
+/** Tests a WebRTC cluster of browsers that share only a signalling channel. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
@@ -14,7 +14,7 @@ import {
 const NODES = { 1: 'http://kitchen.rtc', 2: 'http://hall.rtc', 3: 'http://office.rtc' };
 const SECRET = 'the Raft secret of this suite';
 
-/** What stands in for a server that repeats what it hears: texts go through the test from page to page. */
+/** A mock signalling server: the test broadcasts each message to the pages. */
 const SIGNAL = `globalThis.listeners = new Set();
   globalThis.signal = {
     send: (text) => void globalThis.say(text),
@@ -27,7 +27,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
   let files: { url: string; close(): void };
   const profiles: BrowserProfile[] = [];
   const room = new Set<BrowserPage>();
-  /** Whether a text gets lost. */
+  /** Whether to drop a signalling message. */
   let loses: () => boolean = () => false;
 
   beforeAll(async () => {
@@ -63,7 +63,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
   function repeat(from: BrowserPage, text: string): void {
     for (const page of room) {
       if (page === from || loses()) continue;
-      // A page that is closed meanwhile does not hear it.
+      // A page that has closed in the meantime misses the message.
       page.evaluate(`globalThis.hear?.(${JSON.stringify(text)})`).catch(() => {});
     }
   }
@@ -98,7 +98,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
     return pages;
   }
 
-  test('three devices are a cluster; large entries pass; one that is loaded again comes back', {
+  test('three devices form a cluster, replicate large entries, and rejoin after a reload', {
     timeout: 90_000,
     ...proves('WebRTC between nodes', 'Chromium'),
   }, async () => {
@@ -123,7 +123,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
     expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
   });
 
-  test('the loss of the leader is survived, and that of two texts in five', {
+  test('the cluster survives losing its leader and two in five signalling messages', {
     timeout: 90_000,
     ...proves(['WebRTC between nodes', 'Leader failover'], 'Chromium'),
   }, async () => {
@@ -144,7 +144,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
     expect(await one(rest[1]!, 'SELECT count(*) AS n FROM t')).toEqual({ n: 1 });
   });
 
-  test('says what is wrong', async () => {
+  test('a browser without WebRTC fails with NOT_SUPPORTED', async () => {
     const page = await openDevice();
     await page.evaluate('delete globalThis.RTCPeerConnection');
     const code = await page.evaluate(

@@ -25,7 +25,7 @@ const PLACES: readonly (BrowserPlace & { readonly name: string })[] = [
 
 let known: Promise<WorkloadResult> | null = null;
 
-/** What the workload leaves on the Node that runs the tests. */
+/** The workload's result on the Node.js that runs the tests. */
 function reference(): Promise<WorkloadResult> {
   known ??= measureReference();
   return known;

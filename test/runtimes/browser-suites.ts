@@ -1,4 +1,4 @@
-/** What runs in a worker of a browser: the storage suites over its real files and its real IndexedDB. */
+/** Runs the storage suites in a browser worker, on the real OPFS and IndexedDB. */
 
 import type { FileFolder } from '../../src/platform/files.ts';
 import { createBrowserPlatform } from '../../src/runtime/browser/platform.ts';

@@ -54,7 +54,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
     return page;
   }
 
-  /** The answer to a long read, and how many writes were answered meanwhile. */
+  /** Returns the result of a long read, and the number of writes that completed during it. */
   function readLong(page: BrowserPage, to: number): Promise<{ answer: unknown; written: number }> {
     return page.evaluate(`(async () => {
       let open = true;
@@ -74,7 +74,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
     "{ storage: memory('a'), log: 'warn', inWorker: false }",
     "{ storage: opfs('a'), log: 'warn', limits: { pageCacheBytes: 262144 } }",
   ]) {
-    test(`a long read runs beside the node: ${config}`, {
+    test(`a long read runs in a thread without blocking writes: ${config}`, {
       timeout: 120_000,
       ...proves('Long reads in threads', 'Chromium'),
     }, async () => {
@@ -87,7 +87,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
     });
   }
 
-  test('pages that are not isolated have none: a step may take a part of the election timeout', async () => {
+  test('a page that is not isolated has no threads, and limits a step to part of the election timeout', async () => {
     const page = await started(plain.url, "{ storage: memory('a'), log: 'warn', inWorker: false }");
     // Seconds on any machine, yet within the time that the read asks for: only the limit of a step ends it.
     expect((await readLong(page, 30_000_000)).answer).toBe('SQL_TIMEOUT');

@@ -1,4 +1,6 @@
-/** The guide's first page with Vite, which comes with Vitest: as it is served while somebody works on it, and as it is built. */
+/**
+ * Tests the guide's first page with Vite (which Vitest includes), on the dev server and as a build.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import {
   cpSync,
@@ -64,7 +66,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Vite ${NO_CHROMIUM ?? ''}`, () => {
     return notes;
   }
 
-  test('serves the page', async () => {
+  test('the dev server serves the page', async () => {
     const [port] = await freePorts(1);
     const url = `http://127.0.0.1:${port}/`;
     const args = ['--host', '127.0.0.1', '--port', `${port}`, '--strictPort'];
@@ -82,7 +84,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Vite ${NO_CHROMIUM ?? ''}`, () => {
     }
   }, 60_000);
 
-  test('builds it', async () => {
+  test('the built page works', async () => {
     execFileSync(VITE, ['build'], { cwd: folder, stdio: 'pipe' });
     const files = await serveFiles(join(folder, 'dist'));
     try {

@@ -1,4 +1,4 @@
-/** How Bun locks a file on Windows: the call itself, with functions of this system in the place of those of Windows. */
+/** Tests Bun's Windows file lock, with this system's functions substituted for the Windows API. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ const MODULE = fileURLToPath(
 
 const BUN = serverRuntime('bun');
 
-/** Opens as Windows does with these arguments, and refuses all others. */
+/** Opens as Windows does with these arguments, and rejects all others. */
 const KERNEL = `
   int open(const char *path, int flags, int mode);
   int flock(int fd, int how);
@@ -33,7 +33,7 @@ const KERNEL = `
 `;
 
 test.runIf(process.platform === 'linux' && BUN.missing === '')(
-  'a file is opened for one alone',
+  'a file is opened exclusively',
   () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorlite-bun-lock-'));
     try {

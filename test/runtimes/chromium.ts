@@ -94,7 +94,7 @@ export async function launchProfile(folder: string): Promise<BrowserProfile> {
   return chromium.launchPersistentContext(folder, options);
 }
 
-/** Stops the processes of all pages, as a machine does that falls asleep; the function that it gives wakes them. */
+/** Pauses all page processes, as when a machine sleeps. Returns a function that resumes them. */
 export async function freezePages(browser: RunningBrowser): Promise<() => void> {
   const tools = await browser.newBrowserCDPSession();
   const { processInfo } = await tools.send('SystemInfo.getProcessInfo');
@@ -132,7 +132,10 @@ function load(name: string): Promise<unknown> {
 
 let unpacked: Promise<string> | null = null;
 
-/** The browser's program. Its package unpacks it at first use, and takes one that another process unpacks for whole. */
+/**
+ * The browser's path. Its package unpacks it on first use, and mistakes another process's partial
+ * unpacking for a complete one.
+ */
 export function chromiumPath(): Promise<string> {
   unpacked ??= unpack();
   return unpacked;
@@ -168,7 +171,7 @@ export interface FileServer {
   readonly url: string;
   /** Paths of the files that were asked for, each once. */
   readonly asked: Set<string>;
-  /** Names of files that it does not give at the moment. */
+  /** Names of files that are currently not served. */
   readonly withheld: Set<string>;
   close(): void;
 }

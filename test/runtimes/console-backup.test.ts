@@ -47,7 +47,7 @@ describe.skipIf(!INSTALLED)(
       expect(archive.toString('latin1', 257, 262)).toBe('ustar');
     });
 
-    test('a CSV file is shown before it is imported, and goes out again', async () => {
+    test('a CSV file is previewed, imported and exported again', async () => {
       const file = join(folder, 'towns.csv');
       writeFileSync(file, 'town;people\n<img src=x>;335.789\n=Ulm;\n');
       await page.locator('input[type=file]').setInputFiles(file);
@@ -65,7 +65,7 @@ describe.skipIf(!INSTALLED)(
       );
     });
 
-    test('a page downloads its database and takes it back, with the code of the guide', async () => {
+    test("a page downloads its database and imports it again, with the guide's code", async () => {
       const files = await serveFiles(BROWSER_FOLDER);
       onTestFinished(() => files.close());
       const { code } = fencedBlocks('docs/guides/export.md').find(

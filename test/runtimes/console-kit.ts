@@ -1,11 +1,14 @@
-/** The console of a real cluster in a real browser: pages of it, what they must never do, and how they look. */
+/**
+ * Opens the console of a real cluster in a browser, and checks its pages for errors, layout and
+ * accessibility.
+ */
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { type Browser, type Locator, launchBrowser, type Page, WAIT_MS } from './demo-kit.ts';
 import { keepPicture, violations } from './looks.ts';
 
-/** What opens the console. */
+/** The token that signs in to the console. */
 export const TOKEN = 'a token of this test';
 
 const SIZES = [
@@ -17,22 +20,24 @@ const SIZES = [
 /** Three nodes and a browser. */
 export interface Console {
   readonly client: Client;
-  /** What pages did that they must not: requests to elsewhere, errors, what their policy forbids. */
+  /** Violations by pages: external requests, errors, and content security policy violations. */
   readonly complaints: string[];
   /** Opens a view at a node and signs in as a person does. */
   open(view: string, node?: number): Promise<Page>;
-  /** Opens the page and leaves it at that. */
+  /** Opens a view without signing in. */
   visit(view: string, node?: number): Promise<Page>;
-  /** Opens a page that is no console. */
+  /** Opens a page other than the console. */
   browse(url: string): Promise<Page>;
-  /** Resolves when every node shows what was written before: pages ask their own node, which may be behind. */
+  /**
+   * Resolves when every node has applied all earlier writes. Pages query their own node, which may
+   * lag.
+   */
   caughtUp(): Promise<void>;
-  /** Ends a node as a crash does. */
   kill(node: number): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Starts them; `flags` go to the nodes. */
+/** Starts the nodes with `flags`, and a browser. */
 export async function startConsole(flags: readonly string[] = []): Promise<Console> {
   const cluster = await ProcessCluster.create(3, ['--secret-api', TOKEN, ...flags]);
   const [browser] = await Promise.all([launchBrowser(), cluster.start()]);
@@ -74,7 +79,7 @@ export async function signIn(page: Page, token: string): Promise<void> {
   await page.locator('role=button[name="Sign in"]').click();
 }
 
-/** What a person does on a page, and sees there. */
+/** User actions and observations on a page. */
 export interface Person {
   named(role: string, name: string): Locator;
   press(...buttons: string[]): Promise<void>;
@@ -103,7 +108,7 @@ async function openPage(browser: Browser, url: string, complaints: string[]): Pr
   const page = await browser.newPage({ viewport: SIZES.at(-1), colorScheme: 'light' });
   page.on('pageerror', (error) => complaints.push(`thrown: ${error.message}`));
   page.on('console', (message) => {
-    // An answer with an error is the browser's to note and the page's to explain.
+    // The browser logs every error response, which the page itself handles.
     if (message.type() !== 'error' || message.text().startsWith('Failed to load')) return;
     complaints.push(message.text());
   });
@@ -112,13 +117,16 @@ async function openPage(browser: Browser, url: string, complaints: string[]): Pr
     if (origin === new URL(url).origin || ['data:', 'blob:'].includes(protocol)) return;
     complaints.push(`asked for ${request.url()}`);
   });
-  // Where a browser lets pages write to files it asks in a window of the system, which no test can answer.
+  // The file picker is a system dialog, which a test cannot operate.
   await page.addInitScript('delete globalThis.showSaveFilePicker');
   await page.goto(url);
   return page;
 }
 
-/** What is shown now fits a phone, a tablet and a desk, and axe finds nothing in either theme. */
+/**
+ * Asserts that the view fits phone, tablet and desktop screens, and has no axe violations in either
+ * theme.
+ */
 export async function looksGood(page: Page, name: string): Promise<void> {
   for (const size of SIZES) {
     await page.setViewportSize(size);

@@ -1,4 +1,4 @@
-/** The console's views of what stands beside SQL, as a person uses them while an application works. */
+/** Tests the console's module views while an application uses the modules. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -36,7 +36,7 @@ describe.skipIf(!INSTALLED)(
       await press(action);
     }
 
-    test('locks: holders and who waits; a release lets the next one in', async () => {
+    test('locks: holders and waiters are listed, and a release passes the lock on', async () => {
       const db = served.client;
       await shows('No locks are held');
       const ttlMs = 600_000;
@@ -60,7 +60,7 @@ describe.skipIf(!INSTALLED)(
       await column('Holder').toEqual(['reports']);
     });
 
-    test('caches of both kinds: names, pages of keys, a value; deleted and cleared', async () => {
+    test('caches: both kinds can be listed, paged, read, deleted from and cleared', async () => {
       const db = served.client;
       const [durable, volatile] = [db.cache(ODD), db.cache('sessions', { volatile: true })];
       await durable.set(ODD, { user: '<i>' });
@@ -91,7 +91,7 @@ describe.skipIf(!INSTALLED)(
       expect(await volatile.keys()).toEqual([]);
     });
 
-    test('topics: groups, events as they come and after a pause, and a new one', async () => {
+    test('topics: groups and live events are shown, also after a pause, and an event can be published', async () => {
       const db = served.client;
       for (const n of [1, 2]) await db.notify(ODD, n);
       // On a busy machine the client retries, and the result of one large transaction is not kept for that.
@@ -122,7 +122,7 @@ describe.skipIf(!INSTALLED)(
       await looksGood(page, 'topic');
     });
 
-    test('changes: how to turn the feed on, rows of one table, and a webhook that fails', async () => {
+    test('changes: the view explains how to enable the feed, filters by table, and shows a failing webhook', async () => {
       const db = served.client;
       await db.batch(
         'CREATE TABLE books (id INTEGER PRIMARY KEY, title, pages); CREATE TABLE other (n)',
@@ -155,7 +155,7 @@ describe.skipIf(!INSTALLED)(
       await looksGood(page, 'changes');
     });
 
-    test('a live query: rows come, move and go, and its failure is told', async () => {
+    test('live queries: added, moved and removed rows and errors are shown', async () => {
       const db = served.client;
       await db.batch(
         "CREATE TABLE scores (name, n); INSERT INTO scores VALUES ('ada', 1), ('bob', 2)",

@@ -55,7 +55,7 @@ describe.skipIf(!INSTALLED)(
       await press('Filter');
     }
 
-    test('filters hold together, through sorting and pages, and go along to SQL', async () => {
+    test('filters combine, persist across sorting and paging, and carry over to the SQL view', async () => {
       await open('books');
       await filter('pages', '>', '148');
       await ids().toContain('149');
@@ -78,7 +78,7 @@ describe.skipIf(!INSTALLED)(
       await follow('Tables');
     });
 
-    test('odd names, a key of a blob and 64 bits, NULL and empty text: the statement comes first', async () => {
+    test('edits handle odd names, blob and 64-bit keys, NULL and empty strings, and preview their statement', async () => {
       await open('a "b"?; <i>');
       const all = `SELECT hex(k), quote(n), "it's ?", quote("__proto__"), quote(half) FROM ${ODD}`;
       await press('Add a row');
@@ -116,7 +116,7 @@ describe.skipIf(!INSTALLED)(
       await shows('No rows.');
     });
 
-    test('what somebody else wrote meanwhile is never overwritten unseen', async () => {
+    test('a concurrent change is never overwritten silently', async () => {
       const other = (set: string) => served.client.execute(`UPDATE books SET ${set} WHERE id = 1`);
       const first = 'SELECT title, pages FROM books WHERE id = 1';
       await open('books');
@@ -143,7 +143,7 @@ describe.skipIf(!INSTALLED)(
       await run('Close');
     });
 
-    test('a refused row can be mended, and one whose answer is lost is added once', async () => {
+    test('a rejected row can be corrected, and a row whose response is lost is added once', async () => {
       await open('books');
       await press('Add a row', 'Show statement', 'Run');
       await shows('NOT NULL constraint failed');
@@ -163,7 +163,7 @@ describe.skipIf(!INSTALLED)(
       expect(await stored("SELECT note FROM books WHERE title = 'Once'")).toEqual([['new']]);
     });
 
-    test('values that no form can hold stay as they are, and do not look like a conflict', async () => {
+    test('values that a form cannot represent stay unchanged and cause no conflict', async () => {
       const rest = 'SELECT rowid, hex(bad), hex(nul), length(large), r, inf, empty FROM raw';
       const before = await stored(rest);
       await open('raw');
@@ -175,7 +175,7 @@ describe.skipIf(!INSTALLED)(
       expect(await stored(rest)).toEqual(before);
     });
 
-    test('tables of 300 columns and of full text are changed; a view is not', async () => {
+    test('tables with 300 columns and full-text tables are editable, and views are not', async () => {
       for (const [table, kind] of [
         ['wide', ''],
         ['words', ' virtual'],

@@ -1,4 +1,7 @@
-/** Tokens in the console: made, listed and revoked, and what each kind is offered. */
+/**
+ * Tests creating, listing and revoking tokens in the console, and the actions offered to each kind
+ * of token.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 import { type Console, looksGood, personAt, signIn, startConsole } from './console-kit.ts';
@@ -34,7 +37,9 @@ describe.skipIf(!INSTALLED)(
       page = await served.visit(view, 2);
       await signIn(page, token);
     }
-    /** A view comes to show a text, without a refusal and without these buttons. */
+    /**
+     * Opens a view and asserts that it shows `text`, no error, and none of the `absent` buttons.
+     */
     async function visit(view: string, text: string, ...absent: string[]): Promise<void> {
       await follow(view);
       await shows(text);
@@ -43,7 +48,7 @@ describe.skipIf(!INSTALLED)(
         expect(await page.locator(`role=button[name=/^${name}/]`).count(), name).toBe(0);
     }
 
-    test('an admin makes a token, sees it once, and revokes its own', async () => {
+    test('an admin creates a token, sees it once, and revokes its own', async () => {
       await enter('root', { rights: ['admin'] }, 'tokens');
       await press('New token');
       await named('textbox', 'Name').fill('root');
@@ -84,7 +89,7 @@ describe.skipIf(!INSTALLED)(
       ]);
     });
 
-    test('a reader is offered no change, also after a reload, and is out once revoked', async () => {
+    test('a reader is offered no write actions, even after a reload, and is signed out once revoked', async () => {
       await enter('reader', { rights: ['read'] }, 'log');
       await shows('CREATE TABLE prices');
       await page.reload();
@@ -102,7 +107,7 @@ describe.skipIf(!INSTALLED)(
       expect(await page.evaluate('sessionStorage.length')).toBe(0);
     });
 
-    test('a narrowed and limited token finds its own, and meets no refusal', async () => {
+    test('a restricted token sees only its own resources, without permission errors', async () => {
       const lists = {
         tables: ['SHOP_*'],
         readTables: ['prices'],

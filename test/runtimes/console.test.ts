@@ -40,7 +40,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     expect(served.complaints.splice(0)).toEqual([]);
   });
 
-  test('a wrong token is told, the right one opens the cluster, and signing out forgets it', async () => {
+  test('a wrong token shows an error, the right one signs in, and signing out forgets it', async () => {
     const page = await served.visit('');
     await signIn(page, 'not the token');
     expect(await textOf(page, 'role=alert')).toContain('UNAUTHENTICATED');
@@ -58,7 +58,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('SQL: rows, changes, an error with its place, a plan', async () => {
+  test('SQL: shows rows, change counts, an error with its position, and a plan', async () => {
     const page = await served.open('sql');
     expect(await loaded(page, 'code-mirror')).toBe(false);
     await runSql(
@@ -84,7 +84,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('tables: pages by key, sorted by a column, a row whole, the structure', async () => {
+  test('tables: pages by key, sorts by column, and shows a full row and the schema', async () => {
     const page = await served.open('tables', 2);
     await page.locator('text="rows 1 to 100"').waitFor();
     await page.locator(button('Next page')).click();
@@ -112,7 +112,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('the log: what was written, without the values until somebody asks for them', async () => {
+  test('log: shows statements, and their values only on request', async () => {
     await served.client.execute('INSERT INTO notes VALUES (?, ?)', ['a secret', 9]);
     const page = await served.open('log');
     const written = page.locator('.entry-title >> text="INSERT INTO notes VALUES (?, ?)"');
@@ -125,7 +125,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('counters: one by its name, changed, and linked to', async () => {
+  test('counters: a counter can be opened by link and changed', async () => {
     const name = 'a/b <i>ada</i> & 😀';
     await served.client.counter(name).set(2n ** 62n);
     const page = await served.visit(`counters/${encodeURIComponent(name)}`);
@@ -164,7 +164,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('copies: a snapshot on the disk, a file that SQLite opens', async () => {
+  test('backup: writes a checkpoint and exports a SQLite file', async () => {
     const page = await served.open('backup');
     await page.locator(button('Write a checkpoint')).click();
     await page.locator('text=/written at index \\d+/').waitFor();
@@ -177,7 +177,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.close();
   });
 
-  test('members: leadership goes over; who lowers fault tolerance has to type what he does; a node that dies', async () => {
+  test('members: transfers leadership, requires typed confirmation to lower fault tolerance, and handles a dead node', async () => {
     const page = await served.open('cluster');
     // Not node 1, which serves this page and dies below.
     const next = page
@@ -199,7 +199,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.locator('.fact-lead >> text="Writes stop if any voter fails."').waitFor();
     expect(await page.locator('.member').count()).toBe(2);
 
-    // The page outlives its node, and knows where to go on.
+    // The page outlives its node and links to another.
     await served.kill(1);
     const other = page.locator(`role=alert >> role=link[name="node ${id}"]`);
     expect(await other.getAttribute('href')).toMatch(/^http:\S+#cluster$/);

@@ -1,6 +1,6 @@
 /**
- * The Worker of this repository, whose objects close their nodes a second after the last use, and say which life of
- * theirs it is: it changes when one was put out of memory.
+ * The standard Worker, with objects that close their node a second after its last use and report an
+ * instance id, which changes after an eviction.
  */
 import {
   createWorker,
@@ -9,7 +9,7 @@ import {
   type WorkerHandler,
 } from '../../src/exports/worker.ts';
 
-/** See the file's comment: `/nodes/1/life` answers without starting the node. */
+/** `/nodes/1/life` returns the instance id without starting the node. */
 export class QuorliteNode extends Node {
   protected override readonly sleepMs = 1000;
   readonly #life: string = crypto.randomUUID();

@@ -14,7 +14,10 @@ interface Environment {
   readonly QUORLITE_SECRET_API: string;
 }
 
-/** `/member` starts the cluster's node; `/NAME` notes a visit and answers with their number, `/stub/NAME` as well; `DELETE /NAME` forgets them; `POST` makes a token. */
+/**
+ * `/member` starts the cluster's node. `/NAME` and `/stub/NAME` record a visit and return the
+ * count. `DELETE /NAME` deletes the database. `POST` creates a token.
+ */
 async function answer(request: Request, env: Environment): Promise<Response> {
   const { pathname } = new URL(request.url);
   if (pathname === '/member') {

@@ -11,10 +11,10 @@ afterEach(async () => {
 
 for (const { column, missing, create } of WORKER_HOSTS) {
   describe.skipIf(missing !== '')(`${column} ${missing}`, () => {
-    test('each name has a database of its own, which lives on and can be deleted', async () => {
+    test('each name has its own database, which persists and can be deleted', async () => {
       const worker = await create({
         entry: 'test/runtimes/databases-worker.ts',
-        // A cluster for which the Worker is configured is none of their business.
+        // Named databases must ignore the cluster that the Worker is configured for.
         variables: (url) => ({
           QUORLITE_NODES: `1=${url}/nodes/1,2=http://127.0.0.1:9/nodes/2`,
           QUORLITE_SECRET_API: TOKEN,
@@ -39,7 +39,8 @@ for (const { column, missing, create } of WORKER_HOSTS) {
       const headers = { 'x-token': await ask('/ada', { method: 'POST' }) };
       expect(await ask('/ada', { method: 'DELETE', headers })).toContain('FORBIDDEN');
       expect(await ask('/ada', { headers })).toBe('{"n":5}');
-      // Whoever comes while it is deleted finds the old one or the new one, never one that vanishes.
+      // A request during the deletion uses the old or the new database, never one that is deleted
+      // afterwards.
       const [deleted, meanwhile] = await Promise.all([
         ask('/ada', { method: 'DELETE' }),
         ask('/ada'),
@@ -49,7 +50,8 @@ for (const { column, missing, create } of WORKER_HOSTS) {
       expect(await ask('/ada')).toBe(`{"n":${before + 1}}`);
       expect(await ask('/grace%20%2F%20h')).toBe('{"n":2}');
       expect(await ask('/node-1')).toMatch(/BAD_REQUEST.*reserved for cluster nodes/);
-      // Its cluster lacks a node: it must not go on as a database of its own when a stub asks it.
+      // This node's cluster has no quorum. A call through a stub must not turn it into a standalone
+      // database.
       await ask('/member');
       expect(await ask('/stub/node-1')).toMatch(/"code":"(NOT_READY|NO_QUORUM|TIMEOUT)"/);
       await worker.kill();

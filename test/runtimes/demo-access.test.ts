@@ -1,4 +1,7 @@
-/** The demo for everybody: axe in each state and both themes, sizes from a phone to a wide screen, motion reduced. */
+/**
+ * Tests the demo's accessibility: axe in each state and theme, screen sizes from phone to wide, and
+ * reduced motion.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Demo, INSTALLED, type Page, startDemo, until, WAIT_MS } from './demo-kit.ts';
 import { keepPicture, violations } from './looks.ts';
@@ -11,7 +14,7 @@ const WIDE = [
   [1920, 1080],
 ] as const;
 
-/** What a page may look like, and how it gets there. */
+/** The page states, and the actions that reach them. */
 const STATES: readonly {
   readonly name: string;
   readonly phone?: true;
@@ -25,7 +28,7 @@ const STATES: readonly {
     async go(page) {
       await page.locator('text="×4"').first().click();
       await page.locator('.scenario-menu select').selectOption('log corruption');
-      // Back at that moment the time stands still, as the list does under the pointer.
+      // Rewinding to that event pauses time. The event list also pauses under the pointer.
       await page.locator('.event >> text=/refuses to start/').first().click();
       await page.locator('.node.failed').click();
     },
@@ -67,7 +70,7 @@ const STATES: readonly {
   },
 ];
 
-describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/runtimes)', () => {
+describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runtimes)', () => {
   let demo: Demo;
 
   beforeAll(async () => {
@@ -77,7 +80,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   afterAll(() => demo?.close());
 
   test.each(STATES)(
-    'axe finds nothing, dark and light: $name',
+    'axe finds no violations in either theme: $name',
     async ({ name, phone, go }) => {
       const page = await demo.openLed(phone ? PHONE : {});
       await go(page);
@@ -92,7 +95,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 
   test(
-    'wide: everything is there without scrolling',
+    'a wide screen shows everything without scrolling',
     async () => {
       const page = await demo.openLed();
       for (const state of STATES.slice(0, 4)) {
@@ -108,7 +111,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 
   test(
-    'a phone: the ring, a switcher, a bar at the bottom, and nothing beside the screen',
+    'a phone shows the ring, a switcher and a bottom bar, without horizontal overflow',
     async () => {
       const page = await demo.openLed(PHONE);
       const bar = (await page.locator('.bottom').boundingBox())!;
@@ -134,7 +137,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 
   test(
-    'on tour a phone shows ring, log and what to do without scrolling',
+    'during the tour a phone shows ring, log and instructions without scrolling',
     async () => {
       const page = await demo.openLed(PHONE);
       const bar = (await page.locator('.bottom').boundingBox())!;
@@ -154,7 +157,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 
   test(
-    'a laptop has room for the tour and the menu of a node',
+    "a laptop fits the tour and a node's menu",
     async () => {
       const page = await demo.openLed({ viewport: { width: 1280, height: 800 } });
       await page.locator('text="Take the tour"').click();
@@ -169,7 +172,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 
   test(
-    'with reduced motion nothing travels, and states change all the same',
+    'with reduced motion nothing is animated, but states still change',
     async () => {
       const page = await demo.openLed({ reducedMotion: 'reduce' });
       await page.locator('.node.leader').click();
@@ -181,7 +184,7 @@ describe.skipIf(!INSTALLED)('the demo for everybody (needs the packages of test/
   );
 });
 
-/** Parts of the page that do not fit, once it is drawn: the page itself, and what stands beside or below the screen. */
+/** Returns the parts of the rendered page that overflow the screen. */
 function overflow(page: Page): Promise<string[]> {
   return page.evaluate(`(async () => {
     for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);

@@ -10,7 +10,7 @@ const SCREENS = [
 ] as const;
 
 test.skipIf(!INSTALLED)(
-  'a holder dies, the next takes over, and the live query shows it',
+  'a lock holder dies, the next takes over, and the live query shows it',
   { timeout: 2 * WAIT_MS },
   async () => {
     const demo = await startDemo();

@@ -1,4 +1,4 @@
-/** What a visitor can take into their hands: single messages, files, links, the page without a network, the keyboard. */
+/** Tests the demo's interactions: single messages, files, links, offline use and the keyboard. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -14,7 +14,7 @@ import {
   WAIT_MS,
 } from './demo-kit.ts';
 
-/** Where the sources of this build are said to be. */
+/** The source URL that this build links to. */
 const SOURCE = 'https://example.org/quorlite/blob/main';
 
 /** As much of sql.js as is used here: a SQLite that has nothing to do with ours. */
@@ -24,7 +24,7 @@ interface SqlJs {
   ) => { exec(sql: string): { values: unknown[][] }[]; close(): void };
 }
 
-describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtimes)', () => {
+describe.skipIf(!INSTALLED)('demo interactions (needs the packages of test/runtimes)', () => {
   let demo: Demo;
 
   beforeAll(async () => {
@@ -38,7 +38,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
     ['Delay', /a message from n\d to n\d is delayed by 1.5 s/],
     ['Duplicate', /a message from n\d to n\d is duplicated/],
   ] as const)(
-    'one message: %s',
+    "a message's menu applies its action: %s",
     async (name, told) => {
       const page = await demo.openLed();
       await stopWithMessage(page);
@@ -58,7 +58,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a click at a dot opens its menu',
+    'clicking a dot opens its menu',
     async () => {
       const page = await demo.openLed();
       await stopWithMessage(page);
@@ -79,7 +79,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a scenario plays by itself until somebody acts; badges lead to sources',
+    'a scenario plays until the user acts, and badges link to sources',
     async () => {
       const page = await demo.openLed();
       expect(await page.locator('.ring-sources a').first().getAttribute('href')).toBe(
@@ -100,7 +100,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a node that the others refuse is told of once, and can be repaired',
+    'a node that its peers reject is reported once, and can be repaired',
     async () => {
       const page = await demo.openLed();
       await page.locator('.scenario-menu select').selectOption('an old disk comes back');
@@ -161,7 +161,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a run too long for a link becomes a file, and a file dropped onto the page is a run',
+    'a run too long for a link is saved as a file, which can be dropped onto the page',
     async () => {
       const page = await demo.openLed();
       const run = longRun();
@@ -193,7 +193,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a link pasted into the open page is followed; one that cannot be read is said to be so',
+    'a link pasted into the open page is loaded, and a corrupt one shows an error',
     async () => {
       const page = await demo.openLed();
       await page.locator('[aria-label="Pause"]').first().click();
@@ -215,7 +215,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'a run that fails says so, and another can be started',
+    'a failed run shows an error, and another can be started',
     async () => {
       const page = await demo.open({}, '');
       await page.locator('.node.leader').waitFor();
@@ -249,7 +249,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   );
 
   test(
-    'the keyboard does what the pointer does',
+    'the keyboard offers the same actions as the pointer',
     async () => {
       const page = await demo.openLed();
       const { keyboard } = page;
@@ -269,7 +269,8 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       await keyboard.press('Escape');
       await keyboard.press(' ');
       await page.locator('[aria-label="Play"]').first().waitFor();
-      // An arrow takes it back from the newest moment (the page shows hundredths, rounded), which the worker has told by the second one.
+      // The left arrow steps back from the newest time, which the worker has reported by the second
+      // press. The page rounds to hundredths.
       await keyboard.press('ArrowLeft');
       await page.locator('.timeline >> text="Back to now"').waitFor();
       const before = await time(page);
@@ -306,7 +307,10 @@ async function runSlowly(page: Page): Promise<void> {
   );
 }
 
-/** Who points at the list can read it: what happens meanwhile is counted, and comes when the pointer leaves. */
+/**
+ * Asserts that the list pauses under the pointer. New events are counted, and appear when the
+ * pointer leaves.
+ */
 async function listStandsStill(page: Page): Promise<void> {
   const first = page.locator('.event').first();
   await first.hover();
@@ -362,7 +366,7 @@ async function time(page: Page): Promise<number> {
   return Number.parseFloat((await page.locator('.timeline-time').textContent()) ?? '');
 }
 
-/** Whether an event has such a text, as a script. */
+/** A script that tests whether any event matches. */
 function tells(pattern: RegExp): string {
   return `[...document.querySelectorAll('.event')].some((event) => ${pattern}.test(event.textContent))`;
 }

@@ -12,7 +12,7 @@ const ROOT = join(HERE, '..', '..');
 
 /** Whether the packages of test/runtimes are there. */
 export const INSTALLED: boolean = existsSync(join(HERE, 'node_modules', 'playwright-core'));
-/** Patience of a test in a browser, milliseconds. */
+/** Timeout of a browser test. */
 export const WAIT_MS = 60_000;
 
 /** As much of Playwright as is used here; its own types are not installed with the package. */
@@ -35,7 +35,6 @@ export interface Locator {
   isDisabled(): Promise<boolean>;
   boundingBox(): Promise<{ x: number; y: number; width: number; height: number } | null>;
 }
-/** A page. */
 export interface Page {
   goto(url: string): Promise<unknown>;
   reload(): Promise<unknown>;
@@ -63,7 +62,6 @@ export interface Page {
     click(x: number, y: number): Promise<void>;
   };
 }
-/** A browser. */
 export interface Browser {
   newPage(options: object): Promise<Page>;
   close(): Promise<void>;
@@ -74,7 +72,7 @@ export interface Demo {
   readonly url: string;
   /** Opens a page of the demo; what is thrown there fails the test. */
   open(options?: object, hash?: string): Promise<Page>;
-  /** The same, and waits for a leader. */
+  /** Like `open`, and waits for a leader. */
   openLed(options?: object, hash?: string): Promise<Page>;
   close(): Promise<void>;
 }
@@ -88,7 +86,7 @@ export async function startDemo(...flags: string[]): Promise<Demo> {
   // Playwright's `waitForFunction` evaluates text, which the page's own policy forbids.
   async function open(options: object = {}, hash = ''): Promise<Page> {
     const viewport = { width: 1440, height: 900 };
-    // The page's service worker would fetch every file again; who tests it allows it.
+    // The service worker would fetch every file again, so only its own test allows it.
     const given = { bypassCSP: true, viewport, serviceWorkers: 'block', ...options };
     const page = await browser.newPage(given);
     page.on('pageerror', (error) => {
@@ -144,7 +142,7 @@ export async function launchBrowser(): Promise<Browser> {
   });
 }
 
-/** Waits until a script is true; a failure tells what happened last. */
+/** Waits until a script is true. A failure includes the latest events. */
 export async function until(page: Page, script: string): Promise<void> {
   await page.waitForFunction(script).catch(async (error: Error) => {
     const events = await page.evaluate<string>(
@@ -159,7 +157,7 @@ export async function leaderName(page: Page): Promise<string> {
   return (await page.locator('.node.leader.running .node-name').first().textContent()) ?? '';
 }
 
-/** Runs a statement and waits for its answer. */
+/** Runs a statement and waits for its result. */
 export async function runSql(page: Page, sql: string, node?: string): Promise<string> {
   if (node !== undefined) await page.locator('.sql select').first().selectOption(node.slice(1));
   const before = await page.locator('.event.sql').count();
@@ -169,7 +167,7 @@ export async function runSql(page: Page, sql: string, node?: string): Promise<st
   return (await page.locator('.answer').textContent()) ?? '';
 }
 
-/** Everything that the page says of the moment shown. */
+/** The node states and the time that the page shows. */
 export function picture(page: Page): Promise<string> {
   return page.evaluate(
     `[...document.querySelectorAll('.node')].map((e) => e.getAttribute('aria-label')).join('; ') +
@@ -177,7 +175,7 @@ export function picture(page: Page): Promise<string> {
   );
 }
 
-/** What is shown once time stands still: the worker tells of its last moment after the click. */
+/** Like `picture`, once time has stopped. The worker reports its final time after the click. */
 export async function stillPicture(page: Page): Promise<string> {
   await page.locator('.timeline[aria-busy="false"]').waitFor();
   return picture(page);

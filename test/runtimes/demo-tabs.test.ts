@@ -53,7 +53,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
   beforeAll(async () => {
     const script = join(ROOT, 'browser-demo', 'build.mjs');
     const built = spawnSync(process.execPath, [script, '--out', folder], { encoding: 'utf8' });
-    // A budget that is exceeded is somebody else's test.
+    // Another test checks the size budget.
     expect(built.stderr).toBe('');
     files = await serveFiles(folder);
     browser = await launchChromium();
@@ -107,14 +107,14 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
     throw new Error('no tab leads');
   }
 
-  /** Waits until the page was told that its row is safe. */
+  /** Writes a row and waits until the page reports it as committed. */
   async function write(page: BrowserPage, text: string): Promise<void> {
     await page.locator('.write .field').fill(text);
     await page.locator('text="Write a row"').click();
     await until(page, "document.querySelector('.written').textContent.startsWith('Committed at')");
   }
 
-  /** Waits for the answer to a statement. */
+  /** Runs a statement and waits for its result. */
   async function run(page: BrowserPage, sql: string, level: string): Promise<string> {
     await page.locator('#sql-text').fill(sql);
     await page.locator('.sql select').selectOption(level);
@@ -135,7 +135,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
   }
 
   test(
-    'a row outlives the tab of its leader, which comes back and catches up; then all are loaded again',
+    "a row survives closing the leader's tab, which rejoins and catches up, and survives reloading all tabs",
     async () => {
       const tabs = await openTabs(1);
       await until(tabs[0]!, "shown.situation.startsWith('Open 2 more tabs')");
@@ -176,7 +176,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
   );
 
   test(
-    'a wiped node comes back as a new replica; a fourth tab is a client, and takes the place of who goes',
+    'a wiped node rejoins as a new replica, and a fourth tab is a client until it replaces a closed one',
     async () => {
       const tabs = await openTabs(3, '?storage=indexeddb');
       await formed(tabs);
@@ -204,7 +204,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
   );
 
   test(
-    'without a majority nothing is promised, and the page says why; starting over forgets everything',
+    'without a majority no write is acknowledged and the page explains why; starting over erases all data',
     async () => {
       const tabs = await openTabs(3);
       await formed(tabs);
@@ -233,7 +233,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
     WAIT_MS,
   );
 
-  test('axe finds nothing in a node, a client and a dialog', async () => {
+  test('axe finds no violations in a node, a client and a dialog', async () => {
     const tabs = await openTabs(3);
     await formed(tabs);
     await write(tabs[0]!, 'a row');

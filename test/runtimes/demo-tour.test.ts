@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Demo, INSTALLED, type Page, startDemo, until, WAIT_MS } from './demo-kit.ts';
 
-/** What the chapters offer to do, in their order, and what must have happened before the next step. */
+/** The actions of each chapter in order, with the event that must precede the next step. */
 const CHAPTERS: readonly {
   readonly title: string;
   readonly steps: readonly [string, RegExp?][];
@@ -73,11 +73,11 @@ describe.skipIf(!INSTALLED)('the tour (needs the packages of test/runtimes)', ()
   afterAll(() => demo?.close());
 
   test.each(CHAPTERS)(
-    '$title: begins undone, ends done',
+    '$title: its steps complete the chapter',
     async ({ title, steps }) => {
       expect(await page.locator('#tour-title').textContent()).toBe(title);
       await page.locator('.tour-now >> text="Try it."').waitFor();
-      // A chapter begins with a whole cluster: somebody leads, and nobody is down.
+      // A chapter begins with a healthy cluster: it has a leader and no node is down.
       await page.locator('.node.leader.running').first().waitFor();
       await page.waitForFunction(
         "document.querySelectorAll('.node.dead, .node.failed, .node.joining').length === 0",
@@ -94,7 +94,7 @@ describe.skipIf(!INSTALLED)('the tour (needs the packages of test/runtimes)', ()
     2 * WAIT_MS,
   );
 
-  test('ends with a word on what comes next', async () => {
+  test('ends with a closing notice', async () => {
     expect(await page.locator('#tour-title').count()).toBe(0);
     expect(await page.locator('.notice').textContent()).toContain('That was the tour');
   });
@@ -105,7 +105,7 @@ async function newest(page: Page): Promise<number> {
   return Number(await page.locator('.event-time').first().textContent());
 }
 
-/** Whether an event since then has such a text, as a script. */
+/** A script that tests whether any event after `seconds` matches. */
 function saysSince(seconds: number, pattern: RegExp): string {
   return `[...document.querySelectorAll('.event')].some((event) =>
     Number(event.querySelector('.event-time').textContent) > ${seconds} && ${pattern}.test(event.textContent))`;

@@ -11,7 +11,7 @@ import {
   WAIT_MS,
 } from './demo-kit.ts';
 
-/** So long the worker says nothing after it was told to stop, as on a busy machine. */
+/** How long the worker stays silent after a pause request, as on a busy machine. */
 const SILENCE_MS = 600;
 const SILENT_WORKER = `Worker = class extends Worker {
   #since = -Infinity;
@@ -60,7 +60,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
   );
 
   test(
-    'an endless query ends, and the cluster goes on',
+    'an endless query times out, and the cluster keeps working',
     async () => {
       const page = await demo.openLed();
       const endless =
@@ -103,7 +103,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
   );
 
   test(
-    'the first run begins before all code is there, and is the same with all of it',
+    'the first run starts before all code has loaded, and replays identically afterwards',
     async () => {
       const page = await demo.openLed();
       await page.locator('[aria-label="Pause"]').first().click();
@@ -123,7 +123,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
   );
 
   test(
-    'time stops where the worker says, however late it does',
+    'time pauses at the point that the worker reports, however late it responds',
     async () => {
       const page = await demo.open();
       await page.addInitScript(SILENT_WORKER);
@@ -140,7 +140,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
   );
 
   test(
-    'the smaller side of a split refuses, and what was recorded can be looked at again',
+    'the minority of a partition rejects writes, and the recording can be replayed',
     async () => {
       const page = await demo.openLed();
       const leader = await leaderName(page);
@@ -161,7 +161,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
   );
 
   test(
-    'who acts in the past goes on from there, and a link shows the same run',
+    'acting in the past continues the run from there, and a link shows the same run',
     async () => {
       const page = await demo.openLed();
       await runSql(page, "INSERT INTO notes (text) VALUES ('first')");

@@ -1,4 +1,4 @@
-/** The contract of browsers that are driven by the protocols of the W3C, so that they need no package here. */
+/** The interface of browsers driven through W3C protocols, which need no npm package. */
 import { spawnSync } from 'node:child_process';
 
 /** A browser with a profile of its own, which goes with it. */
@@ -10,7 +10,10 @@ export interface DrivenBrowser {
 
 /** One tab. */
 export interface DrivenPage {
-  /** The value of an expression, which may be a promise of it, as JSON brings it. Rejects with what it threw, as text. */
+  /**
+   * Evaluates an expression, awaits it, and returns it through JSON. Rejects with the text of a
+   * thrown error.
+   */
   evaluate<T>(expression: string): Promise<T>;
   reload(): Promise<void>;
   close(): Promise<void>;
@@ -21,13 +24,13 @@ export function findProgram(...names: string[]): string | null {
   return names.find((name) => spawnSync('which', [name]).status === 0) ?? null;
 }
 
-/** An expression whose value is a text: the other one's value, or what it threw. */
+/** Wraps an expression so that it evaluates to a JSON string with its value or error. */
 export function asText(expression: string): string {
   return `(async () => JSON.stringify({ value: await (${expression}) }))()
     .catch((error) => JSON.stringify({ error: \`\${error.code ?? ''} \${error}\` }))`;
 }
 
-/** What `asText` made. */
+/** Decodes the result of `asText`. */
 export function fromText<T>(text: string): T {
   const { value, error } = JSON.parse(text) as { value: T; error?: string };
   if (error !== undefined) throw new Error(error);

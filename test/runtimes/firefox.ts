@@ -45,7 +45,7 @@ export async function launchFirefox({ isPrivate }: { isPrivate: boolean }): Prom
   };
 }
 
-/** It says on its standard error where it listens. */
+/** Reads the listening address from standard error. */
 function addressOf(child: ChildProcess): Promise<string> {
   return new Promise((resolve, reject) => {
     let said = '';

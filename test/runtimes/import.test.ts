@@ -36,22 +36,28 @@ async function importsOverHttp(url: string): Promise<void> {
 describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
   for (const name of ['deno', 'bun'] as const) {
     const runtime = serverRuntime(name);
-    test.skipIf(runtime.missing !== '')(`on ${name}`, async () => {
-      const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
-      onTestFinished(() => cluster.dispose());
-      await cluster.start();
-      await importsOverHttp(cluster.urls[0]!);
-    });
+    test.skipIf(runtime.missing !== '')(
+      `a compressed SQLite file is imported on ${name}`,
+      async () => {
+        const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
+        onTestFinished(() => cluster.dispose());
+        await cluster.start();
+        await importsOverHttp(cluster.urls[0]!);
+      },
+    );
   }
 
-  test.skipIf(MISSING_WORKERD !== '')('in a Worker that asks for it', async () => {
-    const worker = await WorkerdProcess.create({ entry: 'test/runtimes/import-worker.ts' });
-    onTestFinished(() => worker.destroy());
-    await worker.start();
-    await importsOverHttp(worker.url);
-  });
+  test.skipIf(MISSING_WORKERD !== '')(
+    'a file is imported in a Worker that calls enableImport()',
+    async () => {
+      const worker = await WorkerdProcess.create({ entry: 'test/runtimes/import-worker.ts' });
+      onTestFinished(() => worker.destroy());
+      await worker.start();
+      await importsOverHttp(worker.url);
+    },
+  );
 
-  test.skipIf(NO_CHROMIUM !== null)('in a page', async () => {
+  test.skipIf(NO_CHROMIUM !== null)('a file is imported in a web page', async () => {
     ensureBuilt();
     const files = await serveFiles(BROWSER_FOLDER);
     onTestFinished(() => files.close());

@@ -1,4 +1,4 @@
-/** Live queries in pages, with the samples of their guide as they stand, and in Workers. */
+/** Tests live queries in web pages, with the guide's unmodified samples, and in Workers. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,7 +51,7 @@ async function app(): Promise<string> {
 
 describe.skipIf(NO_CHROMIUM !== null)(`in pages ${NO_CHROMIUM ?? ''}`, { timeout }, () => {
   test.each(["opfs('a')", "indexedDb('a'), inWorker: false"])(
-    'tabs follow, also when the one with the node is closed: %s',
+    "tabs receive updates, even after the node's tab closes: %s",
     async (config) => {
       ensureBuilt();
       const files = await serveFiles(BROWSER_FOLDER);
@@ -92,7 +92,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`in pages ${NO_CHROMIUM ?? ''}`, { timeout
   });
 });
 
-/** An object that copies what its own live query tells into another table. */
+/** An object that copies the results of its own live query into another table. */
 const WORKER = `import { DurableObject } from 'cloudflare:workers';
 import { createWorker, durableObject, startNode } from 'quorlite/worker';
 export default createWorker();
@@ -114,7 +114,7 @@ export class QuorliteNode extends DurableObject {
 
 for (const { column, missing, create } of WORKER_HOSTS) {
   test.skipIf(missing !== '')(
-    `inside an object, and from outside: ${column} ${missing}`,
+    `live queries work inside a Durable Object and from outside: ${column} ${missing}`,
     { timeout },
     async () => {
       const folder = mkdtempSync(join(tmpdir(), 'quorlite-live-'));

@@ -64,7 +64,7 @@ test.skipIf(deno.missing !== '')(
 );
 
 test.skipIf(deno.missing !== '')(
-  'a call that Deno would not take is refused, not sent again and again',
+  'a call too large for Deno is rejected instead of retried',
   async () => {
     const args = ['--limits', 'maxBodyBytes=128MiB'];
     const cluster = await ProcessCluster.create(1, args, [quorliteOn(deno)]);

@@ -1,4 +1,7 @@
-/** The fuzzer finds each fault of `planted.ts`, calls it by its kind, and finds it again with the same seed. */
+/**
+ * Tests that the fuzzer finds and classifies each bug in `planted.ts`, and reproduces it from the
+ * same seed.
+ */
 import { spawnSync } from 'node:child_process';
 import { afterAll, expect, test } from 'vitest';
 import { describeFinding, openSupervisor } from '../../../scripts/fuzz-supervisor.mjs';
@@ -13,7 +16,7 @@ const supervisor = await openSupervisor({
 });
 afterAll(() => supervisor.close());
 
-test('a sound decoder passes, with the same inputs for the same seed', TIMEOUT, async () => {
+test('a correct decoder passes, and the same seed generates the same inputs', TIMEOUT, async () => {
   const round = await supervisor.run('sound', 1);
   expect(round.finding).toBeNull();
   expect(Math.min(round.intact, round.accepted, round.refused)).toBeGreaterThan(100);
@@ -35,12 +38,12 @@ test.each([
   ['refuses-valid', 'wrong', 'a valid input was refused'],
   ['readers-differ', 'wrong', 'too many'],
   ['never-past-the-header', 'shallow', '0 were accepted'],
-])('%s is found as: %s', TIMEOUT, async (name, kind, words) => {
+])('%s is reported as: %s', TIMEOUT, async (name, kind, words) => {
   const { finding } = await supervisor.run(name, 1);
   expect(finding).toMatchObject({ kind, message: expect.stringContaining(words) });
 });
 
-test('a finding says how it is repeated, and then comes again', TIMEOUT, async () => {
+test('a finding includes the command that reproduces it', TIMEOUT, async () => {
   const { finding } = await supervisor.run('type-error', 7);
   expect(describeFinding('type-error', 7, finding!)).toContain(
     'npm run fuzz -- --target type-error --seed 7',
@@ -48,7 +51,7 @@ test('a finding says how it is repeated, and then comes again', TIMEOUT, async (
   expect((await supervisor.run('type-error', 7)).finding).toEqual(finding);
 });
 
-test('the command runs the seed that it is given, and refuses what is none', TIMEOUT, () => {
+test('the command runs the given seed and rejects an invalid one', TIMEOUT, () => {
   const fuzz = (...flags: string[]) =>
     spawnSync(process.execPath, ['scripts/fuzz.mjs', ...flags], { encoding: 'utf8' });
   expect(fuzz('--target', 'wire/level', '--seed', '5')).toMatchObject({

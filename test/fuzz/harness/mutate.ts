@@ -1,11 +1,11 @@
-/** How valid inputs are damaged: as bytes, as texts, as JSON; and how they are cut into chunks. */
+/** Mutators for binary, string and JSON inputs, and a random splitter into chunks. */
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { Mutator } from './target.ts';
 
-/** Bytes that one repetition adds at most. */
+/** Maximum bytes that one repetition adds. */
 const REPEATED_BYTES = 20_000;
 
-/** Numbers at which lengths, counts and tags go wrong: of one byte, of four and eight, and as varints. */
+/** Boundary values for lengths, counts and tags, encoded in 1, 4 and 8 bytes and as varints. */
 const EDGES: readonly (readonly number[])[] = [
   ...[0, 1, 2, 0x7f, 0x80, 0xff].map((byte) => [byte]),
   [0, 0, 0, 0],
@@ -21,7 +21,7 @@ const EDGES: readonly (readonly number[])[] = [
   [...Array<number>(160).fill(0x80), 0],
 ];
 
-/** What parsers of any text stumble over. */
+/** Tokens that commonly break text parsers. */
 const WORDS: readonly string[] = [
   ...'\0\t\n\r "\'`\\,;:=.-+%&#?/()[]{}0é😀\u00a0\u2028\ufeff',
   ...['\r\n', '__proto__', 'constructor', 'null', '-1', '1e999', '9223372036854775808'],
@@ -33,22 +33,20 @@ const JSON_VALUES: readonly string[] = [
   ...['[null]', '[[]]', '{"__proto__":{}}', '{"toString":0}', `"${'x'.repeat(3000)}"`],
 ];
 
-/** Bytes of a text. */
 export function utf8(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** Pieces as one. */
 export function concat(pieces: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat(pieces));
 }
 
-/** Flips bits, sets edges, cuts off, drops, splices and repeats. */
+/** Flips bits, inserts boundary values, truncates, drops, splices and repeats. */
 export function mutateBytes(valid: Uint8Array, random: Random): Uint8Array {
   return mutateWith(valid, random, () => Uint8Array.from(random.pick(EDGES)));
 }
 
-/** The same with words in the place of numbers. */
+/** Like `mutateBytes`, but inserts tokens instead of boundary values. */
 export function withWords(words: readonly string[]): Mutator {
   return (valid, random) =>
     mutateWith(valid, random, () =>
@@ -56,7 +54,7 @@ export function withWords(words: readonly string[]): Mutator {
     );
 }
 
-/** Changes bytes and keeps the length, as a disk does. `place` chooses where. */
+/** Corrupts bytes without changing the length, as a disk does. `place` chooses the offset. */
 export function inPlace(place: (random: Random, length: number) => number): Mutator {
   return (valid, random) => {
     const bytes = valid.slice();
@@ -111,7 +109,10 @@ function mutateOnce(bytes: Uint8Array, random: Random, word: Uint8Array): Uint8A
   }
 }
 
-/** Keeps JSON well-formed most of the time, so that what reads its fields is reached; `words` go into its texts. */
+/**
+ * Usually keeps the JSON well-formed, so that field validation is reached. Inserts `words` into its
+ * strings.
+ */
 export function asJson(words: readonly string[] = []): Mutator {
   const ofText = withWords(words);
   return (valid, random) => {
@@ -146,14 +147,14 @@ function writeParts(node: unknown, write: (node: unknown) => string): string {
   return `{${Object.entries(node).map(([name, value]) => `${JSON.stringify(name)}:${write(value)}`)}}`;
 }
 
-/** Without one of its fields; an array also shuffled, or doubled. */
+/** Removes one field. An array may instead be shuffled or doubled. */
 function reshaped(node: object, random: Random): object {
   const entries = random.shuffle(Object.entries(node));
   if (!Array.isArray(node)) return Object.fromEntries(entries.slice(1));
   return random.pick([node.slice(1), node.slice(0, -1), random.shuffle(node), [...node, ...node]]);
 }
 
-/** The input cut at arbitrary places. */
+/** Splits the input at random offsets. */
 export function chunksOf<T extends string | Uint8Array>(input: T, random: Random): T[] {
   const most = random.pick([1, 3, 20, 500]) + (input.length >> 7);
   const chunks: T[] = [];

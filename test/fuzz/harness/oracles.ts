@@ -1,4 +1,4 @@
-/** Oracles that many targets share: round trips, and two readers that have to agree. */
+/** Oracles shared by fuzz targets: round trips, and agreement between two decoders. */
 import assert from 'node:assert/strict';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { ByteWriter } from '../../../src/wire/bytes.ts';
@@ -16,7 +16,10 @@ export interface Codec<T> {
   readonly trials?: number;
 }
 
-/** What is valid is encoded again to the same bytes; whatever else is accepted is a value that the encoder can write. */
+/**
+ * Valid input must re-encode to the same bytes. Any other accepted input must decode to an
+ * encodable value.
+ */
 export function roundTrip<T>(name: string, codec: Codec<T>): Target {
   const { make, encode, decode, mutator, refusals = ['BAD_REQUEST'], trials = 1500 } = codec;
   return {
@@ -27,7 +30,8 @@ export function roundTrip<T>(name: string, codec: Codec<T>): Target {
       const valid = encode(make(trial.random));
       const value = decode(trial.input(valid, mutator));
       const again = outcomeOf(() => encode(value));
-      // Eight bytes of a REAL may spell it, and no encoder writes it: SQL refuses it where it is bound.
+      // Eight mutated bytes can decode to NaN. No encoder writes NaN, because binding it is an
+      // error.
       if ('refused' in again && again.refused.includes('NaN is not a valid SQL value')) return;
       assert('value' in again, 'what was accepted cannot be encoded');
       if (trial.isIntact) assert.deepEqual(again.value, valid);
@@ -40,14 +44,14 @@ export function roundTrip<T>(name: string, codec: Codec<T>): Target {
   };
 }
 
-/** What `write` appends. */
+/** Returns the bytes that `write` appends. */
 export function written(write: (out: ByteWriter) => void): Uint8Array {
   const out = new ByteWriter();
   write(out);
   return out.take();
 }
 
-/** The result of `run`, or the message with which it refuses. */
+/** Returns the result of `run`, or the message of its QuorliteError. */
 export function outcomeOf<T>(run: () => T): { value: T } | { refused: string } {
   try {
     return { value: run() };
@@ -57,7 +61,10 @@ export function outcomeOf<T>(run: () => T): { value: T } | { refused: string } {
   }
 }
 
-/** What `first` gives or throws; `second` has to give the same, or refuse as well. */
+/**
+ * Returns or throws as `first` does, and asserts that `second` returns the same value or also
+ * throws.
+ */
 export function agreed<T>(first: () => T, second: () => T): T {
   const [one, other] = [outcomeOf(first), outcomeOf(second)];
   if ('refused' in one && 'refused' in other) return first();
@@ -65,7 +72,7 @@ export function agreed<T>(first: () => T, second: () => T): T {
   return (one as { value: T }).value;
 }
 
-/** A crash that became the outcome of a command is one all the same. */
+/** Rethrows a crash that was converted into a command outcome. */
 export function refuseCrashes(outcomes: readonly CommandOutcome[]): void {
   for (const one of outcomes) if (!one.ok && one.error.code === 'CORRUPT') throw one.error;
 }

@@ -1,4 +1,7 @@
-/** A small decoder, once as it should be and then with each kind of fault that the fuzzer has to find. */
+/**
+ * A small decoder in a correct version, and in one version for each kind of bug that the fuzzer
+ * must find.
+ */
 import { ByteReader, malformed, readCounted, repeated } from '../../../src/wire/bytes.ts';
 import { asQuorliteError } from '../../../src/wire/error.ts';
 import * as any from '../inputs/values.ts';
@@ -6,7 +9,7 @@ import { agreed, roundTrip, written } from './oracles.ts';
 import { serve } from './serve.ts';
 import type { Target } from './target.ts';
 
-/** Reads a list of texts behind its count. */
+/** Reads a count-prefixed list of strings. */
 type Read = (input: ByteReader) => string[];
 
 function planted(name: string, read: Read): Target {
@@ -24,7 +27,7 @@ function planted(name: string, read: Read): Target {
 
 const sound: Read = (input) => readCounted(input, () => input.text());
 
-/** Does `wrong` where the count is more than the bytes can hold. */
+/** Calls `wrong` if the count exceeds what the input can hold. */
 function believing(wrong: (count: number) => unknown): Read {
   return (input) => {
     const count = input.uint();

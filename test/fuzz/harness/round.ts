@@ -1,4 +1,4 @@
-/** Runs the trials of one target and one seed, counts them, and says what is a finding. */
+/** Runs and counts the trials of one target and seed, and classifies failures as findings. */
 import { getHeapStatistics } from 'node:v8';
 import type { Finding, Round } from '../../../scripts/fuzz-supervisor.mjs';
 import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
@@ -6,14 +6,17 @@ import { QuorliteError } from '../../../src/wire/error.ts';
 import { mutateBytes, utf8, withWords } from './mutate.ts';
 import { type Attempt, type Mutator, REFUSED, type Target, type Trial } from './target.ts';
 
-/** One trial in so many gets its input as it is. */
+/** One in this many trials gets unmutated input. */
 const INTACT_EVERY = 8;
-/** What a trial may take: so much, which is more than garbage grows to, and so many bytes for each of its input. */
+/**
+ * Memory budget of a trial: a base amount that exceeds uncollected garbage, plus a multiple of the
+ * input size.
+ */
 const MEMORY_BYTES = 64 * 1024 * 1024;
 const MEMORY_FACTOR = 256;
 const SHOWN_BYTES = 600;
 
-/** Ends with the first finding. `begins` is told of each trial before it runs. */
+/** Stops at the first finding. `begins` is called before each trial. */
 export async function runRound(
   target: Target,
   seed: number,
@@ -29,7 +32,7 @@ export async function runRound(
     if (typeof verdict === 'string') counts[verdict]++;
     else return { ...counts, finding: { ...verdict, trial: number, input: trial.shown() } };
   }
-  // Rejections that nobody handles end the thread: within this round.
+  // Let unhandled rejections terminate the thread during this round.
   await new Promise(setImmediate);
   const isShallow =
     (counts.accepted === 0) !== (target.takes === 'none') ||
@@ -62,11 +65,11 @@ async function judge(
 function isDeclared({ refusals }: Target, error: unknown): boolean {
   if (typeof refusals === 'function') return refusals(error);
   if (!(error instanceof QuorliteError)) return false;
-  // What `asQuorliteError` makes of a crash.
+  // `asQuorliteError` reports a crash as 'internal error'.
   return refusals.includes(error.code) && !error.message.startsWith('internal error');
 }
 
-/** Oracles speak through `node:assert`. */
+/** Oracles report violations through `node:assert`. */
 function findingOf(error: unknown): Finding {
   const { code, stack = String(error) } = (error ?? {}) as { code?: string; stack?: string };
   return { kind: code === 'ERR_ASSERTION' ? 'wrong' : 'crash', message: stack.slice(0, 3000) };
@@ -101,7 +104,7 @@ class OpenTrial implements Trial {
     return Buffer.from(this.input(utf8(valid), withWords(words))).toString();
   }
 
-  /** The beginning of each input: as a text where it is one. */
+  /** The start of each input, as a string if printable and otherwise as hex. */
   shown(): string {
     const heads = this.#inputs.map((input) => Buffer.from(input.subarray(0, SHOWN_BYTES)));
     const isText = (head: Buffer): boolean =>

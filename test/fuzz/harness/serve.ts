@@ -1,9 +1,12 @@
-/** The thread in which targets run: `scripts/fuzz-supervisor.mjs` asks for rounds, and watches the number of the trial. */
+/**
+ * The worker thread that runs fuzz targets. `scripts/fuzz-supervisor.mjs` requests rounds and
+ * watches the trial number to detect hangs.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { runRound } from './round.ts';
 import type { Target } from './target.ts';
 
-/** Names the targets, then answers each request with its round. */
+/** Posts the target names, then runs one round per request. */
 export function serve(targets: readonly Target[]): void {
   const port = parentPort!;
   const progress = workerData as Int32Array;

@@ -1,4 +1,4 @@
-/** What a target of the fuzzer is, and what it gets for each input. */
+/** The interfaces of a fuzz target and of one trial. */
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { ErrorCode } from '../../../src/wire/error.ts';
 
@@ -8,31 +8,34 @@ export type Mutator = (valid: Uint8Array, random: Random) => Uint8Array;
 /** One input of a target. */
 export interface Trial {
   readonly random: Random;
-  /** Whether `input` has changed nothing so far: then the decoder has to accept. */
+  /** True while `input` has mutated nothing, in which case the decoder must accept. */
   readonly isIntact: boolean;
-  /** `valid` as the decoder gets it: mutated, in most trials. */
+  /** Returns `valid`, mutated in most trials. */
   input(valid: Uint8Array, mutator?: Mutator): Uint8Array;
-  /** The same for a text; `words` are put into it, too. */
+  /** Like `input`, for a string. Mutations may insert `words`. */
   text(valid: string, words?: readonly string[]): string;
 }
 
-/** What a trial returns when the decoder has refused its input without throwing. */
+/** Returned by a trial whose decoder rejected the input without throwing. */
 export const REFUSED: unique symbol = Symbol('refused');
 
-/** Runs a trial. It accepts by returning, refuses by `REFUSED` or a declared error; anything else that it throws is a finding. */
+/**
+ * Runs a trial. Returning means accepted; `REFUSED` or a declared error means rejected. Any other
+ * error is a finding.
+ */
 export type Attempt = (trial: Trial) => unknown;
 
 /** A decoder under test. */
 export interface Target {
   readonly name: string;
-  /** Trials of one seed. */
+  /** Trials per seed. */
   readonly trials: number;
-  /** Codes of the errors that the decoder declares, or what tells them. */
+  /** The error codes that the decoder may throw, or a predicate for its errors. */
   readonly refusals: readonly ErrorCode[] | ((error: unknown) => boolean);
-  /** Which mutated inputs the decoder accepts, unless some are accepted and some refused. */
+  /** Set if the decoder accepts all mutated inputs, or none. */
   readonly takes?: 'all' | 'none';
-  /** Bytes that a trial may take whatever its input, where it opens engines. */
+  /** Base memory budget of a trial, for targets that open engines. */
   readonly memoryBytes?: number;
-  /** Makes what the trials of one seed share. */
+  /** Creates the state that the trials of one seed share. */
   open(random: Random): Attempt | Promise<Attempt>;
 }

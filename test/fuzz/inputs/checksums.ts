@@ -1,15 +1,14 @@
-/** Makes checksums and lengths right again behind a mutation, so that the decoder behind them is reached. */
+/** Mutators that repair checksums and lengths afterwards, so that the input reaches the decoder. */
 import { crc32c } from '../../../src/wire/crc32c.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/wire/entry.ts';
 import { mutateBytes } from '../harness/mutate.ts';
 import type { Mutator } from '../harness/target.ts';
 
-/** For numbers of fixed size. */
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Mutates, and then lets `seal` write into a header of so many bytes. */
+/** Mutates, then lets `seal` repair a header of `headerBytes` bytes. */
 export function sealing(
   headerBytes: number,
   seal: (bytes: Uint8Array, view: DataView) => void,

@@ -1,4 +1,4 @@
-/** Inputs as an import takes them, and what it has made of them. */
+/** Helpers that feed bytes to an import and decode its output. */
 import type { Part, RowBlock } from '../../../src/import/blocks.ts';
 import type { ImportFile } from '../../../src/import/contract.ts';
 import type { Source } from '../../../src/import/source.ts';
@@ -6,19 +6,17 @@ import { ByteReader, repeated } from '../../../src/wire/bytes.ts';
 import { readValue, TAG_REAL, TAG_TEXT } from '../../../src/wire/value.ts';
 import type { JudgedValue } from './sql.ts';
 
-/** Bytes as a file. */
 export function fileOf(bytes: Uint8Array, name: string = 't.csv'): ImportFile {
   return { name, size: bytes.length, read: async (at, length) => bytes.subarray(at, at + length) };
 }
 
-/** All that a source gives. */
 export async function partsOf<P = Part>(source: Source<P>): Promise<P[]> {
   const parts: P[] = [];
   for await (const part of source.parts()) parts.push(part);
   return parts;
 }
 
-/** The rows of a block, in the judge's types. */
+/** Decodes the rows of a block into the value types of sql.js. */
 export function rowsOf({ bytes, count, width }: RowBlock): JudgedValue[][] {
   const input = new ByteReader(bytes);
   const rows = repeated(count, () => {
@@ -37,17 +35,17 @@ function cellOf(input: ByteReader): JudgedValue {
   }
   const value = readValue(input);
   if (typeof value !== 'number') return value;
-  // SQLite takes a REAL that is no number for NULL.
+  // SQLite stores NaN as NULL.
   if (Number.isNaN(value)) return null;
   return tag === TAG_REAL || !Number.isSafeInteger(value) ? value : BigInt(value);
 }
 
-/** A text by its bytes, which need be no UTF-8. */
+/** Represents a TEXT value as hex, because it may be invalid UTF-8. */
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex').toUpperCase();
 }
 
-/** What makes the judge give a text in the same way. */
+/** A SQL expression that represents TEXT values as `textOf` does. */
 export function judgedColumn(name: string): string {
   return `iif(typeof(${name}) = 'text', hex(${name}), ${name})`;
 }

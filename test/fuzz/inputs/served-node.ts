@@ -1,4 +1,7 @@
-/** A node in virtual time with all its doors, for targets whose parsers lead on into a node. It has no socket. */
+/**
+ * A node in virtual time with all its protocols and no socket, for fuzz targets that need a running
+ * node.
+ */
 import { NodeGate } from '../../../src/api/access/gate.ts';
 import { createApi } from '../../../src/api/app.ts';
 import type { HranaEndpoint } from '../../../src/api/hrana/endpoint.ts';
@@ -13,16 +16,15 @@ import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { ServedCluster } from '../../kit/virtual-clients.ts';
 import { CREATE_TABLE } from './sql.ts';
 
-/** Virtual milliseconds between two turns of the promises, at most: far below any timeout. */
+/** Maximum virtual milliseconds between event-loop ticks. Far below any timeout. */
 const STEP_MS = 50;
 
-/** An answer, read to its end. */
+/** A fully read response. */
 export interface Answered {
   readonly status: number;
   readonly text: string;
 }
 
-/** See the file's comment. */
 export class ServedNode {
   readonly cluster: ServedCluster;
   readonly #api: ReturnType<typeof createApi>;
@@ -59,7 +61,7 @@ export class ServedNode {
     return this.#api.hrana;
   }
 
-  /** Asks the API; `target` is path and query. */
+  /** Sends a request to the API. `target` is the path and query. */
   async ask(
     method: string,
     target: string,
@@ -79,13 +81,13 @@ export class ServedNode {
     return { status: response.status, text };
   }
 
-  /** Throws for what the node has said or logged of a failure of its own. */
+  /** Throws if the node has logged an internal failure, or if `said` reports one. */
   check(said: string): void {
     if (this.#failures.length > 0 || said.includes('internal error'))
       throw new Error(this.#failures[0] ?? said);
   }
 
-  /** Lets time pass, in growing steps, until the promise is settled. */
+  /** Advances time in growing steps until the promise settles. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const settled = (): void => void (isSettled = true);
@@ -94,7 +96,7 @@ export class ServedNode {
     return promise;
   }
 
-  /** The same until something holds; what never does is a hang, which the supervisor finds. */
+  /** Advances time until the condition holds. If it never does, the supervisor reports a hang. */
   async until(holds: () => boolean): Promise<void> {
     for (let waitedMs = 0; ; ) {
       await new Promise(setImmediate);

@@ -1,9 +1,9 @@
-/** SQL made of a seed, and SQLite as it is published (sql.js), which judges what we read of it. */
+/** Seeded SQL generators, and unmodified SQLite (sql.js) as the oracle for our SQL scanners. */
 import { createRequire } from 'node:module';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import * as any from './values.ts';
 
-/** What is put into SQL. */
+/** Tokens that mutations insert into SQL. */
 export const SQL_WORDS: readonly string[] = [
   ...[
     ';',
@@ -40,7 +40,7 @@ export const SQL_WORDS: readonly string[] = [
   ].map((word) => ` ${word} `),
 ];
 
-/** The table that statements speak of. */
+/** The table that generated statements refer to. */
 export const CREATE_TABLE = 'CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, name)';
 
 const BLANKS = [' ', ' ', '\n', '\t', " /* ; ' */ ", '/**/', " -- it's; END;\n", '\r\n'];
@@ -55,12 +55,12 @@ const EXPRESSIONS = [
 ];
 const NAMES = ['a', '"a;""b"', '[a;]', '`a;``b`', '"END"', 'ü$1'];
 
-/** Parts with blanks and comments of all kinds between them. */
+/** Joins parts with random whitespace and comments. */
 export function spaced(random: Random, ...parts: readonly string[]): string {
   return parts.map((part) => random.pick(BLANKS) + part).join('');
 }
 
-/** Queries and triggers, with semicolons wherever they end nothing. */
+/** Generates queries and triggers that contain semicolons which do not end a statement. */
 export function anyScript(random: Random): string {
   const select = (): string =>
     spaced(random, 'SELECT', random.pick(EXPRESSIONS), 'AS', random.pick(NAMES), ';');
@@ -79,10 +79,10 @@ export function anyScript(random: Random): string {
   return any.some(random, 4, () => any.either(random, select, select, trigger), 1).join('');
 }
 
-/** A value as sql.js gives it when it keeps integers apart. */
+/** A value as sql.js returns it with `useBigInt`. */
 export type JudgedValue = null | bigint | number | string | Uint8Array;
 
-/** As much of a database of sql.js as is used. */
+/** The subset of a sql.js database that the targets use. */
 export interface Judge {
   exec(sql: string, params?: null, config?: { useBigInt: true }): { values: JudgedValue[][] }[];
   iterateStatements(sql: string): Iterable<{ getSQL(): string }>;
@@ -92,7 +92,7 @@ export interface Judge {
 
 let loaded: Promise<{ Database: new (file?: Uint8Array) => Judge }> | undefined;
 
-/** An empty database, or that of a file. */
+/** Opens `file`, or an empty database. */
 export async function openJudge(file?: Uint8Array): Promise<Judge> {
   loaded ??= createRequire(import.meta.url)('sql.js')();
   return new (await loaded!).Database(file?.slice());

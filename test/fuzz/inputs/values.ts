@@ -1,4 +1,4 @@
-/** Values of our formats, made of a seed: what the encoders turn into valid inputs. */
+/** Seeded generators of the values that encoders turn into valid inputs. */
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { Hello } from '../../../src/transport/contract.ts';
 import { type Entry, type EntryKind, makeEntry } from '../../../src/wire/entry.ts';
@@ -9,7 +9,7 @@ import type { Operation, Statement } from '../../../src/wire/operation.ts';
 import type { CommandOutcome, OperationResult, StatementResult } from '../../../src/wire/result.ts';
 import type { Params, SqlValue } from '../../../src/wire/value.ts';
 
-/** From `least` to `most` of what `make` gives. */
+/** Calls `make` between `least` and `most` times. */
 export function some<T>(
   random: Random,
   most: number,
@@ -19,32 +19,31 @@ export function some<T>(
   return Array.from({ length: random.between(least, most) }, (_, at) => make(random, at));
 }
 
-/** What one of `makers` gives. */
+/** Calls one of `makers` at random. */
 export function either<T>(random: Random, ...makers: (() => T)[]): T {
   return random.pick(makers)();
 }
 
-/** Of any size up to 2^53 − 1. */
+/** An integer of any magnitude up to 2^53 − 1. */
 export function count(random: Random): number {
   return Math.floor(
     (random.u32() * 2 ** 21 + random.below(2 ** 21)) / 2 ** random.pick([0, 20, 40, 47, 51]),
   );
 }
 
-/** Short most of the time, with all lengths of UTF-8 and what needs quotes somewhere. */
+/** A mostly short string with UTF-8 sequences of every length and characters that need quoting. */
 export function text(random: Random): string {
   const letters = [...'abcxyz019 _,;\'"\\\né漢😀'];
   return some(random, random.pick([3, 10, 70]), () => random.pick(letters)).join('');
 }
 
-/** Random bytes. */
 export function bytes(random: Random, length: number = random.below(20)): Uint8Array {
   const made = new Uint8Array(length);
   random.fill(made);
   return made;
 }
 
-/** Of each type that SQL has. */
+/** A value of any SQL type. */
 export function value(random: Random): SqlValue {
   return either<SqlValue>(
     random,
@@ -57,7 +56,7 @@ export function value(random: Random): SqlValue {
   );
 }
 
-/** None, a list, or names. */
+/** No parameters, positional ones or named ones. */
 export function params(random: Random): Params<SqlValue> | undefined {
   const values = some(random, 4, value);
   return random.pick([
@@ -67,7 +66,7 @@ export function params(random: Random): Params<SqlValue> | undefined {
   ]);
 }
 
-/** Of each kind; its texts are no SQL. */
+/** An operation of any kind. Its SQL strings are arbitrary text. */
 export function operation(random: Random): Operation {
   const [sql, slow] = [text(random), random.chance(0.2)];
   const guard = random.pick([undefined, { index: count(random), tables: some(random, 2, text) }]);
@@ -96,13 +95,11 @@ function statement(random: Random): Statement {
   ]);
 }
 
-/** With some of its details. */
 export function error(random: Random): QuorliteError {
   const details = { statement: random.below(9), hint: text(random), sqliteCode: 'SQLITE_BUSY' };
   return new QuorliteError(random.pick(ERROR_CODES), text(random), random.pick([{}, details]));
 }
 
-/** Columns and their rows. */
 export function table(
   random: Random,
 ): Required<{ [K in 'columns' | 'rows']: NonNullable<StatementResult[K]> }> {
@@ -115,7 +112,6 @@ export function table(
   return { columns, rows: some(random, 3, () => columns.map(() => value(random))) };
 }
 
-/** Of each kind. */
 export function outcome(random: Random): CommandOutcome {
   const index = count(random);
   if (random.chance(0.2)) return { ok: false, index, error: error(random) };
@@ -137,7 +133,6 @@ export function outcome(random: Random): CommandOutcome {
   return { ok: true, index, result };
 }
 
-/** With any payload. */
 export function entry(random: Random, index: number = count(random)): Entry {
   return makeEntry(
     count(random),
@@ -147,7 +142,7 @@ export function entry(random: Random, index: number = count(random)): Entry {
   );
 }
 
-/** Of consensus. */
+/** A Raft message. */
 export function message(random: Random): Message {
   const names = [
     'from',
@@ -171,12 +166,11 @@ export function message(random: Random): Message {
   };
 }
 
-/** Of a cluster. */
 export function member(random: Random): MemberInfo {
   return { replica: count(random), node: random.below(9), url: text(random) };
 }
 
-/** Joint or not. */
+/** A simple or joint membership. */
 export function membership(random: Random): Membership {
   const ids = (): number[] => some(random, 3, count);
   const barred = random.pick([undefined, ids()]);
@@ -190,7 +184,6 @@ export function membership(random: Random): Membership {
   };
 }
 
-/** What a node says of itself. */
 export function hello(random: Random): Hello {
   return {
     cluster: count(random),

@@ -1,4 +1,7 @@
-/** The objects of a backup: their first line, packed bodies, pieces of the log, the manifest of a base, and the catalogue over all of them. */
+/**
+ * Fuzz targets for backup objects: header lines, compressed bodies, log segments, base manifests
+ * and the catalogue.
+ */
 import assert from 'node:assert/strict';
 import { openBase, writeBase } from '../../../src/backup/format/base.ts';
 import { listChains } from '../../../src/backup/format/catalog.ts';
@@ -24,7 +27,7 @@ import * as any from '../inputs/values.ts';
 const CHAIN = '0123456789abcd-20270102T030405Z-abcdef';
 const BASE = '0000000000000004-abcdef';
 
-/** Bodies stay as they are, so that mutations meet what they hold. */
+/** Leaves bodies uncompressed, so that mutations hit their content. */
 const UNPACKED: Codec = {
   sealsFor: [],
   opensFor: [],
@@ -54,7 +57,7 @@ function storeOver(objects: Map<string, Uint8Array>): BackupStore {
   };
 }
 
-/** A base of two parts, and two pieces behind it. */
+/** Writes a base with two parts, followed by two log segments. */
 async function writeChain(store: BackupStore, random: Random): Promise<void> {
   const file = any.bytes(random, 30);
   const snapshot = {
@@ -83,7 +86,7 @@ async function writeChain(store: BackupStore, random: Random): Promise<void> {
   await putObject(store, headKey(CHAIN), { base: BASE, piece: 7 });
 }
 
-/** What a restore reads; null when the catalogue shows no backup. */
+/** Reads a backup as a restore does. Returns null if the catalogue lists none. */
 async function readChain(
   store: BackupStore,
 ): Promise<{ base: unknown[]; records: LogRecord[] } | null> {
@@ -96,7 +99,7 @@ async function readChain(
   return read;
 }
 
-/** Changes the JSON of the first line, and gives it its checksum. */
+/** Mutates the JSON in the header line and repairs its checksum. */
 const SEALED_LINE: Mutator = (valid, random) => {
   const [start, end] = [valid.indexOf(0x7b), valid.indexOf(10)];
   const json = asJson()(valid.subarray(start, end), random);
@@ -107,7 +110,10 @@ const SEALED_LINE: Mutator = (valid, random) => {
   ]);
 };
 
-/** Damage that checksums show is refused or passed over; what they vouch for is read or refused. */
+/**
+ * Corruption that checksums detect is rejected or skipped. Content with a valid checksum is read or
+ * rejected.
+ */
 const chain: Target = {
   name: 'backup/objects',
   trials: 500,
@@ -145,5 +151,4 @@ const packed: Target = {
   },
 };
 
-/** All of them. */
 export const BACKUPS: readonly Target[] = [chain, packed];

@@ -1,4 +1,6 @@
-/** What clients read as JSON: the answers of a node at `connectSql`, and the heads of live queries. */
+/**
+ * Fuzz targets for the JSON that clients parse: responses to `connectSql`, and live query headers.
+ */
 import assert from 'node:assert/strict';
 import { Differences } from '../../../src/client/live/row-diff.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
@@ -14,7 +16,7 @@ const SELECT = "SELECT id, 9007199254740993 AS n, x'0102' AS b, 1e999 AS r, 'a' 
 const INSERT = 'INSERT INTO t (name) VALUES (1) RETURNING id, name';
 const CONFLICTING = 'INSERT INTO t (id) VALUES (1)';
 
-/** With whether it writes. */
+/** Each call, with a flag for whether it writes. */
 const CALLS: readonly (readonly [boolean, (db: SqlClient) => Promise<unknown>])[] = [
   [true, (db) => db.execute(INSERT)],
   [true, (db) => db.txn([{ sql: INSERT }, { sql: SELECT }], { format: 'arrays' })],
@@ -25,7 +27,7 @@ const CALLS: readonly (readonly [boolean, (db: SqlClient) => Promise<unknown>])[
   [false, (db) => db.queryRaw('SELECT nothing')],
 ];
 
-/** A client that gets its answers from `answer`, and asks nobody else. */
+/** A client whose requests are all served by `answer`. */
 function clientOf(
   answer: (path: string, body: string) => Promise<Answered>,
   timeoutMs: number,
@@ -37,7 +39,10 @@ function clientOf(
   return connectSql('http://localhost', { fetch, timeoutMs, integers: 'bigint' });
 }
 
-/** A call ends with a result or an error of ours; a write that a node has confirmed is never said to be not applied. */
+/**
+ * Every call returns a result or a QuorliteError. A confirmed write is never reported as not
+ * applied.
+ */
 const sqlAnswers: Target = {
   name: 'client/sql-answers',
   trials: 1500,
@@ -70,7 +75,7 @@ const sqlAnswers: Target = {
   },
 };
 
-/** Whatever a head says, a result has only rows that were sent. */
+/** A result contains only rows that were sent, whatever the header claims. */
 const liveHeads: Target = {
   name: 'client/live-heads',
   trials: 1000,
@@ -97,5 +102,4 @@ const liveHeads: Target = {
   },
 };
 
-/** All of them. */
 export const CLIENT_ANSWERS: readonly Target[] = [sqlAnswers, liveHeads];

@@ -1,4 +1,7 @@
-/** What operators write: TOML, variables, flags, addresses, schedules; and what commands read of a node. Nothing is opened or dialled. */
+/**
+ * Fuzz targets for configuration (TOML, environment variables, flags, addresses, schedules) and for
+ * node responses that commands parse. They do no I/O.
+ */
 import assert from 'node:assert/strict';
 import { parseSchedule } from '../../../src/backup/shipping/schedule.ts';
 import { parseS3Address } from '../../../src/backup/stores/s3-address.ts';
@@ -23,7 +26,7 @@ import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
 import type { Target } from '../harness/target.ts';
 
-/** Keys as a flag or a variable has them, and in TOML. */
+/** Each key with its value as a flag or variable, and in TOML. */
 const KEYS: readonly (readonly [key: ConfigKey, text: string, toml: string])[] = [
   ['nodes', '1=http://127.0.0.1:4001', '{ 1 = "http://127.0.0.1:4001" }'],
   ['id', '1', '1'],
@@ -54,11 +57,11 @@ const WORDS = [
 
 function someKeys(random: Random): typeof KEYS {
   const keys = random.shuffle(KEYS).slice(0, random.between(1, 3));
-  // The URLs of the others are not encrypted.
+  // The other keys use plain HTTP URLs, which conflict with TLS.
   return keys.filter(([key]) => key !== 'tls' || keys.length === 1);
 }
 
-/** What is accepted has numbers that a node can count with. */
+/** An accepted configuration must have usable numeric values. */
 function resolve(layer: ConfigLayer): void {
   const { config, origins } = mergeLayers([layer]);
   const context = { origins, resolveBackup };
@@ -112,7 +115,7 @@ const flags: Target = {
   },
 };
 
-/** A parser of one short text. */
+/** A target for a parser of short strings. */
 function ofText(
   name: string,
   valid: readonly string[],
@@ -128,7 +131,6 @@ function ofText(
   };
 }
 
-/** All of them. */
 export const CONFIG: readonly Target[] = [
   toml,
   environment,

@@ -1,4 +1,7 @@
-/** Whole connections to a node in virtual time: of a client with a message changed in either direction, and of somebody who begins a peer's handshake. */
+/**
+ * Fuzz targets for whole connections to a virtual node: a client connection with one mutated
+ * message in either direction, and a peer handshake.
+ */
 import assert from 'node:assert/strict';
 import type { Client } from '../../../src/client/contract.ts';
 import { connect } from '../../../src/client/remote/connect.ts';
@@ -23,12 +26,12 @@ import { type Mutator, REFUSED, type Target } from '../harness/target.ts';
 import { ServedNode } from '../inputs/served-node.ts';
 import * as any from '../inputs/values.ts';
 
-/** Of a conversation in one direction, about. */
+/** Approximate number of messages per direction in one conversation. */
 const MESSAGES = 6;
 
 type Direction = 'to-node' | 'to-client';
 
-/** Mostly within the body of one frame, whose length is then right. */
+/** Usually mutates the body of one frame and keeps its length valid. */
 const IN_FRAME: Mutator = (valid, random) => {
   if (random.chance(0.2)) return mutateBytes(valid, random);
   const { type, request, from, body, end } = random.pick(framesOf(valid));
@@ -73,7 +76,7 @@ async function converse(client: Client): Promise<void> {
   for await (const _ of client.stream('SELECT 1 AS n UNION SELECT 2'));
 }
 
-/** Each call ends, with a result or with an error that has a code, and the node goes on. */
+/** Every call returns a result or an error with a code, and the node keeps running. */
 function conversation(direction: Direction): Target {
   return {
     name: `connection/${direction}`,
@@ -102,7 +105,7 @@ function conversation(direction: Direction): Target {
   };
 }
 
-/** The node answers with its challenge, or closes. */
+/** The node responds with its challenge, or closes the connection. */
 const handshake: Target = {
   name: 'connection/peer-handshake',
   trials: 500,
@@ -135,7 +138,6 @@ const handshake: Target = {
   },
 };
 
-/** All of them. */
 export const CONNECTIONS: readonly Target[] = [
   conversation('to-node'),
   conversation('to-client'),

@@ -1,4 +1,4 @@
-/** Our own HTTP API: JSON as such, and tokens. */
+/** Fuzz targets for the HTTP API's JSON parser and credentials. */
 import assert from 'node:assert/strict';
 import { holderOfClaims } from '../../../src/api/access/credentials/claims.ts';
 import { Tickets } from '../../../src/api/access/credentials/tickets.ts';
@@ -15,7 +15,7 @@ import { REFUSED, type Target } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
 
 const NESTING = 32;
-/** A long body is cut at the first comma behind so many bytes. */
+/** A long body is split at the first comma after this many bytes. */
 const PIECE_BYTES = 64 * 1024;
 const JSON_WORDS = withWords([
   '\\u00e9',
@@ -38,14 +38,14 @@ function anyJson(random: Random, depth: number = 3): unknown {
     : Object.fromEntries(inner().map((one) => [any.text(random), one]));
 }
 
-/** With numbers as `JSON.parse` rounds them. */
+/** Serializes with numbers rounded as `JSON.parse` rounds them. */
 function rounded(value: unknown): string {
   return JSON.stringify(value, (_, one) =>
     one instanceof WholeReal ? one.$real : typeof one === 'bigint' ? Number(one) : one,
   );
 }
 
-/** Judged by the runtime's own parser. */
+/** The oracle is `JSON.parse`. */
 const json: Target = {
   name: 'http/json',
   trials: 1500,
@@ -57,7 +57,10 @@ const json: Target = {
   },
 };
 
-/** In pieces as at once; blanks move the end of the first piece into the mutated part. */
+/**
+ * Incremental and one-shot parsing must agree. Leading whitespace moves the first split into the
+ * mutated part.
+ */
 const longJson: Target = {
   name: 'http/long-json',
   trials: 500,
@@ -76,7 +79,7 @@ const longJson: Target = {
   },
 };
 
-/** No ticket but the one that was issued names a holder. */
+/** Only the ticket that was issued identifies a holder. */
 const tickets: Target = {
   name: 'http/tickets',
   trials: 500,
@@ -97,7 +100,7 @@ const tickets: Target = {
 const JWT = { claim: 'quorlite', rights: ['write'] } as unknown as ResolvedJwt;
 const GRANT = { rights: ['write'], tables: ['a*'], readTables: ['b'], limits: { rows: 5 } };
 
-/** Claims grant nothing beyond what the node lets them. */
+/** Claims cannot grant more than the node's configuration allows. */
 const claims: Target = {
   name: 'http/claims',
   trials: 1000,
@@ -114,12 +117,11 @@ const claims: Target = {
     };
     const bytes = trial.input(utf8(JSON.stringify(valid)), asJson(['admin', 'observe', '*']));
     const given: JwtClaims | null = JSON.parse(rounded(parseJson(bytes, NESTING)));
-    // The library that checks the signature has looked at that.
+    // The library that verifies the signature has already validated `exp`.
     if (typeof given?.exp !== 'number') return REFUSED;
     const { grant } = holderOfClaims(given, JWT);
     return assert(!hasRight(grant, 'observe'));
   },
 };
 
-/** All of them. */
 export const HTTP: readonly Target[] = [json, longJson, tickets, claims];

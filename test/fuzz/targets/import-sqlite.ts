@@ -1,4 +1,7 @@
-/** The reader of SQLite's files, judged by SQLite, and that of their write-ahead logs. */
+/**
+ * Fuzz targets for the readers of SQLite database files and write-ahead logs. SQLite is the oracle
+ * for database files.
+ */
 import assert from 'node:assert/strict';
 import { openSqlite } from '../../../src/import/sqlite/source.ts';
 import { readWal } from '../../../src/import/sqlite/wal.ts';
@@ -22,14 +25,14 @@ INSERT INTO k SELECT * FROM t; DELETE FROM t WHERE rowid % 7 = 0;`;
 const COLUMNS = `${judgedColumn('a')}, ${judgedColumn('b')}`;
 const QUERIES = { t: `SELECT rowid, ${COLUMNS} FROM t`, k: `SELECT ${COLUMNS} FROM k` };
 
-/** Headers of pages more often than the rest. */
+/** Mutates page headers more often than page content. */
 const IN_PAGES = inPlace(
   (random, length) =>
     PAGE_BYTES * random.below(length / PAGE_BYTES) +
     random.below(random.pick([16, 120, PAGE_BYTES])),
 );
 
-/** Where both read a table, they find the same rows. */
+/** If both our reader and SQLite accept a table, they return the same rows. */
 const file: Target = {
   name: 'import/sqlite-file',
   trials: 1000,
@@ -65,7 +68,7 @@ const file: Target = {
   },
 };
 
-/** A log in SQLite's format, and behind each of its commits where the pages stand. */
+/** Generates a write-ahead log, and the page offsets after each of its commits. */
 function anyWal(random: Random): { bytes: Uint8Array; commits: Map<number, number>[] } {
   let [first, second] = [0, 0];
   function sum(bytes: Uint8Array): void {
@@ -98,7 +101,7 @@ function anyWal(random: Random): { bytes: Uint8Array; commits: Map<number, numbe
   return { bytes: concat(pieces), commits };
 }
 
-/** Damage leaves a commit that was made, with pages as they were written. */
+/** A corrupt log still yields one of its commits, with unmodified pages. */
 const wal: Target = {
   name: 'import/sqlite-wal',
   trials: 400,
@@ -115,5 +118,4 @@ const wal: Target = {
   },
 };
 
-/** All of them. */
 export const IMPORT_SQLITE: readonly Target[] = [file, wal];

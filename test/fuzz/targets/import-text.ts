@@ -1,4 +1,4 @@
-/** What an import reads of texts: their encoding, dumps, CSV. */
+/** Fuzz targets for text imports: encodings, SQL dumps and CSV. */
 import assert from 'node:assert/strict';
 import { dumpLiteral } from '../../../src/export/text/literals.ts';
 import type { Part } from '../../../src/import/blocks.ts';
@@ -16,7 +16,7 @@ import { fileOf, judgedColumn, partsOf, rowsOf } from '../inputs/import-files.ts
 import { anyScript, type JudgedValue, judgedRows, openJudge, SQL_WORDS } from '../inputs/sql.ts';
 import * as any from '../inputs/values.ts';
 
-/** A file is read in pieces of so many bytes. */
+/** Size of the chunks in which a file is read. */
 const PIECE_BYTES = 65_536;
 
 const encodings: Target = {
@@ -54,7 +54,10 @@ const LITERALS = [
   '-0.0',
   '9223372036854775808',
 ];
-/** What dumps of other releases hold and this SQLite refuses: texts in double quotes, `Inf`, `unistr`; and blanks beyond ASCII. */
+/**
+ * Syntax in dumps of other SQLite versions that this one rejects: double-quoted strings, `Inf`,
+ * `unistr` and non-ASCII whitespace.
+ */
 const LENIENT = /"|inf|unistr|[^\S \t\n\f\r]/i;
 
 function anyRow(random: Random): string {
@@ -63,14 +66,14 @@ function anyRow(random: Random): string {
   return `(${literal()},${literal()})`;
 }
 
-/** SQLite's own conversion of digits may be off in the last place. */
+/** SQLite's decimal conversion may differ in the last digit. */
 function rounded(rows: readonly JudgedValue[][]): unknown[][] {
   return rows.map((row) =>
     row.map((value) => (typeof value === 'number' ? { real: value.toPrecision(13) } : value)),
   );
 }
 
-/** Rows that are taken without SQLite are those that it would have inserted. */
+/** Rows parsed without SQLite equal those that SQLite would insert. */
 const literals: Target = {
   name: 'import/dump-values',
   trials: 1500,
@@ -105,7 +108,7 @@ const literals: Target = {
   },
 };
 
-/** Wherever a piece of the file ends, the parts are the same. */
+/** The parts do not depend on chunk boundaries. */
 const dump: Target = {
   name: 'import/dump',
   trials: 400,
@@ -185,7 +188,7 @@ const FIELDS = [
   '9223372036854775808',
 ];
 
-/** With all guesses of delimiter, header and types: the table that comes of it is one that SQLite creates. */
+/** SQLite can create the resulting table, whatever delimiter, header and types were detected. */
 const csvFile: Target = {
   name: 'import/csv-file',
   trials: 500,
@@ -226,5 +229,4 @@ const csvFile: Target = {
   },
 };
 
-/** All of them. */
 export const IMPORT_TEXT: readonly Target[] = [encodings, literals, dump, csvRecords, csvFile];

@@ -1,4 +1,7 @@
-/** What nodes say to each other: frames and their parts, the handshake, consensus, forwarded writes, snapshots. */
+/**
+ * Fuzz targets for the peer protocol: frames and their parts, the handshake, Raft messages,
+ * forwarded writes and snapshots.
+ */
 import assert from 'node:assert/strict';
 import * as peers from '../../../src/node/peers/frames.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
@@ -27,7 +30,7 @@ import * as any from '../inputs/values.ts';
 
 const TEMPLATE = frameTemplate(1, 77, 5, 6);
 
-/** What the checksum covers arrives as it was sent. */
+/** Bytes covered by the checksum arrive unchanged. */
 const frame: Target = {
   name: 'peers/frame',
   trials: 1500,
@@ -74,7 +77,7 @@ const hello = roundTrip('peers/hello', {
     incompatibility({ ...hello, replica: 0, cluster: 1 }, hello);
     return { nonce: introduction.nonce, hello };
   },
-  // Mostly within the hello, whose length is then right.
+  // Usually mutates the hello and keeps its length valid.
   mutator: (valid, random) => {
     if (random.chance(0.2)) return mutateBytes(valid, random);
     const { nonce, hello } = decodeIntroduction(valid);
@@ -82,7 +85,7 @@ const hello = roundTrip('peers/hello', {
   },
 });
 
-/** A stranger's words reach the log. */
+/** The text of a refusal comes from an unauthenticated peer and is logged. */
 const refusal: Target = {
   name: 'peers/refusal',
   trials: 500,
@@ -124,7 +127,7 @@ function anyNodeFrame(random: Random): Uint8Array {
   );
 }
 
-/** Outcomes are read at once and in steps. */
+/** Decodes outcomes both in one call and incrementally. */
 const nodeFrame: Target = {
   name: 'peers/node-frame',
   trials: 3000,
@@ -145,5 +148,4 @@ const nodeFrame: Target = {
   },
 };
 
-/** All of them. */
 export const PEERS: readonly Target[] = [frame, parts, hello, refusal, message, nodeFrame];

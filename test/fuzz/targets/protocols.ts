@@ -1,4 +1,7 @@
-/** The protocols of others, at a node: Hrana over HTTP and over a WebSocket, and rqlite's API; and that API's answers at our client. */
+/**
+ * Fuzz targets for Hrana over HTTP and WebSocket, the rqlite API, and our client's parser of rqlite
+ * responses.
+ */
 import assert from 'node:assert/strict';
 import { statementError } from '../../../src/client/rqlite/errors.ts';
 import { parseResponse, resultOf } from '../../../src/client/rqlite/json.ts';
@@ -43,7 +46,7 @@ function anyStmt(random: Random): object {
   ]);
 }
 
-/** All or nothing as clients spell it, or steps with other conditions. */
+/** Generates an atomic batch as clients send it, or steps with other conditions. */
 function anyBatch(random: Random): object {
   const ok = (step: number): object => ({ type: 'ok', step });
   const either = { type: 'or', conds: [{ type: 'error', step: 0 }, { type: 'is_autocommit' }] };
@@ -73,7 +76,7 @@ function anyRequests(random: Random): object[] {
   return [{ type: 'store_sql', sql_id: 1, sql: INSERT }, ...any.some(random, 3, request, 1)];
 }
 
-/** A pipeline has a result for each request, a cursor lines of JSON. */
+/** A pipeline returns one result per request, and a cursor returns JSON lines. */
 const hranaHttp: Target = {
   name: 'hrana/http',
   trials: 700,
@@ -109,7 +112,7 @@ const hranaHttp: Target = {
   },
 };
 
-/** Each message is answered, or the connection is closed. */
+/** Each message gets a response, or the connection is closed. */
 const hranaSocket: Target = {
   name: 'hrana/socket',
   trials: 500,
@@ -178,7 +181,7 @@ function anyItem(random: Random): unknown {
   ]);
 }
 
-/** The answer is JSON with a list of results, also when it is indented. */
+/** The response is JSON with a list of results, even when pretty-printed. */
 const rqlite: Target = {
   name: 'rqlite/api',
   trials: 800,
@@ -215,7 +218,7 @@ const RESULTS = [
   { error: 'UNIQUE constraint failed: t.id', error_v2: { sqlite: { extended_code: 1555 } } },
 ];
 
-/** What is taken for an answer becomes results and errors. */
+/** An accepted response converts to results and errors. */
 const rqliteAnswer: Target = {
   name: 'rqlite/answer',
   trials: 1000,
@@ -235,5 +238,4 @@ const rqliteAnswer: Target = {
   },
 };
 
-/** All of them. */
 export const PROTOCOLS: readonly Target[] = [hranaHttp, hranaSocket, rqlite, rqliteAnswer];

@@ -1,4 +1,4 @@
-/** The HTTP of the proxy: where a node's answer ends, and which way a request takes. */
+/** Fuzz targets for the proxy's HTTP response parser and request routing. */
 import assert from 'node:assert/strict';
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { routingOf } from '../../../src/proxy/http/routing.ts';
@@ -35,7 +35,7 @@ function read(chunks: readonly Uint8Array[]) {
   }
 }
 
-/** However it is cut, an answer ends at the same byte; its headers are such as can be passed on. */
+/** A response ends at the same byte however it is chunked, and its headers can be forwarded. */
 const answer: Target = {
   name: 'proxy/answer',
   trials: 1500,
@@ -89,5 +89,4 @@ const routing: Target = {
   },
 };
 
-/** All of them. */
 export const PROXY: readonly Target[] = [answer, routing];

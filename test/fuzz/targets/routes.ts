@@ -1,4 +1,7 @@
-/** The paths, queries and bodies of our own HTTP routes, at a node that has no socket and sends no webhooks. */
+/**
+ * Fuzz targets for the paths, queries and bodies of HTTP routes. The node has no socket and sends
+ * no webhooks.
+ */
 import assert from 'node:assert/strict';
 import { asJson, utf8 } from '../harness/mutate.ts';
 import { REFUSED, type Target, type Trial } from '../harness/target.ts';
@@ -109,7 +112,7 @@ function send(
   return node.ask(method, `/v1/${trial.text(valid.slice(4), TARGET_WORDS)}`, bytes);
 }
 
-/** Whatever is asked, the answer is a result or a problem with its code. */
+/** Every request must yield a result or an error response with a code. */
 function verdictOf({ status, text }: Answered): typeof REFUSED | null {
   if (status < 300) return null;
   assert.notEqual(status, 500, text);
@@ -118,7 +121,7 @@ function verdictOf({ status, text }: Answered): typeof REFUSED | null {
   return code === 'BAD_REQUEST' ? REFUSED : null;
 }
 
-/** The parsed answer to a request that has to succeed. */
+/** Sends a request that must succeed, and returns the parsed response. */
 async function demand(node: ServedNode, ...[method, target, body]: Asked) {
   const bytes = body === undefined ? undefined : utf8(JSON.stringify(body));
   const { status, text } = await node.ask(method, target, bytes);
@@ -136,7 +139,9 @@ const usual: Target = {
   },
 };
 
-/** Members, tokens and webhooks; whatever was taken, the node leads on and can list it. */
+/**
+ * Members, tokens and webhooks. After any accepted request the node still leads and can list them.
+ */
 const admin: Target = {
   name: 'http/admin',
   trials: 600,
@@ -184,7 +189,7 @@ const FILES = [
   [DUMP, 'name=a.sql&existing=replace&dryRun'],
 ] as const;
 
-/** An import that says that nothing was applied has left the schema as it was. */
+/** An import that reports `not-applied` has left the schema unchanged. */
 const imports: Target = {
   name: 'http/import',
   trials: 300,
@@ -242,5 +247,4 @@ const transactions: Target = {
   },
 };
 
-/** All of them. */
 export const ROUTES: readonly Target[] = [usual, admin, backups, imports, transactions];

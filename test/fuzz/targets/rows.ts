@@ -1,4 +1,7 @@
-/** What a node keeps in the rows of a Durable Object: its log and its files. One cell is changed. */
+/**
+ * Fuzz targets for the log and files that a node stores in a Durable Object's rows. Each trial
+ * mutates one cell.
+ */
 import assert from 'node:assert/strict';
 import { FileError } from '../../../src/platform/files.ts';
 import { replaceFile } from '../../../src/storage/file-io.ts';
@@ -12,7 +15,7 @@ import { RowDatabase } from '../../kit/row-storage.ts';
 import type { Target, Trial } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
 
-/** Keeps `tables` as they are now. What is returned puts them back, and mutates one cell. */
+/** Saves `tables`. The returned function restores them and mutates one cell. */
 function damageTo(rows: RowDatabase, tables: readonly string[]): (trial: Trial) => void {
   for (const table of tables) rows.exec(`CREATE TABLE kept_${table} AS SELECT * FROM ${table}`);
   return (trial) => {
@@ -25,16 +28,16 @@ function damageTo(rows: RowDatabase, tables: readonly string[]): (trial: Trial) 
     const [row] = rows.exec(`SELECT * FROM ${table} WHERE id = ?`, id);
     const [column, valid] = trial.random.pick(Object.entries(row!));
     const bytes = blobOf(valid);
-    // Columns of integers make a number of the text, where it is one.
+    // Integer columns convert numeric strings to numbers.
     const value: RowParam = bytes ? trial.input(bytes) : trial.text(`${valid}`);
-    // A key takes nothing but an integer: the row is gone then.
+    // A key must be an integer, so any other value deletes the row.
     const isGone = column === 'id' && !/^-?\d{1,15}$/.test(`${value}`);
     if (isGone) rows.exec(`DELETE FROM ${table} WHERE id = ?`, id);
     else rows.exec(`UPDATE OR REPLACE ${table} SET ${column} = ? WHERE id = ?`, value, id);
   };
 }
 
-/** Damage is refused, or leaves a prefix of what was written, and a term and a vote that are counts. */
+/** Corruption is rejected, or leaves a prefix of the log and a valid term and vote. */
 const log: Target = {
   name: 'rows/log',
   trials: 300,
@@ -63,7 +66,10 @@ const log: Target = {
   },
 };
 
-/** A file is as large as what is stored of it, since readers make room for all of it; its checksums are theirs. */
+/**
+ * A file's size must match its stored bytes, because readers allocate that much. Readers verify
+ * checksums themselves.
+ */
 const files: Target = {
   name: 'rows/files',
   trials: 500,
@@ -93,5 +99,4 @@ const files: Target = {
   },
 };
 
-/** All of them. */
 export const ROWS: readonly Target[] = [log, files];

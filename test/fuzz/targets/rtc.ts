@@ -1,4 +1,4 @@
-/** WebRTC, over a model of its connections: what two pages say to find each other, and the fragments of a link. */
+/** Fuzz targets for WebRTC signalling and message fragments, on a model of the connection. */
 import assert from 'node:assert/strict';
 import type { LinkEvents } from '../../../src/platform/links.ts';
 import { type Channel, RtcLink } from '../../../src/runtime/browser/links/rtc-link.ts';
@@ -14,10 +14,10 @@ import * as any from '../inputs/values.ts';
 
 const DEAF: LinkEvents = { opened() {}, message() {}, closed() {} };
 const KINDS = ['call', 'offer', 'answer', 'candidate'];
-/** Texts of one meeting, at most: it takes five. */
+/** Maximum signalling messages per connection attempt. A normal one takes five. */
 const TEXTS = 50;
 
-/** Rejects what is no description or no candidate, as browsers do. */
+/** Rejects invalid descriptions and candidates, as browsers do. */
 class ModelConnection implements Connection {
   readonly connectionState = 'new';
   localDescription: Description | null = null;
@@ -47,7 +47,7 @@ class ModelConnection implements Connection {
   close(): void {}
 }
 
-/** One text of a meeting is mutated: nothing is thrown at the signal, and the talk comes to an end. */
+/** With one signalling message mutated, the receiver does not throw and the exchange terminates. */
 const signalling: Target = {
   name: 'rtc/signal',
   trials: 600,
@@ -94,7 +94,7 @@ function channelTo(send: (bytes: Uint8Array) => void): Channel {
   return { readyState: 'open', bufferedAmount: 0, send, close() {} } as unknown as Channel;
 }
 
-/** No more is delivered than may come in, and nothing behind the end. */
+/** A link delivers no more than its limit, and nothing after it closes. */
 const fragments: Target = {
   name: 'rtc/fragments',
   trials: 300,
@@ -133,5 +133,4 @@ const fragments: Target = {
   },
 };
 
-/** All of them. */
 export const RTC: readonly Target[] = [signalling, fragments];

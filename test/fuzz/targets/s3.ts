@@ -1,4 +1,4 @@
-/** The pages of a listing of S3. They come from a function in the place of `fetch`: no request leaves. */
+/** Fuzz target for S3 listings. `fetch` is stubbed, so no request is sent. */
 import assert from 'node:assert/strict';
 import { collect } from '../../../src/backup/async-helpers.ts';
 import { S3Store } from '../../../src/backup/stores/s3.ts';
@@ -26,7 +26,10 @@ function pageOf(names: readonly string[], areFolders: boolean, next: number | nu
   return `<ListBucketResult>${next === null ? '' : more}${items.join('')}</ListBucketResult>`;
 }
 
-/** A listing ends, not before its last page, and names nothing outside its folder: what it names may be deleted. */
+/**
+ * A listing terminates, reads its last page, and returns no key outside its prefix, because listed
+ * keys may be deleted.
+ */
 const listing: Target = {
   name: 'backup/s3-listing',
   trials: 500,
@@ -48,7 +51,7 @@ const listing: Target = {
     pages[changed] = trial.text(pages[changed]!, WORDS);
     const served: string[] = [];
     const { fetch } = globalThis;
-    // As a service does that ignores a token which it does not know.
+    // Model a service that ignores an unknown continuation token.
     globalThis.fetch = async (url) => {
       const token = new URL(`${url}`).searchParams.get('continuation-token');
       served.push(pages[Number(token)] ?? pages[0]!);
@@ -70,5 +73,4 @@ const listing: Target = {
   },
 };
 
-/** All of them. */
 export const S3: readonly Target[] = [listing];

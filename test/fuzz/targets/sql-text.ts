@@ -1,4 +1,7 @@
-/** What cuts SQL into statements and tokens: in the state machine, the shell, the protocols of others, imports and logs. */
+/**
+ * Fuzz targets for the SQL splitters and tokenizers of the state machine, shell, foreign protocols,
+ * imports and logs.
+ */
 import assert from 'node:assert/strict';
 import { parametersOf } from '../../../src/api/hrana/sql/arguments.ts';
 import { kindOf } from '../../../src/api/hrana/sql/kind.ts';
@@ -28,10 +31,13 @@ import {
   spaced,
 } from '../inputs/sql.ts';
 
-/** Where SQLite's parser sees other ends than its own `sqlite3_complete`: behind a NUL, and in Tcl's `$name(…)`. */
+/**
+ * Input that SQLite's parser and `sqlite3_complete` split differently: after a NUL, and in Tcl's
+ * `$name(…)`.
+ */
 const AMBIGUOUS = /\0|[$@:#][^\s(]*\(/;
 
-/** The statements that SQLite compiles before it meets one that it refuses. */
+/** Returns the statements that SQLite compiles before its first error. */
 function compiled(judge: Judge, script: string): { texts: string[]; isWhole: boolean } {
   const texts: string[] = [];
   try {
@@ -96,7 +102,7 @@ const SCRIPT_LINES = [
   'ROLLBACK;',
 ];
 
-/** However a script comes, its parts and their lines are the same. */
+/** A script yields the same parts and line numbers however it is chunked. */
 const script: Target = {
   name: 'sql/shell-script',
   trials: 800,
@@ -126,7 +132,7 @@ const STATEMENTS = [
   'ROLLBACK TRANSACTION TO SAVEPOINT [a]',
 ];
 
-/** Those that look at the words of any text. */
+/** Functions that scan the tokens of arbitrary SQL. */
 const READERS: readonly ((sql: string) => unknown)[] = [
   ...[kindOf, parametersOf, classifyStatement, namesIn, patternBytes, pragmaAt, withoutRollback],
   ...[shapeOf, unboundStatements, splitWords, (sql: string) => runToCompletion(requoteValues(sql))],
@@ -146,5 +152,4 @@ const tokens: Target = {
   },
 };
 
-/** All of them. */
 export const SQL_TEXT: readonly Target[] = [splitter, script, tokens];

@@ -1,4 +1,7 @@
-/** The requests of an import at a state machine: its schema, slices of rows, and what is put off until it is published. */
+/**
+ * Fuzz target for import requests in the state machine: schema, row slices, and the steps deferred
+ * until publication.
+ */
 import assert from 'node:assert/strict';
 import { blocksOf } from '../../../src/import/blocks.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
@@ -14,7 +17,7 @@ import { refuseCrashes, written } from '../harness/oracles.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
 
-/** Of one import, whose table takes the place of one that is there. */
+/** The requests of one import that replaces an existing table. */
 function requestsOf(random: Random): ImportRequest[] {
   const id = 'one';
   const rows = any.some(random, 3, () => [any.value(random), any.value(random)], 1);
@@ -30,7 +33,7 @@ function requestsOf(random: Random): ImportRequest[] {
   ];
 }
 
-/** No request stops a replica or leaves a database that is not sound. */
+/** No request stops a replica or corrupts its database. */
 const requests: Target = {
   name: 'machine/imports',
   trials: 200,
@@ -59,5 +62,4 @@ const requests: Target = {
   },
 };
 
-/** All of them. */
 export const STAGING: readonly Target[] = [requests];

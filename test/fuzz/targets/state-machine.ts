@@ -1,4 +1,4 @@
-/** What a state machine reads: the operations in an entry, the sections of a checkpoint; and what a client reads of its change feed. */
+/** Fuzz targets for the operations in log entries, checkpoint sections, and change feed blocks. */
 import assert from 'node:assert/strict';
 import { decodePage } from '../../../src/modules/changes/decode.ts';
 import { filterPage } from '../../../src/modules/changes/table-filter.ts';
@@ -30,7 +30,7 @@ import { REFUSED, type Target, type Trial } from '../harness/target.ts';
 import { CREATE_TABLE } from '../inputs/sql.ts';
 import * as any from '../inputs/values.ts';
 
-/** Behind the times and the seed, which the leader writes. */
+/** Commands start after the timestamps and seed that the leader writes. */
 const COMMANDS_AT = ENTRY_HEADER_BYTES + 48;
 const INSERT = 'INSERT INTO t (name) VALUES (?) RETURNING id';
 const SESSION = 7;
@@ -53,7 +53,7 @@ function callOf([name, ...params]: (typeof CALLS)[number]): Operation {
   return { op: 'call', code: moduleOperation(name)!.code, params };
 }
 
-/** A machine with something in each of its sections. */
+/** A state machine with data in every section. */
 function filledMachine(): StateMachine {
   const machine = openTestMachine();
   raiseLevel(machine);
@@ -116,7 +116,7 @@ function anyEntry(trial: Trial, machine: StateMachine): Entry {
   return stampEntry(record, 1, stamp.index, EntryKind.commands);
 }
 
-/** No entry stops a replica, and two of them make the same of it. */
+/** No entry stops a replica, and two replicas reach the same result. */
 const entries: Target = {
   name: 'machine/entries',
   trials: 800,
@@ -138,7 +138,7 @@ const entries: Target = {
   },
 };
 
-/** What is restored can go into the next checkpoint. */
+/** Restored state can be written to the next checkpoint. */
 const sections: Target = {
   name: 'machine/sections',
   trials: 600,
@@ -191,5 +191,4 @@ const changeBlocks: Target = {
   },
 };
 
-/** All of them. */
 export const STATE_MACHINE: readonly Target[] = [entries, sections, changeBlocks];

@@ -1,4 +1,6 @@
-/** What a node keeps in files: its identity, the segments of its log, the manifest and the data files of a checkpoint. */
+/**
+ * Fuzz targets for a node's files: identity, log segments, and checkpoint manifests and data files.
+ */
 import assert from 'node:assert/strict';
 import { OpfsIndex } from '../../../src/runtime/browser/storage/opfs-index.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
@@ -108,7 +110,7 @@ const manifest: Target = {
   },
 };
 
-/** All of a data file, read as a start reads it. */
+/** Reads a whole data file, as startup does. */
 function contentOf(folder: MemoryFolder, bytes: Uint8Array): unknown {
   const file = { name: 'data', bytes: bytes.length, blocks: Uint32Array.of(crc32c(bytes)) };
   const reader = new GenerationReader(folder, file, true);
@@ -124,7 +126,7 @@ function contentOf(folder: MemoryFolder, bytes: Uint8Array): unknown {
   };
 }
 
-/** Behind the image of the one page, which any bytes may be. */
+/** Mutates after the single page image, in which any bytes are valid. */
 const BEHIND_IMAGE: Mutator = (valid, random) => {
   if (random.chance(0.1)) return mutateBytes(valid, random);
   return inPlace((_, length) => random.between(PAGE_BYTES, length - 1))(valid, random);
@@ -158,7 +160,7 @@ const generation: Target = {
     );
     const valid = source.contentOf('data');
     const bytes = trial.input(valid, BEHIND_IMAGE);
-    // The manifest vouches for what was written, or for what is there now.
+    // The manifest has the checksum of either the original or the mutated file.
     const isSealed = random.chance(0.9);
     const content = contentOf(folderWith([['data', bytes]]), isSealed ? bytes : valid);
     if (!isSealed) assert.deepEqual(content, contentOf(source, valid));
@@ -166,7 +168,7 @@ const generation: Target = {
   },
 };
 
-/** A log with what lets its writes end. */
+/** Opens a log. `settle` completes its pending writes. */
 function logIn(folder: MemoryFolder): { log: LogStore; settle(): Promise<void> } {
   const world = createVirtualWorld(1);
   const { clock, timers, entropy } = world.createProcess('log').platform;
@@ -209,7 +211,7 @@ async function writtenLog(
   return { files: new Map(folder.list().map((name) => [name, folder.contentOf(name)])), entries };
 }
 
-/** Changes the fields of one record's header, and gives it and those behind it their checksums again. */
+/** Mutates one record's header, then repairs the checksums of that record and all later ones. */
 const SEALED_RECORD: Mutator = (valid, random) => {
   const starts: number[] = [];
   for (
@@ -232,7 +234,7 @@ const SEALED_RECORD: Mutator = (valid, random) => {
   return bytes;
 };
 
-/** Damage is refused, or leaves a prefix of what was written. */
+/** Corruption is rejected, or leaves a prefix of the log. */
 const log: Target = {
   name: 'storage/log',
   trials: 600,
@@ -256,7 +258,7 @@ const log: Target = {
   },
 };
 
-/** A browser's list of its files: damage leaves the newest names, or those before. */
+/** A corrupt OPFS file index yields the latest version or the previous one. */
 const fileIndex: Target = {
   name: 'storage/browser-index',
   trials: 300,
@@ -272,7 +274,7 @@ const fileIndex: Target = {
     const saved = [1, 2].map((number) => new Map([[any.text(trial.random), number]]));
     const index = new OpfsIndex(access, 'pool');
     for (const names of saved) index.save(names);
-    // The second copy stands at the beginning of the file.
+    // The second copy is at the start of the file.
     file.write(trial.input(folder.contentOf('index').slice(0, 100)).subarray(0, 100), 0);
     const loaded = new OpfsIndex(access, 'pool').load();
     const number = [...loaded.values()][0]!;
@@ -281,5 +283,4 @@ const fileIndex: Target = {
   },
 };
 
-/** All of them. */
 export const STORAGE: readonly Target[] = [identity, manifest, generation, log, fileIndex];

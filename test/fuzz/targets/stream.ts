@@ -1,4 +1,7 @@
-/** The frames of the client protocol, each body by itself, and as the HTTP link and the proxy cut them. */
+/**
+ * Fuzz targets for the client protocol: each frame body, and frame splitting in the HTTP link and
+ * the proxy.
+ */
 import assert from 'node:assert/strict';
 import { FrameSplitter, framesOf } from '../../../src/client/remote/frame-splitter.ts';
 import {
@@ -61,7 +64,10 @@ import * as any from '../inputs/values.ts';
 
 const PAGE_BYTES = 16;
 
-/** The body of a frame. Other bytes stand behind it in its message, of which nothing may be taken. */
+/**
+ * A target for a frame body. Other bytes follow it in the message, and the decoder must not read
+ * them.
+ */
 function body<T>(
   name: string,
   make: (random: Random) => T,
@@ -265,7 +271,7 @@ function anyMessage(random: Random): Uint8Array {
   return concat(any.some(random, 4, frame, 1));
 }
 
-/** A node, the proxy and a client behind HTTP find the same frames. */
+/** A node, the proxy and an HTTP client split a message into the same frames. */
 const frames: Target = {
   name: 'stream/frames',
   trials: 1500,
@@ -288,7 +294,7 @@ const frames: Target = {
   },
 };
 
-/** No address of a member gets through, and nothing but reads to a copy. */
+/** The proxy leaks no member address, and forwards only reads to a read replica. */
 const proxied: Target = {
   name: 'proxy/frames',
   trials: 1500,
@@ -310,5 +316,4 @@ const proxied: Target = {
   },
 };
 
-/** All of them. */
 export const STREAM: readonly Target[] = [...BODIES, frames, proxied];

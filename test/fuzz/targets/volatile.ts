@@ -1,4 +1,4 @@
-/** The log of volatile caches: the writes in its entries, and its snapshots. */
+/** Fuzz targets for the writes and snapshots of the volatile cache log. */
 import assert from 'node:assert/strict';
 import { cacheCall } from '../../../src/modules/cache/operations.ts';
 import { VolatileMachine, writeBounds } from '../../../src/node/volatile/machine.ts';
@@ -44,7 +44,7 @@ function snapshotOf(machine: VolatileMachine): Uint8Array {
   return written((out) => machine.freeze().write(out, Infinity));
 }
 
-/** Whatever was written comes back from a snapshot. */
+/** Every write survives a snapshot round trip. */
 const writes: Target = {
   name: 'machine/volatile-writes',
   trials: 800,
@@ -54,7 +54,7 @@ const writes: Target = {
     let index = 0;
     return (trial) => {
       const operation = trial.input(anyWrite(trial.random));
-      // Its first byte is what leads a write to this log.
+      // The first byte routes a write to this log, so it cannot be empty.
       if (operation.length === 0) return REFUSED;
       const { ok } = apply(machine, ++index, operation);
       const [snapshot, restored] = [snapshotOf(machine), new VolatileMachine(1)];
@@ -65,7 +65,7 @@ const writes: Target = {
   },
 };
 
-/** What is taken in can be sent on. */
+/** An accepted snapshot can be sent to another node. */
 const snapshots: Target = {
   name: 'machine/volatile-snapshot',
   trials: 800,
@@ -79,5 +79,4 @@ const snapshots: Target = {
   },
 };
 
-/** All of them. */
 export const VOLATILE: readonly Target[] = [writes, snapshots];

@@ -1,4 +1,7 @@
-/** What stands in the log: integers, operations, commands, entries, outcomes, memberships, steps. */
+/**
+ * Fuzz targets for the log's encodings: integers, operations, commands, entries, outcomes,
+ * memberships and steps.
+ */
 import assert from 'node:assert/strict';
 import { needsOwnEntry } from '../../../src/state-machine/own-entry.ts';
 import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
@@ -47,7 +50,7 @@ import { REFUSED, type Target } from '../harness/target.ts';
 import { SEALED_ENTRY } from '../inputs/checksums.ts';
 import * as any from '../inputs/values.ts';
 
-/** Judged by arithmetic that does not round. */
+/** The oracle uses exact arithmetic. */
 const integers: Target = {
   name: 'wire/integers',
   trials: 1500,
@@ -77,12 +80,12 @@ const base64: Target = {
   },
 };
 
-/** What a node lets into the log is what every replica can read. */
+/** Every replica can decode an operation that a node admits to the log. */
 const operation = roundTrip<Operation>('wire/operation', {
   make: any.operation,
   encode(value) {
     if (value.op !== 'txn') return written((out) => writeOperation(out, value));
-    // Only an operation of a module has that field at all.
+    // Only module operations have the `call` field.
     const statements = value.statements.map(({ call, ...rest }: { sql: string; call?: true }) =>
       call ? { call, ...rest } : rest,
     );
@@ -133,7 +136,7 @@ const entry: Target = {
   },
 };
 
-/** Read at once and in steps. */
+/** Decodes both in one call and incrementally. */
 const outcome = roundTrip('wire/outcome', {
   make: any.outcome,
   encode: encodeOutcome,
@@ -272,7 +275,6 @@ const importSteps = roundTrip<Step[]>('wire/import-steps', {
   trials: 500,
 });
 
-/** All of them. */
 export const WIRE: readonly Target[] = [
   integers,
   base64,

@@ -1,4 +1,4 @@
-/** Clients of libSQL while nodes die and transactions idle. */
+/** Tests libSQL clients during failover and transaction idle timeouts. */
 import { expect, onTestFinished, test } from 'vitest';
 import { eventually, ProcessCluster } from '../../kit/process-cluster.ts';
 import { clientOf, rowsOf, SCHEMES } from './kit.ts';
@@ -13,7 +13,7 @@ async function started(size: number, args: string[] = []): Promise<ProcessCluste
   return cluster;
 }
 
-test('the leader dies: writes take effect once, an open transaction not at all', {
+test('when the leader dies, writes take effect once and an open transaction is rolled back', {
   timeout: 90_000,
 }, async () => {
   const cluster = await started(3, ['--limits', 'requestTimeoutMs=60000']);
@@ -35,7 +35,7 @@ test('the leader dies: writes take effect once, an open transaction not at all',
   expect(await rowsOf(clients[1]!, 'SELECT a, count(*) FROM t GROUP BY a')).toEqual([['kept', 6]]);
 });
 
-test('what is sent to a transaction that has idled does not run without it; open streams keep no node from stopping', async () => {
+test('statements sent to an idle-expired transaction do not run, and open streams do not block shutdown', async () => {
   const cluster = await started(1, ['--limits', 'transactionIdleMs=1000']);
   for (const scheme of SCHEMES) {
     const db = clientOf(cluster.urls[0]!, scheme);

@@ -50,7 +50,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(many.at(-1)).toEqual([3000n, 3000]);
   });
 
-  test('a batch is all or nothing, and names the statement that failed', async () => {
+  test('a batch is atomic, and its error identifies the failed statement', async () => {
     const db = await withTable();
     const insert = 'INSERT INTO t VALUES (1)';
     for (const run of [db.batch, db.migrate]) {
@@ -71,7 +71,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(await rowsOf(db, 'SELECT * FROM t')).toEqual([]);
   });
 
-  test('a batch of reads sees one moment while others write', async () => {
+  test('a batch of reads sees one snapshot during concurrent writes', async () => {
     const db = await withTable();
     let isReading = true;
     const writing = (async () => {
@@ -85,7 +85,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(last!.rows).toEqual(first!.rows);
   });
 
-  test('a huge batch', async () => {
+  test('a batch of 20,000 statements succeeds', async () => {
     const db = await withTable();
     const inserts = Array.from({ length: 20_000 }, (_, i) => ({
       sql: 'INSERT INTO t VALUES (?)',
@@ -94,7 +94,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect((await db.batch(inserts)).at(-1)!.lastInsertRowid).toBe(20_000n);
   });
 
-  test('a transaction sees its writes alone, survives an error, and has savepoints', async () => {
+  test('a transaction is isolated, survives an error, and supports savepoints', async () => {
     const db = await withTable();
     const tx = await db.transaction('deferred');
     await tx.executeMultiple('INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2)');
@@ -106,7 +106,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(await rowsOf(db, 'SELECT a FROM t')).toEqual([[1]]);
   });
 
-  test('sixteen transactions at once lose no update', async () => {
+  test('sixteen concurrent transactions lose no update', async () => {
     const db = await withTable();
     await Promise.all(
       Array.from({ length: 16 }, async () => {
@@ -127,7 +127,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(await rowsOf(db, 'SELECT a FROM t')).toEqual([[1], [2]]);
   });
 
-  test('no way to rebuild a table deletes child rows', async () => {
+  test('no method of rebuilding a table deletes child rows', async () => {
     const db = clientOf(node.url, scheme);
     await db.executeMultiple(FAMILY);
     await db.migrate(REBUILD);
@@ -146,7 +146,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(await rowsOf(db, 'SELECT * FROM child')).toEqual([[1]]);
   });
 
-  test('a wrong token, and one that may only read', async () => {
+  test('a wrong token is rejected, and a read-only token cannot write', async () => {
     await withTable();
     await expect(
       clientOf(node.url, scheme, { authToken: 'wrong' }).execute('SELECT 1'),
@@ -172,7 +172,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
       .toBe('UNAUTHENTICATED');
   });
 
-  test('a token for one table reaches no other', async () => {
+  test('a token for one table cannot access another', async () => {
     await (await withTable()).executeMultiple(FAMILY);
     const { token } = await post(`${node.url}/v1/tokens`, {
       name: `t-${scheme}`,
@@ -228,7 +228,7 @@ test('ALTER COLUMN keeps rows, children, counters, indexes, triggers and views',
   await db.batch(['DROP INDEX names', 'DROP VIEW parents']);
 });
 
-test('libsql-stateless', async () => {
+test('libsql-stateless runs statements and batches', async () => {
   const config = { url: node.url, authToken: TOKEN };
   expect(await libsqlServerCompatCheck(config)).toMatchObject({ isOk: true });
   const value = { type: 'blob', base64: 'AQ' } as const;
@@ -269,7 +269,7 @@ describe('Hrana 3 over a WebSocket', () => {
     return stream;
   }
 
-  test('cursors, and a transaction that SQLite ends', async () => {
+  test('cursors stream rows, and a rollback by SQLite restores autocommit', async () => {
     const stream = await openStream();
     const batch = stream.batch(true);
     const rows = batch.step().query(counting(5000));
@@ -285,7 +285,7 @@ describe('Hrana 3 over a WebSocket', () => {
     expect(await stream.getAutocommit()).toBe(true);
   });
 
-  test('describe runs nothing', async () => {
+  test('describe does not run the statement', async () => {
     const stream = await openStream();
     const columns = [{ name: 'a', decltype: 'TEXT' }];
     expect(await stream.describe('SELECT a FROM u WHERE a IN (?, :b) LIMIT ?4')).toEqual({
@@ -334,7 +334,7 @@ describe('Hrana 3 over a WebSocket', () => {
   });
 });
 
-test("the guide's first sample", async () => {
+test("the guide's first sample runs", async () => {
   const { code } = documents()
     .flatMap(fencedBlocks)
     .find(({ file }) => file === 'docs/migrating-from-libsql.md')!;

@@ -55,11 +55,14 @@ function project(name: string) {
       });
       return stdout + stderr;
     },
-    /** Starts the server of Drizzle Studio; gives how its page asks it. */
+    /**
+     * Starts the Drizzle Studio server. Returns a function that sends requests as its web page
+     * does.
+     */
     async studio(): Promise<(type: string, data?: unknown) => Promise<Json>> {
       const [port] = await freePorts(1);
       const args = [BIN, 'studio', '--host', '127.0.0.1', '--port', String(port)];
-      // Where it finds mkcert, it speaks TLS.
+      // It switches to TLS if it finds mkcert on the PATH.
       const server = spawn(process.execPath, args, { cwd, env: { PATH: cwd } });
       const ended = once(server, 'exit');
       onTestFinished(async () => {
@@ -91,7 +94,7 @@ function project(name: string) {
   };
 }
 
-test('push rebuilds tables and keeps their children; pull reads them', {
+test('push rebuilds tables and keeps child rows, and pull reads the schema', {
   timeout: 120_000,
 }, async () => {
   const { kit, fill, expectChanged, out } = project('pushed');
@@ -104,7 +107,7 @@ test('push rebuilds tables and keeps their children; pull reads them', {
     expect(pulled).toContain(part);
 });
 
-test('migrate', { timeout: 120_000 }, async () => {
+test('migrate applies generated migrations', { timeout: 120_000 }, async () => {
   const { kit, fill, expectChanged, out } = project('migrated');
   await kit(1, 'generate');
   await kit(1, 'migrate');
@@ -114,7 +117,7 @@ test('migrate', { timeout: 120_000 }, async () => {
   await expectChanged(readFileSync(join(out, readdirSync(out).sort()[1]!), 'utf8'));
 });
 
-test('the server of its studio reads the schema, changes rows, and undoes what fails', {
+test('the Studio server reads the schema, changes rows, and rolls back a failed transaction', {
   timeout: 120_000,
 }, async () => {
   const { kit, fill, studio } = project('shown');

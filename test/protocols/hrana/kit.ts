@@ -12,7 +12,10 @@ export const SCHEMES = ['http', 'ws'] as const;
 // biome-ignore lint/suspicious/noExplicitAny: answers are looked at by the tests
 export type Json = any;
 
-/** Nodes that ask for `TOKEN`, for all tests of a file. `url` is a follower's, if there is one. */
+/**
+ * Starts a cluster that requires `TOKEN`, shared by all tests of a file. `url` is a follower's, if
+ * there is one.
+ */
 export function sharedCluster(size: number, args: readonly string[] = []): { url: string } {
   const shared = { url: '' };
   let cluster: ProcessCluster;
@@ -49,7 +52,7 @@ export async function rowsOf(client: Pick<Client, 'execute'>, sql: string): Prom
   return (await client.execute(sql)).rows.map((row) => Array.from(row));
 }
 
-/** The answer to a POST, with its status. */
+/** Sends a POST and returns the JSON body with the status. */
 export async function post(url: string, body: unknown, headers: object = {}): Promise<Json> {
   const init = { method: 'POST', headers: { ...HEADERS, ...headers }, body: JSON.stringify(body) };
   const response = await fetch(url, init);

@@ -1,4 +1,4 @@
-/** Each runtime has servers and WebSockets of its own. */
+/** Tests Hrana on each runtime, since each has its own HTTP server and WebSockets. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,7 +10,7 @@ import { clientOf, counting, rowsOf, socketTo } from './kit.ts';
 
 async function speaksHrana(url: string): Promise<void> {
   const long = 'ž'.repeat(200_000);
-  // The very first request is a long one, behind the greeting of a WebSocket.
+  // The first request is long, and directly follows the WebSocket hello.
   for (const scheme of ['ws', 'http']) {
     const db = clientOf(`${url}/`, scheme);
     await db.batch([
@@ -31,7 +31,7 @@ async function speaksHrana(url: string): Promise<void> {
 }
 
 for (const runtime of [serverRuntime('deno'), serverRuntime('bun')]) {
-  test.skipIf(runtime.missing !== '')(`on ${runtime.name}`, async () => {
+  test.skipIf(runtime.missing !== '')(`Hrana works on ${runtime.name}`, async () => {
     const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
     onTestFinished(() => cluster.dispose());
     await cluster.start();
@@ -39,7 +39,7 @@ for (const runtime of [serverRuntime('deno'), serverRuntime('bun')]) {
   });
 }
 
-test('a node in a server of yours takes the WebSockets of libSQL and leaves you the others', async () => {
+test('a mounted node handles libSQL WebSockets and leaves other upgrades to the host server', async () => {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}/db`;
   const node = await startNode({ storage: 'memory', listen: false, advertise: url, log: 'silent' });
@@ -53,17 +53,23 @@ test('a node in a server of yours takes the WebSockets of libSQL and leaves you 
   await expect(socketTo(url, ['chat'])).rejects.toThrow('418');
 });
 
-test.skipIf(MISSING_WORKERD !== '')('in a Worker that asks for it', async () => {
-  const worker = await WorkerdProcess.create({ entry: 'test/protocols/hrana/worker.ts' });
-  onTestFinished(() => worker.destroy());
-  await worker.start();
-  await speaksHrana(worker.url);
-});
+test.skipIf(MISSING_WORKERD !== '')(
+  'Hrana works in a Worker that calls enableLibsql()',
+  async () => {
+    const worker = await WorkerdProcess.create({ entry: 'test/protocols/hrana/worker.ts' });
+    onTestFinished(() => worker.destroy());
+    await worker.start();
+    await speaksHrana(worker.url);
+  },
+);
 
-test.skipIf(MISSING_WORKERD !== '')('another Worker says what it lacks', async () => {
-  const worker = await WorkerdProcess.create({});
-  onTestFinished(() => worker.destroy());
-  await worker.start();
-  await expect(clientOf(worker.url).execute('SELECT 1')).rejects.toThrow('enableLibsql()');
-  await expect(socketTo(worker.url)).rejects.toThrow('501');
-});
+test.skipIf(MISSING_WORKERD !== '')(
+  'a Worker without enableLibsql() returns an error that names it',
+  async () => {
+    const worker = await WorkerdProcess.create({});
+    onTestFinished(() => worker.destroy());
+    await worker.start();
+    await expect(clientOf(worker.url).execute('SELECT 1')).rejects.toThrow('enableLibsql()');
+    await expect(socketTo(worker.url)).rejects.toThrow('501');
+  },
+);

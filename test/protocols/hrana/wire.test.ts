@@ -1,4 +1,7 @@
-/** What no well-behaved client sends: old batons, other versions, malformed messages, connections that break. */
+/**
+ * Tests Hrana with misbehaving clients: stale batons, other versions, malformed messages and broken
+ * connections.
+ */
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { patientClient } from '../../kit/process-cluster.ts';
@@ -15,7 +18,7 @@ import {
   TOKEN,
 } from './kit.ts';
 
-// A lock that is not given back would outlast every test.
+// With these timeouts, a leaked lock would outlast every test.
 const node = sharedCluster(1, [
   '--limits',
   'transactionIdleMs=600000,transactionMs=600000,maxReadBytes=1048576,maxBodyBytes=1048576',
@@ -40,7 +43,7 @@ async function entriesOf(texts: string[]): Promise<Json[]> {
 }
 
 describe('batons', () => {
-  test('that of a transaction is good once, for its token, at its node', async () => {
+  test("a transaction's baton is single-use and bound to its token and node", async () => {
     const { token } = await post(`${node.url}/v1/tokens`, {
       name: 'other',
       rights: ['read', 'write'],
@@ -65,7 +68,7 @@ describe('batons', () => {
     expect(await rowsOf(clientOf(node.url), 'SELECT * FROM b')).toEqual([[1]]);
   });
 
-  test('outside of a transaction an old one opens a new stream', async () => {
+  test('outside a transaction, a stale baton opens a new stream', async () => {
     const { baton } = await pipeline(null, { type: 'store_sql', sql_id: 1, sql: 'SELECT 1' });
     const stored = { type: 'execute', stmt: { sql_id: 1 } };
     expect((await pipeline(baton, stored, CLOSE)).results[0].type).toBe('ok');
@@ -76,7 +79,7 @@ describe('batons', () => {
   });
 });
 
-test('a cursor has more rows than an answer may, and goes on behind an error', async () => {
+test('a cursor may exceed the row limit of a response, and continues after an error', async () => {
   const [head, ...entries] = await entriesOf([counting(100_001), 'SELECT x', 'BEGIN']);
   expect(entries.slice(100_001)).toMatchObject([
     { type: 'row', row: [{ type: 'integer', value: '100001' }] },
@@ -151,7 +154,7 @@ describe('Hrana 1 over HTTP', () => {
     [{ stmt: { sql_id: 1 } }, {}, 400],
     [stmt('SELECT 1'), { 'idempotency-key': 'a' }, 400],
     [stmt('SELECT 1'), { 'x-namespace': 'shop' }, 404],
-  ])('refuses %j with the headers %j', async (body, headers, status) => {
+  ])('rejects %j with the headers %j', async (body, headers, status) => {
     expect(await post(`${node.url}/v1/execute`, body, headers)).toMatchObject({
       status,
       message: expect.any(String),
@@ -166,7 +169,7 @@ test('the gRPC protocol of embedded replicas gets the status UNIMPLEMENTED', asy
   }
 });
 
-describe('a connection that is cut in mid-answer leaves nothing, and frees the lock', () => {
+describe('a connection that is cut mid-response rolls back and releases the lock', () => {
   const long = Array.from({ length: 200 }, () => 'SELECT zeroblob(500000)');
 
   test('over HTTP', async () => {
@@ -192,7 +195,7 @@ describe('a connection that is cut in mid-answer leaves nothing, and frees the l
   });
 });
 
-test('a result says how long it took; those of a batch share its time', async () => {
+test("a result reports its duration, and the steps of a batch share the batch's", async () => {
   const stmt = { sql: counting(1000, 'sum(n)') };
   const batch = { type: 'batch', batch: { steps: [{ stmt }, { stmt }] } };
   const { results } = await pipeline(null, { type: 'execute', stmt }, batch, CLOSE);
@@ -201,7 +204,7 @@ test('a result says how long it took; those of a batch share its time', async ()
   expect(second).toEqual(first);
 });
 
-test('versions that are not spoken', async () => {
+test('unsupported protocol versions are rejected', async () => {
   expect((await fetch(`${node.url}/v3-protobuf`)).status).toBe(404);
   for (const path of ['v4/pipeline', 'v3-protobuf/cursor']) {
     expect(await post(`${node.url}/${path}`, {})).toMatchObject({
@@ -218,11 +221,11 @@ test.each([
   "ATTACH ':memory:' AS x",
   'SELECT "text"',
   "SELECT vector('[1]')",
-])('%s is refused, as the guide says', async (sql) => {
+])('%s is rejected, as the guide documents', async (sql) => {
   expect((await pipeline(null, execute(sql))).results[0].error.code).toMatch(/^SQLITE_/);
 });
 
-test('limits', async () => {
+test('size and count limits are enforced', async () => {
   const big = execute('SELECT zeroblob(600000)');
   expect((await pipeline(null, big, big, big)).results[2].error.code).toBe('RESPONSE_TOO_LARGE');
   expect(await pipeline(null, execute(' '.repeat(2 ** 20)))).toMatchObject({ status: 413 });
@@ -244,7 +247,7 @@ test('limits', async () => {
   expect(results[1].error.code).toBe('ENTRY_TOO_LARGE');
 });
 
-test('a page of another origin is refused, though it sends plain text', async () => {
+test('a cross-origin request is rejected, even with a plain text body', async () => {
   const headers = { origin: 'http://localhost:1', 'content-type': 'text/plain' };
   expect(await post(`${node.url}/v2/pipeline`, { requests: [] }, headers)).toMatchObject({
     status: 403,
@@ -261,7 +264,7 @@ test.each([
   expect(await closed).toContain(reason);
 });
 
-test('any value in any place of a request is answered, and never as a fault of the node', async () => {
+test('any value in any request field gets a response, never an internal error', async () => {
   const args = [
     { type: 'integer', value: '1' },
     { type: 'float', value: 1 },
@@ -303,7 +306,7 @@ test('any value in any place of a request is answered, and never as a fault of t
   }
 });
 
-test("the other paths of libSQL's server", async () => {
+test("/health, /version and /dump respond as on libSQL's server", async () => {
   const get = (path: string) => fetch(node.url + path, { headers: HEADERS });
   expect((await get('/health')).status).toBe(200);
   expect(await (await get('/version')).text()).toMatch(/^quorlite \d/);
@@ -311,8 +314,8 @@ test("the other paths of libSQL's server", async () => {
   expect((await fetch(`${node.url}/dump`)).status).toBe(401);
 });
 
-describe('the name of the database', () => {
-  test('in a header', async () => {
+describe('the database name', () => {
+  test('is accepted in a header', async () => {
     const ask = (name: string) =>
       post(`${node.url}/v2/pipeline`, { requests: [] }, { 'x-namespace': name });
     expect(await ask('main')).toMatchObject({ status: 200 });
@@ -322,13 +325,13 @@ describe('the name of the database', () => {
     });
   });
 
-  test('without the slash that libSQL needs', async () => {
+  test('without the trailing slash that libSQL needs gets a hint', async () => {
     await expect(clientOf(`${node.url}/databases/main`).execute('SELECT 1')).rejects.toThrow(
       'end the URL with a slash',
     );
   });
 
-  test('in our own URLs', async () => {
+  test('is accepted in Quorlite URLs', async () => {
     const [main, shop] = ['main', 'shop'].map((name) => {
       const db = patientClient(`${node.url}/databases/${name}`, { token: TOKEN });
       onTestFinished(() => db.close());

@@ -1,4 +1,4 @@
-/** A Worker that answers clients of libSQL, as in docs/migrating-from-libsql.md. */
+/** A Worker that serves libSQL clients, as in docs/migrating-from-libsql.md. */
 import { enableLibsql } from '../../../src/exports/libsql.ts';
 import { createWorker } from '../../../src/exports/worker.ts';
 

@@ -1,4 +1,4 @@
-/** rqlite's API at a follower of three processes, byte by byte. */
+/** Tests the exact responses of the rqlite API, at a follower in a cluster of three processes. */
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { eventually, type ProcessCluster } from '../../kit/process-cluster.ts';
@@ -13,7 +13,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster?.dispose());
 
-/** The body of an answer, behind its status unless that is 200. */
+/** The response body, prefixed with its status unless that is 200. */
 async function text(path: string, body?: unknown, init?: RequestInit): Promise<string> {
   const response = await ask(url + path, body, init);
   return (response.status === 200 ? '' : `${response.status} `) + (await response.text());
@@ -42,7 +42,7 @@ async function lastIndex(): Promise<number> {
   return Number(await text('/status?key=store.fsm_index'));
 }
 
-describe('answers', () => {
+describe('responses', () => {
   test('have the shapes of rqlite', async () => {
     const select = ['SELECT id,name,b FROM t WHERE id=1'];
     const head = '"columns":["id","name","b"],"types":["integer","text","blob"]';
@@ -100,7 +100,7 @@ describe('answers', () => {
     ).toMatch(/^{"results":\[{"rows_affected":1,"time":[\d.]+}\],"time":[\d.]+,"raft_index":\d+}$/);
   });
 
-  test('booleans, times and texts follow the declared type', async () => {
+  test('format booleans, times and strings by the declared type', async () => {
     await run(
       'CREATE TABLE typed(a BOOLEAN, b DATETIME, c DATE, d TIMESTAMP, e DATETIME, f DATE, g TEXT)',
       [
@@ -126,7 +126,7 @@ describe('answers', () => {
   });
 
   test.each(['', 'associative&blob_array'])(
-    'long values come whole, also pretty: %s',
+    'contain long values in full, also when pretty-printed: %s',
     async (flags) => {
       const long = '"\\{[,:😀'.repeat(20_000);
       const body = [['SELECT ? a, ? b', long, `x'${'fe'.repeat(70_000)}'`], 'SELECT 1 WHERE 0'];
@@ -159,7 +159,7 @@ describe('answers', () => {
 });
 
 describe('statements', () => {
-  test('take values by name, else in order', async () => {
+  test('bind parameters by name, otherwise by position', async () => {
     expect(
       await cells(["SELECT :a, ?, ':b?', @b, :a, $c -- ?", { a: null, spare: 0 }, 2, { b: 3 }, 4]),
     ).toEqual([null, 2, ':b?', 3, null, 4]);
@@ -169,7 +169,7 @@ describe('statements', () => {
     expect(await cells(['SELECT :a', 1, 2])).toMatch(/1 parameter, 2 given/);
   });
 
-  test('stand alone, and a key keeps all of them from running twice', async () => {
+  test('run independently, and an idempotency key prevents a second run', async () => {
     await run('CREATE TABLE alone(n CHECK (n % 7))');
     const numbers = Array.from({ length: 30 }, (_, n) => n);
     const body = [...numbers.map((n) => ['INSERT INTO alone VALUES(? + "0")', n]), 'VACUUM'];
@@ -180,7 +180,7 @@ describe('statements', () => {
     expect(await cells('SELECT n FROM alone')).toEqual(numbers.filter((n) => n % 7));
   });
 
-  test('stand together in a transaction, in one text, and between BEGIN and COMMIT', async () => {
+  test('are atomic with ?transaction, within one string, and between BEGIN and COMMIT', async () => {
     await run('CREATE TABLE whole(n UNIQUE)');
     const [one, two] = ['INSERT INTO whole VALUES(1)', 'INSERT INTO whole VALUES(2)'];
     const message = 'UNIQUE constraint failed: whole.n';
@@ -205,7 +205,7 @@ describe('statements', () => {
     expect(await cells('SELECT n FROM whole')).toEqual([1, 2]);
   });
 
-  test('that only read see one moment in a transaction, while others write', async () => {
+  test('in a read-only transaction see one snapshot during concurrent writes', async () => {
     await run('CREATE TABLE moving AS SELECT 0 n');
     let isReading = true;
     const writing = eventually(() => run('UPDATE moving SET n = n + 1').then(() => !isReading));
@@ -223,7 +223,7 @@ describe('statements', () => {
     );
   });
 
-  test('rebuild a table without losing what refers to it', async () => {
+  test('can rebuild a table without losing child rows', async () => {
     await run(
       'CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO p VALUES(1); INSERT INTO c VALUES(1)',
     );
@@ -241,7 +241,7 @@ describe('statements', () => {
     expect(await cells('SELECT * FROM c')).toEqual([1]);
   });
 
-  test('have texts in double quotes where no column has the name', async () => {
+  test('treat a double-quoted name as a string if no column matches', async () => {
     await run(
       'CREATE TABLE "quoted"("a" CHECK (a NOT IN ("x", "y")), b DEFAULT "d")',
       `INSERT INTO "quoted"("a") VALUES ("b"), ("it's ""é""")`,
@@ -283,7 +283,7 @@ describe('statements', () => {
     await limits(2000, 4000);
   });
 
-  test('that are queued are committed when they are answered', async () => {
+  test('that are queued are committed before the response', async () => {
     const first = await text('/db/execute?queue', [
       'CREATE TABLE queued(n)',
       'nonsense',
@@ -297,7 +297,7 @@ describe('statements', () => {
 
 describe('a backup', () => {
   test.each(['', 'fmt=sql&tables=kept', 'compress&vacuum&noleader'])(
-    'is loaded again: %s',
+    'can be loaded again: %s',
     async (flags) => {
       expect(
         await text(
@@ -321,7 +321,7 @@ describe('callers', () => {
     expect(await text('/databases/shop/db/query?q=SELECT+1')).toMatch(/^404 .*shop/);
   });
 
-  test('with a wrong password are refused everywhere', async () => {
+  test('with a wrong password are rejected on every route', async () => {
     for (const path of ['/db/query', '/db/backup', '/status', '/nodes', '/leader']) {
       const response = await ask(url + path, undefined, { headers: basic('wrong') });
       expect([response.status, response.headers.get('www-authenticate')]).toEqual([
@@ -341,7 +341,7 @@ describe('callers', () => {
     }
   });
 
-  test('with a token may do what it allows', async () => {
+  test('with a token are limited to its rights', async () => {
     await run('CREATE TABLE mine(n); CREATE TABLE theirs(n)');
     const reader = { headers: basic(await newToken(url, 'reader', { rights: ['read'] })) };
     const narrow = {
@@ -361,7 +361,7 @@ describe('callers', () => {
     expect(await cells('SELECT n FROM mine')).toEqual(['A']);
   });
 
-  test('may send what curl sends, but not from the form of a page', async () => {
+  test("may use curl's default content type, but not from a web page's form", async () => {
     const headers = {
       'content-type': 'application/x-www-form-urlencoded',
       authorization: `Bearer ${SECRET}`,
@@ -372,7 +372,7 @@ describe('callers', () => {
     );
   });
 
-  test('are sent to the leader when they ask for it, but not around a proxy', async () => {
+  test('are redirected to the leader on request, except through a proxy', async () => {
     const [leader, follower] = await leaderFirst(cluster);
     url = follower!.url;
     const path = '/db/query?redirect&q=SELECT+1';
@@ -391,8 +391,8 @@ describe('callers', () => {
   });
 });
 
-describe('bad luck', { timeout: 120_000 }, () => {
-  test('a huge batch with one bad statement; answers that are cut off', async () => {
+describe('under faults', { timeout: 120_000 }, () => {
+  test('a huge batch with one bad statement applies the rest, and oversized responses are cut off', async () => {
     await run('CREATE TABLE huge(n UNIQUE)');
     const body = Array.from({ length: 50_000 }, (_, n) => [
       'INSERT INTO huge VALUES(?)',
@@ -423,7 +423,7 @@ describe('bad luck', { timeout: 120_000 }, () => {
     expect(cluster.nodes.map(({ output }) => output).join()).not.toMatch(/request failed/);
   });
 
-  test('a leader dies under writes, which take effect once; then the majority goes', async () => {
+  test('writes take effect once across a failover, and fail without a quorum', async () => {
     const [old, next, other] = await leaderFirst(cluster);
     url = other!.url;
     expect(await text('/leader', { id: String(next!.id) })).toBe('');
@@ -443,7 +443,7 @@ describe('bad luck', { timeout: 120_000 }, () => {
     expect(JSON.parse(await text('/nodes'))[next!.id]).toMatchObject({ reachable: false });
     expect(await text('/remove', { id: String(next!.id) }, { method: 'DELETE' })).toBe('');
 
-    // A write that was sent on may still happen: a bad status would make clients send it again.
+    // A forwarded write may still be applied, and an error status would make clients resend it.
     await text('/leader', { id: String(old!.id) });
     await run('DELETE FROM once');
     old!.signal('SIGSTOP');

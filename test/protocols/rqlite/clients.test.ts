@@ -1,4 +1,4 @@
-/** rqlite's clients for Go, Python and JavaScript, as their registries have them, against three processes. */
+/** Tests rqlite's published clients for Go, Python and JavaScript against three processes. */
 import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -22,8 +22,8 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => cluster?.dispose());
 
-describe('unmodified', { timeout: INSTALL_MS }, () => {
-  // Its third package, `integration`, asks no server but its own mock.
+describe('unmodified rqlite clients', { timeout: INSTALL_MS }, () => {
+  // Its third package, `integration`, uses only its own mock server.
   test.skipIf(NO_GO)('gorqlite passes its own tests', async () => {
     const packages = ['github.com/rqlite/gorqlite', 'github.com/rqlite/gorqlite/stdlib'];
     const env = {
@@ -41,7 +41,7 @@ describe('unmodified', { timeout: INSTALL_MS }, () => {
     expect(stdout.match(/--- PASS/g)?.length, stderr).toBe(177);
   });
 
-  test.skipIf(NO_PYTHON)('pyrqlite', async () => {
+  test.skipIf(NO_PYTHON)('pyrqlite runs its scenario', async () => {
     const token = await newToken(follower.origin, 'python', { rights: ['write'] });
     const env = await pythonEnvironment(join(HERE, 'requirements.txt'));
     const { stdout } = await run('python3', [join(HERE, 'use-pyrqlite.py'), follower.port, token], {
@@ -50,7 +50,7 @@ describe('unmodified', { timeout: INSTALL_MS }, () => {
     expect(stdout).toBe('done\n');
   });
 
-  test('rqlite-js', async () => {
+  test('rqlite-js writes, reads, backs up and loads', async () => {
     const { DataApiClient, BackupApiClient, StatusApiClient } = createRequire(import.meta.url)(
       'rqlite-js',
     );

@@ -22,7 +22,7 @@ afterAll(async () => {
   await cluster?.dispose();
 });
 
-test('values come back as they went', async () => {
+test('values round-trip', async () => {
   const value = fc.oneof(
     fc.constantFrom(null, 1e18, 1.2345e20, '"1234567890123456789\\'),
     fc.string({ unit: 'grapheme' }),
@@ -44,7 +44,7 @@ test('values come back as they went', async () => {
   await expect(db.query('SELECT ?', ["x'00'"])).rejects.toMatchObject({ code: 'BAD_REQUEST' });
 });
 
-test('writes, transactions and batches', async () => {
+test('writes, transactions and batches return their results', async () => {
   const sql = 'INSERT INTO t (v) VALUES (?)';
   expect(await db.execute(sql, ['a'])).toMatchObject({ rowsAffected: 1, lastInsertRowid: 1 });
   expect(
@@ -81,14 +81,14 @@ test('writes, transactions and batches', async () => {
   expect(rows).toEqual([{ v: 'c' }, { v: 'd' }]);
 });
 
-test('nothing is kept in the query cache, since rqlite tells of no changes', async () => {
+test('the query cache is bypassed, because rqlite reports no changes', async () => {
   const count = () => db.queryValue<number>('SELECT count(*) FROM t', [], { cache: true });
   const before = await count();
   await db.execute('INSERT INTO t DEFAULT VALUES');
   expect(await count()).toBe(before + 1);
 });
 
-test('what rqlite cannot do is refused', async () => {
+test('calls that rqlite cannot serve fail with NOT_SUPPORTED', async () => {
   const first = (rows: AsyncIterable<unknown>) => rows[Symbol.asyncIterator]().next();
   const calls: (() => Promise<unknown>)[] = [
     () => db.status(),
@@ -116,7 +116,7 @@ test('over TLS the certificate is checked', async () => {
   expect(() => clientOf(url.replace('rqlites', 'rqlite'), { tls })).toThrow('with rqlites://');
 });
 
-test('the only node that it was given dies: it goes on, and every outcome is true', async () => {
+test('the client fails over when its only configured node dies, and reports correct outcomes', async () => {
   const [leader] = await leaderFirst(cluster);
   const outcomes: string[] = [];
   await Promise.all(

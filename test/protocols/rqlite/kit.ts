@@ -4,7 +4,6 @@ import { eventually, type NodeProcess, ProcessCluster } from '../../kit/process-
 /** The API secret. */
 export const SECRET = 'the-secret-of-this-suite';
 
-/** Starts them. */
 export async function startCluster(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(3, [
     '--secret-api',
@@ -21,7 +20,7 @@ export function basic(token: string): { authorization: string } {
   return { authorization: `Basic ${btoa(`ann:${token}`)}` };
 }
 
-/** A GET, or a POST of `body`; a text or bytes are sent as they are. */
+/** Sends a GET, or a POST of `body`. Strings and bytes are sent unchanged. */
 export function ask(url: string, body?: unknown, init: RequestInit = {}): Promise<Response> {
   const isRaw = typeof body === 'string' || body instanceof ArrayBuffer;
   return fetch(url, {
@@ -33,7 +32,6 @@ export function ask(url: string, body?: unknown, init: RequestInit = {}): Promis
   });
 }
 
-/** Makes a token. */
 export async function newToken(url: string, name: string, grant: object): Promise<string> {
   const headers = { authorization: `Bearer ${SECRET}` };
   const response = await ask(`${url}/v1/tokens`, { name, ...grant }, { headers });
@@ -41,7 +39,10 @@ export async function newToken(url: string, name: string, grant: object): Promis
   return ((await response.json()) as { token: string }).token;
 }
 
-/** The running nodes, once all name the same one of them as leader: that one first. */
+/**
+ * Waits until all running nodes agree on a leader among them, and returns them with the leader
+ * first.
+ */
 export function leaderFirst({ nodes }: ProcessCluster): Promise<NodeProcess[]> {
   return eventually(async () => {
     const running = nodes.filter((node) => node.running);

@@ -1,4 +1,7 @@
-/** `connect('rqlite://…')` against small servers that give answers, redirects and errors written down from rqlite's API. None is rqlite. */
+/**
+ * Tests `connect('rqlite://…')` against mock servers whose responses, redirects and errors are
+ * modelled on rqlite's API. No real rqlite runs.
+ */
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -16,7 +19,7 @@ interface Server {
   readonly url: string;
   /** Requests for SQL. */
   readonly asked: { path: string; body: string; authorization: string | undefined }[];
-  /** What it answers to `/nodes`. */
+  /** The response to `/nodes`. */
   nodes: Reply;
   close(): void;
 }
@@ -37,7 +40,7 @@ function cutOff(response: ServerResponse): void {
   response.write('{"results":[', () => response.destroy());
 }
 
-/** Gives `replies` in turn, and the last one again. */
+/** Serves `replies` in order, then repeats the last one. */
 async function serve(...replies: Reply[]): Promise<Server> {
   const http = createServer(async (request, response) => {
     const {
@@ -74,7 +77,7 @@ function clientOf(servers: Server[], options?: RqliteOptions): Client {
   return db;
 }
 
-test('what is sent', async () => {
+test('requests have the expected path, body and consistency level', async () => {
   const server = await serve(WRITTEN, ROWS);
   const db = clientOf([server]);
   expect(
@@ -102,7 +105,7 @@ test('what is sent', async () => {
   ]);
 });
 
-test('repeated counts, booleans and missing values', async () => {
+test('repeated row counts, booleans and missing values are normalized', async () => {
   const db = clientOf([
     await serve(
       WRITTEN,
@@ -116,7 +119,7 @@ test('repeated counts, booleans and missing values', async () => {
   await expect(db.execute('BEGIN')).rejects.toMatchObject({ code: 'SQL_NOT_ALLOWED' });
 });
 
-test('a constraint is known by its words where there are no codes', async () => {
+test('a constraint error without a code is recognized by its message', async () => {
   const db = clientOf([await serve('{"results":[{"error":"NOT NULL constraint failed: t.a"}]}')]);
   await expect(db.execute(INSERT)).rejects.toMatchObject({
     code: 'SQL_CONSTRAINT',
@@ -135,7 +138,7 @@ test('a 301 is followed with body and password, and remembered', async () => {
 });
 
 test.each(['list', 'map'])(
-  'the leader is found in a %s of nodes, unless it is not to be followed',
+  'the leader is discovered in a %s of nodes, unless following it is disabled',
   async (form) => {
     const [leader, follower] = [await serve(WRITTEN), await serve(WRITTEN)];
     const nodes = [
@@ -152,7 +155,7 @@ test.each(['list', 'map'])(
 );
 
 test.each(['cannot be reached', 'is in a circle'])(
-  'a leader that %s is left to the follower',
+  'the follower forwards the write if the leader %s',
   async (what) => {
     const leader = await serve(WRITTEN);
     leader.nodes = cutOff;
@@ -166,14 +169,14 @@ test.each(['cannot be reached', 'is in a circle'])(
   },
 );
 
-test('no redirect leads from TLS to plain HTTP', () => {
+test('a redirect from TLS to plain HTTP is not followed', () => {
   const nodes = new Nodes(['https://a.example']);
   expect(
     ['http://b.example', 'https://b.example'].map((to) => nodes.follow('https://a.example', to)),
   ).toEqual([false, true]);
 });
 
-test('a write is sent again when it was certainly not applied', async () => {
+test('a write is retried if it was certainly not applied', async () => {
   const first = await serve(status(503, 'leader not found\n'), WRITTEN);
   const second = await serve(failure('not ready'), WRITTEN);
   const db = clientOf([first, second]);
@@ -193,7 +196,7 @@ test.each<[string, string, Reply]>([
   ['SQL_NOT_ALLOWED', 'not-applied', failure('disallowed pragma')],
   ['UNAUTHENTICATED', 'not-applied', status(401)],
   ['BAD_REQUEST', 'not-applied', status(400, 'unsupported type\n')],
-])('and not after %s, %s', async (code, outcome, reply) => {
+])('a write is not retried after %s, %s', async (code, outcome, reply) => {
   const server = await serve(reply, WRITTEN);
   await expect(clientOf([server]).execute(INSERT)).rejects.toMatchObject({
     code,
@@ -203,12 +206,12 @@ test.each<[string, string, Reply]>([
   expect(server.asked).toHaveLength(1);
 });
 
-test('a read is sent again', async () => {
+test('a read is retried', async () => {
   const db = clientOf([await serve(cutOff, failure('stale read'), status(500), ROWS)]);
   expect(await db.queryValue('SELECT 1')).toBe(1);
 });
 
-test('silence ends with the timeout, the signal or the client', async () => {
+test('a call without a response ends on timeout, abort or close', async () => {
   const server = await serve(() => {});
   const db = clientOf([server]);
   const stop = new AbortController();
@@ -233,7 +236,7 @@ test('silence ends with the timeout, the signal or the client', async () => {
   });
 });
 
-test('addresses', () => {
+test('addresses are parsed and validated', () => {
   expect(
     parseAddress([
       'rqlites://u:a/b@c@one,[::1]:443/main?level=strong',

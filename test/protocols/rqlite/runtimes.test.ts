@@ -18,17 +18,21 @@ async function speaks(url: string): Promise<void> {
 
 for (const name of ['deno', 'bun'] as const) {
   const runtime = serverRuntime(name);
-  test.skipIf(runtime.missing !== '')(`on ${name}`, { timeout: 120_000 }, async () => {
-    const engine = name === 'bun' ? ['--engine', 'sqljs'] : [];
-    const cluster = await ProcessCluster.create(1, engine, [quorliteOn(runtime)]);
-    onTestFinished(() => cluster.dispose());
-    await cluster.start();
-    await speaks(cluster.urls[0]!);
-  });
+  test.skipIf(runtime.missing !== '')(
+    `the rqlite API works on ${name}`,
+    { timeout: 120_000 },
+    async () => {
+      const engine = name === 'bun' ? ['--engine', 'sqljs'] : [];
+      const cluster = await ProcessCluster.create(1, engine, [quorliteOn(runtime)]);
+      onTestFinished(() => cluster.dispose());
+      await cluster.start();
+      await speaks(cluster.urls[0]!);
+    },
+  );
 }
 
 test.skipIf(MISSING_WORKERD !== '')(
-  'in a Worker that asks for it',
+  'the rqlite API works in a Worker that calls enableRqlite()',
   { timeout: 120_000 },
   async () => {
     const worker = await WorkerdProcess.create({ entry: 'test/protocols/rqlite/worker.ts' });

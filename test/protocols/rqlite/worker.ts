@@ -1,4 +1,4 @@
-/** A Worker with rqlite's API, which at `/client` asks itself through it. */
+/** A Worker with the rqlite API. `/client` queries the Worker itself through that API. */
 import { connectRqlite, enableRqlite } from '../../../src/exports/rqlite.ts';
 import { createWorker } from '../../../src/exports/worker.ts';
 
