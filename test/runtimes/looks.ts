@@ -1,17 +1,17 @@
-/** How a page looks to everybody: what axe has to say of it, and pictures for who wants to look. */
+/** Accessibility checks with axe, and optional screenshots. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { Page } from './demo-kit.ts';
 
-/** Keeps a picture: `SHOTS` names the folder. */
+/** Saves a screenshot in the directory that `SHOTS` names. */
 export async function keepPicture(page: Page, name: string): Promise<void> {
   const folder = process.env['SHOTS'];
   if (folder === undefined) return;
   await page.screenshot({ path: join(folder, `${name}.png`.replaceAll(/[ ,]+/g, '-')) });
 }
 
-/** What axe has to say; `rule`: of that alone. */
+/** Returns axe's violations, optionally for one rule only. */
 export async function violations(page: Page, rule?: string): Promise<string[]> {
   if (!(await page.evaluate<boolean>("'axe' in globalThis"))) {
     const source = createRequire(import.meta.url).resolve('axe-core/axe.min.js');

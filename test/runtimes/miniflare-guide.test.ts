@@ -1,4 +1,7 @@
-/** The Workers that the guide shows: the files of the package are the first of them, the others run as they stand. */
+/**
+ * Tests the Workers in the guide. The first must equal the package's files, and the others run
+ * unmodified.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,8 +24,8 @@ function fileOf(name: string): string {
   return readFileSync(join(ROOT, 'worker', name), 'utf8');
 }
 
-describe('the files of the package', () => {
-  test('are those of the guide', () => {
+describe("the package's Worker files", () => {
+  test('match the guide', () => {
     expect(`${blocks.find(({ language }) => language === 'js')!.code}\n`).toBe(fileOf('index.js'));
     const config = JSON.parse(fileOf('wrangler.jsonc').replace(/^\s*\/\/.*$/gm, ''));
     expect(config).toEqual({ ...JSON.parse(blockWith('"migrations"')), vars: {} });

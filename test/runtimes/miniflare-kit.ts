@@ -86,7 +86,7 @@ export class MiniflareWorker implements WorkerHost {
     return this.#running!.getR2Bucket(binding);
   }
 
-  /** Ends it as a crash does: an object is never told. */
+  /** Kills the runtime without notifying its objects. */
   async kill(): Promise<void> {
     const running = this.#running;
     this.#running = null;

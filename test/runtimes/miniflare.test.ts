@@ -1,4 +1,4 @@
-/** The Worker through miniflare: from one start to the next, beyond its memory, and at the end of it. */
+/** Tests the Worker in miniflare: persistence, databases larger than memory, and memory limits. */
 import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
 import { patientClient } from '../kit/process-cluster.ts';
@@ -31,7 +31,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     return client;
   }
 
-  test('a database lives on from one start to the next', { timeout: 90 * SECONDS }, async () => {
+  test('a database persists across restarts', { timeout: 90 * SECONDS }, async () => {
     const worker = await created();
     const client = clientOf(worker);
     for (let start = 1; start <= 3; start++) {
@@ -56,7 +56,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     const sql = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${perWrite})
       INSERT INTO t (b) SELECT randomblob(${VALUE_BYTES}) FROM n`;
     const writes = DATABASE_BYTES / VALUE_BYTES / perWrite;
-    // All that is there once and for all is there when the cache is full.
+    // Fixed overheads are all allocated once the cache is full.
     for (let i = 0; i < writes / 4; i++) await client.execute(sql);
     const measured = existsSync(`/proc/${worker.pid}/status`);
     const filled = measured ? worker.residentBytes() : 0;
@@ -75,7 +75,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     if (measured) expect(worker.residentBytes()).toBeLessThan(filled + (DATABASE_BYTES * 3) / 4);
   });
 
-  test('statements that want too much memory are refused, and the object lives', {
+  test('statements that need too much memory are rejected, and the object survives', {
     timeout: 120 * SECONDS,
   }, async () => {
     const worker = await created();

@@ -1,4 +1,7 @@
-/** A node inside somebody's server on each runtime: the program of its guide, as it stands but for its port. */
+/**
+ * Tests a node mounted in an application's server on each runtime, with the guide's program and
+ * only its port changed.
+ */
 import { once } from 'node:events';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
@@ -25,7 +28,7 @@ const GUIDES = [
 for (const { name, guide, below, hono } of GUIDES) {
   const runtime = serverRuntime(name);
   test.skipIf(runtime.missing !== '')(
-    `the server of the guide${hono ? ' with Hono' : ''}: ${name} ${runtime.missing}`,
+    `the guide's server${hono ? ' with Hono' : ''} works: ${name} ${runtime.missing}`,
     {
       timeout: 60_000,
       ...proves('Mounted in your server or Durable Object', runtime.column),
@@ -47,7 +50,7 @@ for (const { name, guide, below, hono } of GUIDES) {
       const headers = { 'content-type': 'application/json' };
       const answer = await fetch(`${url}/v1/query`, { method: 'POST', headers, body });
       expect(await answer.json()).toMatchObject({ rows: [[1]] });
-      // Clients do without a WebSocket, so that it has to be asked for.
+      // Clients fall back to HTTP, so the WebSocket needs its own check.
       const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/stream`);
       await once(socket, 'open');
       socket.terminate();

@@ -25,7 +25,7 @@ async function started(options: object) {
 }
 
 describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
-  test('go on after a crash, are complete before the object sleeps, and outlive its storage', async () => {
+  test("resume after a crash, complete before hibernation, and survive the loss of the object's storage", async () => {
     const identities = [await generateX25519Identity()];
     const publicKey = await identityToRecipient(identities[0]!);
     const { worker, db, storeAt } = await started({ publicKey, interval: '1h', cron: 'off' });
@@ -48,7 +48,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
     await expectStore(await storeAt('/contract/'));
   }, 90_000);
 
-  test('by cron wake an object that sleeps with writes', async () => {
+  test('on a cron schedule wake a hibernating object that has new writes', async () => {
     const { worker, db } = await started({ continuous: false, cron: '0 0 29 2 *' });
     await db.backups.create();
     await db.execute(INSERT, [1]);

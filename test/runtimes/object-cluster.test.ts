@@ -1,4 +1,6 @@
-/** A Durable Object among Nodes: it leads them, dies with its disk, and comes back with what happened meanwhile. */
+/**
+ * Tests a Durable Object in a cluster of Node.js servers: it leads, loses its disk, and catches up.
+ */
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
@@ -27,7 +29,7 @@ async function fill(client: Client, rows: number): Promise<void> {
 
 for (const { column, missing, create } of WORKER_HOSTS) {
   describe.skipIf(missing !== '')(`${column} ${missing}`, () => {
-    test('an object leads Nodes, dies with its disk, and comes back', {
+    test('an object leads Node.js servers, loses its disk, and rejoins', {
       timeout: TIMEOUT_MS,
       ...proves(SHOWN, column),
     }, async () => {
@@ -78,7 +80,7 @@ for (const { column, missing, create } of WORKER_HOSTS) {
         return members.length === 3 && members.every(({ voter }) => voter);
       });
       const { index } = await first.client.execute('DELETE FROM t WHERE id % 7 = 0');
-      // One that has met nobody else yet: it would have gone to them.
+      // A new client, because one that knows the other nodes would have moved to them.
       const edge = patientClient(nodes[OBJECT]!, { token: SECRETS.secretApi, followLeader: false });
       undo.push(() => edge.close());
       await edge.query('SELECT 1', [], { consistency: 'session', minIndex: index });

@@ -1,4 +1,7 @@
-/** A Durable Object restores from R2, in workerd: a moment of its own, and everything after its storage was lost. */
+/**
+ * Tests restores of a Durable Object from R2 in workerd: point-in-time, and after losing its
+ * storage.
+ */
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
 import { patientClient } from '../kit/process-cluster.ts';
@@ -6,7 +9,7 @@ import { insert, numbers } from '../restore/kit.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 test.skipIf(MISSING_MINIFLARE !== '')(
-  'an object goes back in time, and comes back from R2',
+  'an object restores a point in time, and recovers from R2',
   { timeout: 90_000 },
   async () => {
     const key = await generateX25519Identity();

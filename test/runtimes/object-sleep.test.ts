@@ -1,4 +1,6 @@
-/** Objects that sleep: put out of memory by the platform when nobody asks, and back with the next request or with news. */
+/**
+ * Tests hibernation: the platform evicts idle objects, and a request or a new log entry wakes them.
+ */
 import { describe, expect, type TestContext, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
@@ -9,8 +11,8 @@ import type { WorkerHost, WorkerOptions } from './workerd-kit.ts';
 
 const SECONDS = 1000;
 /**
- * The platform puts an object away ten seconds after the last thing that went on in it, which is its node's end; asking
- * more often keeps it.
+ * The platform evicts an object ten seconds after its last activity, which is its node's shutdown.
+ * Polling more often would keep it in memory.
  */
 const UNASKED_MS = 14 * SECONDS;
 const SECRET_RAFT = 'secret-of-the-nodes-1';
@@ -47,7 +49,7 @@ async function lifeOf(worker: WorkerHost, id: number): Promise<string> {
   return await (await fetch(`${worker.url}/nodes/${id}/life`)).text();
 }
 
-/** Resolves when the object has another life than `before`. */
+/** Resolves when the object's instance id differs from `before`. */
 async function putAway(worker: WorkerHost, id: number, before: string): Promise<void> {
   await eventually(async () => {
     await new Promise((resolve) => setTimeout(resolve, UNASKED_MS));
@@ -55,9 +57,9 @@ async function putAway(worker: WorkerHost, id: number, before: string): Promise<
   });
 }
 
-describe('objects that sleep', () => {
+describe('hibernation', () => {
   for (const host of WORKER_HOSTS) {
-    test.concurrent(`a database on its own, though a client is connected: ${host.column} ${host.missing}`, {
+    test.concurrent(`a standalone database hibernates while a client is connected: ${host.column} ${host.missing}`, {
       timeout: 180 * SECONDS,
       skip: host.missing !== '',
       ...proves('Hibernation when idle', host.column),
@@ -72,17 +74,17 @@ describe('objects that sleep', () => {
       await client.cache('c').set('long', 2, { ttlMs: 3600 * SECONDS });
       const life = await lifeOf(worker, 1);
       await putAway(worker, 1, life);
-      // It fell asleep with a checkpoint, so that it need not do all of this again.
+      // It wrote a checkpoint before hibernating, so it need not replay these writes.
       const metrics = await (await fetch(`${worker.url}/metrics`)).text();
       expect(Number(/^quorlite_checkpoint_index (\d+)$/m.exec(metrics)?.[1])).toBeGreaterThan(120);
-      // Time went on while it slept.
+      // TTLs kept running during hibernation.
       expect(await client.cache('c').getMany(['short', 'long'])).toEqual([undefined, 2]);
       await client.execute("INSERT INTO t VALUES ('added')");
       expect(await client.query('SELECT v FROM t')).toEqual([{ v: 'kept' }, { v: 'added' }]);
     });
   }
 
-  test.concurrent(`a learner: what is new wakes it, and who asks it is told what is new ${MINIFLARE.missing}`, {
+  test.concurrent(`a learner wakes for new entries, and serves current data on request ${MINIFLARE.missing}`, {
     skip: MINIFLARE.missing !== '',
     timeout: 300 * SECONDS,
     ...proves('Hibernation when idle', 'miniflare'),
@@ -101,7 +103,7 @@ describe('objects that sleep', () => {
     const node = await startServer(home, context);
     const member = () => node.service.status().members.find(({ id }) => id === 4);
     await node.client.execute('CREATE TABLE t (v TEXT)');
-    // As a cluster of servers with the default settings would be told to do.
+    // An operator would lower the default settings of a server cluster in the same way.
     const MIB = 1024 * 1024;
     await node.client.settings.set({ softMemoryBytes: 19 * MIB, hardMemoryBytes: 40 * MIB });
 
@@ -131,7 +133,7 @@ describe('objects that sleep', () => {
     await eventually(() => (member()?.matchIndex ?? 0) >= index);
   });
 
-  test.concurrent(`an observer: it holds a token alone, and catches up with who asks it ${MINIFLARE.missing}`, {
+  test.concurrent(`an observer needs only a token, and catches up on request ${MINIFLARE.missing}`, {
     skip: MINIFLARE.missing !== '',
     timeout: 180 * SECONDS,
     ...proves(['Read replicas', 'Hibernation when idle'], 'miniflare'),

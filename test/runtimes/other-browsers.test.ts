@@ -15,7 +15,7 @@ const BROWSERS = [
   { name: 'WebKit', program: WEBKIT, launch: launchWebKit },
 ];
 
-/** Ordinary SQL, and some that needs SQLite's other half. */
+/** Ordinary SQL, and some that needs FTS5. */
 const COMMANDS = [
   'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT, at DEFAULT CURRENT_TIMESTAMP, dice DEFAULT (random()))',
   "INSERT INTO notes (text) VALUES ('one'), ('zwölf')",
@@ -62,7 +62,7 @@ for (const { name, program, launch } of BROWSERS) {
       await page.evaluate(`node.client.execute(${JSON.stringify(sql)})`);
     }
 
-    test('writes, is loaded again, still has it', async () => {
+    test('data survives a reload', async () => {
       const page = await openTab();
       await start(page, '{}');
       for (const sql of COMMANDS) await write(page, sql);
@@ -102,7 +102,7 @@ for (const { name, program, launch } of BROWSERS) {
       await second.close();
     }, 60_000);
 
-    test('a page follows a server, and reads long beside that', async () => {
+    test('a page replicates a server and runs a long read', async () => {
       const token = 'the API secret of this suite';
       const server = await startNode({
         listen: '127.0.0.1:0',
@@ -132,7 +132,7 @@ for (const { name, program, launch } of BROWSERS) {
       await server.shutdown();
     }, 60_000);
 
-    test('log, checkpoints, identity and pages pass their suites', async () => {
+    test('the log, checkpoint, identity and page stores pass their suites', async () => {
       expect(await passStorageSuites((url) => browser.open(url))).not.toEqual([]);
     }, 120_000);
 

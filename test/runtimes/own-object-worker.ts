@@ -1,4 +1,4 @@
-/** A Worker of somebody's own: an object with a node inside it, and a client in front of it. */
+/** An application's own Worker: an object with an embedded node, and a client in front of it. */
 import { Hono } from 'hono';
 import {
   connect,
@@ -14,7 +14,9 @@ interface Environment {
   readonly QUORLITE: ObjectNamespace;
 }
 
-/** Answers `/count` by itself, `/second`, `/renew` and `/abort` as below, and all else as a node does. */
+/**
+ * Handles `/count`, `/second`, `/renew` and `/abort`, and passes all other requests to the node.
+ */
 export class QuorliteNode {
   readonly #ctx: ObjectContext;
   #node: Promise<WorkerNode>;
@@ -49,7 +51,7 @@ export class QuorliteNode {
     }
   }
 
-  /** One node too many: answers with what that is told. */
+  /** Tries to start a second node and returns the error. */
   async #startSecond(): Promise<Response> {
     try {
       await this.#start();

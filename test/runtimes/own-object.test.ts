@@ -1,4 +1,4 @@
-/** A Worker of somebody's own: a node inside an object that decides when it ends, and a client in front of it. */
+/** Tests an application's own Worker, whose object controls the lifetime of its embedded node. */
 import { afterEach, describe, expect, test } from 'vitest';
 import { patientClient } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
@@ -18,7 +18,7 @@ afterEach(async () => {
 
 for (const { column, missing, create } of WORKER_HOSTS) {
   describe.skipIf(missing !== '')(`${column} ${missing}`, () => {
-    test('a node in an object of somebody, and a client in the Worker', {
+    test("a node runs in an application's object, with a client in the Worker", {
       timeout: TIMEOUT_MS,
       ...proves(SHOWN, column),
     }, async () => {

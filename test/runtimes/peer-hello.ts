@@ -1,7 +1,6 @@
-/** What peers of a transport say that has no node above it. */
+/** The hello for tests of a transport without a node. */
 import type { Hello } from '../../src/transport/contract.ts';
 
-/** The hello of node `node`. */
 export function peerHello(node: number): Hello {
   return {
     cluster: 1,

@@ -15,7 +15,7 @@ describe.skipIf(missing !== '')(`deno publish ${missing}`, () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-publish-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  test('finds no fault', { timeout: 120_000 }, () => {
+  test('passes a dry run', { timeout: 120_000 }, () => {
     for (const name of FILES) cpSync(join(ROOT, name), join(folder, name), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
     const [program, ...rest] = command.slice(0, command.indexOf('run'));

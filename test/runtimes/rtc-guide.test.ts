@@ -1,4 +1,6 @@
-/** The guide's cluster over WebRTC, as it stands there: the server that repeats texts, and one page on three devices. */
+/**
+ * Runs the guide's WebRTC cluster unmodified: the signalling server, and one page on three devices.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -47,7 +49,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('three devices are a cluster, also when the server comes after them', async () => {
+  test('three devices form a cluster, even if the signalling server starts last', async () => {
     const pages = [];
     const said: string[] = [];
     for (const id of [1, 2, 3]) {

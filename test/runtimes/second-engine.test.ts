@@ -1,6 +1,6 @@
 /**
- * The second engine where it is not tried at length: each runtime gives the answers and the database of Node 20, and
- * those that are servers form one cluster, on pages beyond their memory.
+ * A short test of the sql.js engine on each runtime: results and database must match Node 20, and
+ * the server runtimes form one cluster with a database larger than their page cache.
  */
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -41,7 +41,7 @@ function clientOf(url: string): Client {
 }
 
 describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
-  test('one cluster, with a database ten times the page cache', {
+  test('form one cluster with a database ten times the page cache', {
     timeout: TIMEOUT_MS,
     ...proves(['The sql.js engine', 'Databases larger than memory'], ...columns),
   }, async () => {
@@ -76,7 +76,7 @@ describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
     expect(hashes).toContain(await exportHash(clients[0]!));
   });
 
-  test('Node 24 leads, dies with its disk, and comes back', {
+  test('Node 24 leads, loses its disk, and rejoins', {
     timeout: TIMEOUT_MS,
     ...proves(['Mixed-runtime clusters', 'Leader failover', 'Catch-up from a snapshot'], 'Node 24'),
   }, async () => {
@@ -107,7 +107,7 @@ describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
 
 for (const { column, missing: why, create } of WORKER_HOSTS) {
   test.skipIf(why !== '')(
-    `${column} ${why}`,
+    `sql.js gives the reference results on ${column} ${why}`,
     {
       timeout: TIMEOUT_MS,
       ...proves('The sql.js engine', column),
@@ -123,7 +123,7 @@ for (const { column, missing: why, create } of WORKER_HOSTS) {
 }
 
 test.skipIf(NO_CHROMIUM !== null)(
-  `Chromium ${NO_CHROMIUM ?? ''}`,
+  `sql.js gives the reference results in Chromium ${NO_CHROMIUM ?? ''}`,
   {
     timeout: TIMEOUT_MS,
     ...proves('The sql.js engine', 'Chromium'),

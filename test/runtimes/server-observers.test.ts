@@ -1,6 +1,6 @@
 /**
- * Observers on the runtimes that are servers, beside the Node that runs the tests (`test/cluster/observer.test.ts`): each
- * follows the same server, is killed, and goes on.
+ * Tests observers on the other server runtimes; `test/cluster/observer.test.ts` covers Node 20.
+ * Each replicates the same server, is killed, and resumes.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -17,7 +17,6 @@ import { proves } from '../kit/proves.ts';
 import { quorliteOn, SERVER_RUNTIMES, type ServerRuntime } from '../kit/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
-/** One of them, on whatever runtime. */
 interface Observer {
   readonly url: string;
   start(): Promise<void>;
@@ -26,7 +25,7 @@ interface Observer {
 
 const COUNT = 'SELECT count(*) AS n FROM met';
 
-describe('an observer that is a server', () => {
+describe('an observer replicates and resumes after a crash', () => {
   let cluster: ProcessCluster;
   let db: Client;
 
@@ -42,7 +41,7 @@ describe('an observer that is a server', () => {
     await cluster?.dispose();
   });
 
-  /** Follows the server, is killed, and goes on with what came meanwhile. */
+  /** Replicates the server, is killed, and catches up. */
   async function follow(name: string, observer: Observer): Promise<void> {
     await observer.start();
     const before = await through(observer, async (client) => {
@@ -69,7 +68,7 @@ describe('an observer that is a server', () => {
     return cluster.guest(0, `http://127.0.0.1:${port}`, dataDir, args, quorliteOn(runtime));
   }
 
-  /** Runs `use` with a client that has met nobody else yet. */
+  /** Runs `use` with a new client that knows no other node. */
   async function through<T>({ url }: Observer, use: (client: Client) => Promise<T>): Promise<T> {
     const client = patientClient(url, { followLeader: false });
     try {

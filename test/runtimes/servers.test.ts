@@ -34,7 +34,7 @@ async function createNode(runtime: ServerRuntime): Promise<RuntimeNode> {
 
 let known: Promise<WorkloadResult> | null = null;
 
-/** What the workload leaves on the Node that runs the tests. */
+/** The workload's result on the Node.js that runs the tests. */
 function reference(): Promise<WorkloadResult> {
   known ??= measureReference();
   return known;
@@ -58,7 +58,7 @@ for (const runtime of SERVER_RUNTIMES) {
     const { name, column } = runtime;
     testRuntime(name, { create, column, serves: true, timeoutMs: TIMEOUT_MS }, reference);
 
-    test('a second process on the same folder is refused, on whatever runtime', {
+    test('a second process on the same directory is rejected, on any runtime', {
       timeout: TIMEOUT_MS,
       ...proves('Storage is locked against a second node', column),
     }, async () => {
@@ -104,7 +104,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     return client;
   }
 
-  test('each of them leads, is killed and comes back; nothing acknowledged is lost', {
+  test('each runtime leads, is killed and rejoins without losing an acknowledged write', {
     timeout: 3 * TIMEOUT_MS,
     ...proves(['Mixed-runtime clusters', 'Leader failover'], ...COLUMNS),
   }, async () => {
@@ -132,7 +132,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
         return null;
       });
       await write(++round, 20);
-      // While writes are on their way: those without an answer are sent again, and happen once.
+      // Kill it with writes in flight. Those without a response are retried and take effect once.
       const writing = write(++round, 60);
       await node.stop('SIGKILL');
       await writing;
@@ -157,7 +157,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     expect(after.rows).toEqual(acknowledged);
   });
 
-  test('each of them loses its log, puts the rest aside and is filled by the others', {
+  test('each runtime auto-heals after losing its log', {
     timeout: 2 * TIMEOUT_MS,
   }, async () => {
     cluster = await ProcessCluster.create(

@@ -22,7 +22,7 @@ import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 const TIMEOUT_MS = 900_000;
 
-/** The first seed of whole nodes that has much in it. */
+/** The first full-node seed that exercises many features. */
 function richSeed(): number {
   const isRich = ({ backups, upgrade, voters, workloads, faults, faultsMs }: Swarm): boolean =>
     backups &&
@@ -52,18 +52,22 @@ async function expectSame(run: (seed: number) => Promise<string>): Promise<void>
 
 for (const runtime of SERVER_RUNTIMES) {
   const { column, missing } = runtime;
-  test.skipIf(missing !== '')(`${column} ${missing}`, { timeout: TIMEOUT_MS }, async () => {
-    ensureBuilt();
-    const [command, ...words] = quorliteOn(runtime);
-    await expectSame(async (seed) => {
-      const all = [...words, 'sim', '--seed', `${seed}`, '--json'];
-      return (await promisify(execFile)(command!, all)).stdout;
-    });
-  });
+  test.skipIf(missing !== '')(
+    `a seed gives the same trace hash on ${column} ${missing}`,
+    { timeout: TIMEOUT_MS },
+    async () => {
+      ensureBuilt();
+      const [command, ...words] = quorliteOn(runtime);
+      await expectSame(async (seed) => {
+        const all = [...words, 'sim', '--seed', `${seed}`, '--json'];
+        return (await promisify(execFile)(command!, all)).stdout;
+      });
+    },
+  );
 }
 
 test.skipIf(MISSING_WORKERD !== '')(
-  `workerd ${MISSING_WORKERD}`,
+  `a seed gives the same trace hash on workerd ${MISSING_WORKERD}`,
   { timeout: TIMEOUT_MS },
   async () => {
     const worker = await WorkerdProcess.create({ entry: 'test/runtimes/simulator-worker.ts' });
@@ -74,7 +78,7 @@ test.skipIf(MISSING_WORKERD !== '')(
 );
 
 test.skipIf(NO_CHROMIUM !== null)(
-  `Chromium ${NO_CHROMIUM ?? ''}`,
+  `a seed gives the same trace hash in Chromium ${NO_CHROMIUM ?? ''}`,
   { timeout: TIMEOUT_MS },
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorlite-simulator-'));

@@ -1,6 +1,6 @@
 /**
- * Stands in for vitest where conformance suites run inside a browser: vitest's own `expect`, and a runner that keeps what
- * it is told. A bundle takes this file in place of the package.
+ * Replaces vitest in bundles that run conformance suites in a browser: vitest's own `expect`, and a
+ * minimal runner.
  */
 import { chai, JestAsymmetricMatchers, JestChaiExpect, JestExtend } from '@vitest/expect';
 

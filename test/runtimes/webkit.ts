@@ -25,7 +25,6 @@ function findMiniBrowser(): string | null {
   return found.find((path) => existsSync(path)) ?? null;
 }
 
-/** Starts it. */
 export async function launchWebKit(): Promise<DrivenBrowser> {
   const [port] = await freePorts(1);
   const child = spawn(DISPLAY!, ['-a', DRIVER!, `--port=${port}`], {
@@ -56,7 +55,10 @@ export async function launchWebKit(): Promise<DrivenBrowser> {
   };
 }
 
-/** One session. Its calls take turns, since each speaks of the tab that was chosen last. */
+/**
+ * One WebDriver session. Its calls are serialized, because each applies to the most recently
+ * selected tab.
+ */
 class Driver {
   readonly #url: string;
   #session = '';

@@ -1,4 +1,4 @@
-/** What runs Durable Objects on this machine. */
+/** The hosts that run Durable Objects on this machine. */
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 import {
   MISSING_WORKERD,
@@ -7,7 +7,6 @@ import {
   type WorkerOptions,
 } from './workerd-kit.ts';
 
-/** One of them. */
 export interface WorkerHosting {
   /** Its column of the support table. */
   readonly column: 'workerd' | 'miniflare';

@@ -27,7 +27,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     return client;
   }
 
-  test('two Nodes and an object, through losses', {
+  test('two Node.js servers and an object survive the loss of each member', {
     timeout: 150 * SECONDS,
     ...proves('Mixed-runtime clusters', 'workerd'),
   }, async () => {
@@ -66,7 +66,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     for (let i = 0; i < 20; i++) await edge.execute('INSERT INTO t DEFAULT VALUES');
     expect(await first.client.queryOne('SELECT count(*) AS n FROM t')).toEqual({ n: 20 });
 
-    // Without the object the Nodes go on; it catches up when it is back.
+    // The servers continue without the object, which catches up when it returns.
     await object.kill();
     for (let i = 0; i < 20; i++) await first.client.execute('INSERT INTO t DEFAULT VALUES');
     await object.start();
@@ -90,7 +90,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     expect(await exported(nodes[1]!)).toBe(await exported(nodes[2]!));
   });
 
-  test('an object leads Nodes', {
+  test('an object leads Node.js servers', {
     timeout: 120 * SECONDS,
     ...proves('Mixed-runtime clusters', 'workerd'),
   }, async () => {
@@ -126,7 +126,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     expect(await exported(nodes[2]!)).toBe(await exported(nodes[3]!));
   });
 
-  test('three objects in three places: each of them leads, is killed and comes back', {
+  test('three objects in separate processes each lead, are killed and rejoin', {
     timeout: 240 * SECONDS,
     ...proves('Leader failover', 'workerd'),
   }, async () => {
@@ -161,7 +161,9 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     expect(new Set(files).size).toBe(1);
   });
 
-  test('three objects of one Worker, all killed at once', { timeout: 120 * SECONDS }, async () => {
+  test('three objects of one Worker recover after all are killed together', {
+    timeout: 120 * SECONDS,
+  }, async () => {
     let urls: string[] = [];
     const objects = await WorkerdProcess.create({
       variables: (url) => {

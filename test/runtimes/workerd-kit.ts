@@ -36,7 +36,7 @@ const WASM = [
   join(ROOT, 'wasm/sqljs/bridge.wasm'),
 ];
 
-/** What names of the package stand for: Workers under test import them as their authors do. */
+/** Aliases for the package's entry points, so that test Workers import them as users do. */
 const PACKAGE = {
   'quorlite/worker': join(ROOT, 'src/exports/worker.ts'),
   'quorlite/backup': join(ROOT, 'src/exports/backup.ts'),
@@ -93,14 +93,14 @@ process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
 });
 
-/** What differs from the Worker of this repository. */
+/** Overrides for the repository's Worker. */
 export interface WorkerOptions {
   /** Its first module: a file of the repository, or an absolute path. */
   readonly entry?: string;
   /** Class of the objects; default `QuorliteNode`. */
   readonly className?: string;
   readonly variables?: (url: string) => { readonly [name: string]: string };
-  /** workerd puts objects out of memory only when told so; miniflare always does when nobody asks them. */
+  /** workerd evicts objects only if this is set. miniflare always evicts idle ones. */
   readonly evicts?: boolean;
   /** Bindings to R2, which miniflare alone has. They outlive `wipe`. */
   readonly buckets?: readonly string[];
@@ -109,9 +109,9 @@ export interface WorkerOptions {
 /** A Worker with a disk of its own, on whatever runs it. */
 export interface WorkerHost {
   readonly url: string;
-  /** Starts it, or starts it again on what it kept; resolves when it answers. */
+  /** Starts or restarts the Worker on its stored data. Resolves when it responds. */
   start(): Promise<void>;
-  /** Ends it as a crash does: an object is never told. */
+  /** Kills the runtime without notifying its objects. */
   kill(): Promise<void>;
   /** Its disk is lost. */
   wipe(): void;
@@ -138,7 +138,6 @@ export class WorkerdProcess implements WorkerHost {
     return made;
   }
 
-  /** Starts it; resolves when it answers. */
   async start(): Promise<void> {
     const child = spawn(WORKERD, ['serve', '--experimental', 'workerd.capnp'], {
       cwd: this.folder,
@@ -186,7 +185,7 @@ export class WorkerdProcess implements WorkerHost {
     return fetch(this.url + path, { headers: authorization(token) });
   }
 
-  /** Posts JSON; gives the answer, whatever its status. */
+  /** Posts JSON and returns the response, whatever its status. */
   async post(path: string, body: unknown, token?: string): Promise<Answer> {
     const response = await fetch(this.url + path, {
       method: 'POST',
@@ -197,7 +196,7 @@ export class WorkerdProcess implements WorkerHost {
   }
 }
 
-/** Parts of answers that tests look at. */
+/** The response fields that tests inspect. */
 export interface Answer {
   readonly status: number;
   readonly code?: string;

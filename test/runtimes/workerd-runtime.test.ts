@@ -14,7 +14,7 @@ const TIMEOUT_MS = 120_000;
 
 let known: Promise<WorkloadResult> | null = null;
 
-/** What the workload leaves on the Node that runs the tests. */
+/** The workload's result on the Node.js that runs the tests. */
 function reference(): Promise<WorkloadResult> {
   known ??= measureReference();
   return known;

@@ -30,7 +30,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     return it;
   }
 
-  test('a write that was answered is there after kill -9', { timeout: 120 * SECONDS }, async () => {
+  test('an acknowledged write survives kill -9', { timeout: 120 * SECONDS }, async () => {
     const it = await workerd();
     await it.start();
     await it.post('/v1/execute', { sql: 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)' });
@@ -44,7 +44,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
             .post('/v1/execute', { sql, params: [acknowledged + 1, value] })
             .catch(() => null);
           if (answer === null) return;
-          // The row of a write whose answer was lost is there already: that is the one taken up.
+          // A 409 means that the row exists from a write whose response was lost.
           expect([200, 409]).toContain(answer.status);
           acknowledged++;
           if (acknowledged >= round * 60) void it.kill();
@@ -94,7 +94,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     }
   });
 
-  test('a database ten times its page cache', {
+  test('a database ten times its page cache survives a restart', {
     timeout: 120 * SECONDS,
     ...proves('Databases larger than memory', 'workerd'),
   }, async () => {
@@ -125,7 +125,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     expect(await look()).toEqual(before);
   });
 
-  test('a read without end is ended, and others are served', {
+  test('an endless read times out, and other reads are served', {
     timeout: 90 * SECONDS,
   }, async () => {
     const it = await workerd(() => ({ QUORLITE_LIMITS: 'readDeadlineMs=300' }));
@@ -138,14 +138,14 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     expect(await endless).toMatchObject({ status: 408, code: 'SQL_TIMEOUT' });
   });
 
-  test('numbers of other nodes lead nowhere', { timeout: 60 * SECONDS }, async () => {
+  test('the paths of other node ids return 404', { timeout: 60 * SECONDS }, async () => {
     const it = await workerd();
     await it.start();
     expect((await it.get('/nodes/2/livez')).status).toBe(404);
     expect((await it.get('/nodes/1/livez')).status).toBe(200);
   });
 
-  test('who is public needs secrets', { timeout: 60 * SECONDS }, async () => {
+  test('a node with a public URL requires secrets', { timeout: 60 * SECONDS }, async () => {
     const it = await workerd(() => ({
       QUORLITE_NODES: '1=https://db.example.com/nodes/1',
     }));
@@ -162,7 +162,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
   });
 });
 
-/** Resolves as soon as the Worker answers anything at all. */
+/** Resolves when the Worker returns any response. */
 async function untilSaid(it: WorkerdProcess): Promise<void> {
   for (;;) {
     const answered = await it.get('/livez').then(

@@ -1,4 +1,4 @@
-/** Short texts for what a core says and holds. */
+/** Formats a Raft core's messages and state for transcripts. */
 import type { ProgressView, Raft, StorageWrite } from '../../src/raft/contract.ts';
 import type { Entry, LogIndex } from '../../src/wire/entry.ts';
 import { EntryKind, entryPayload } from '../../src/wire/entry.ts';
@@ -13,7 +13,9 @@ export function typeName(message: Message): string {
   return NAMES.find(([, number]) => number === message.type)![0];
 }
 
-/** `1>2 append t2 prev=1/1 [2/2] commit=1`; terms behind slashes, fields that are 0 left out. */
+/**
+ * `1>2 append t2 prev=1/1 [2/2] commit=1`. Terms follow slashes, and fields that are 0 are omitted.
+ */
 export function describeMessage(message: Message): string {
   const { from, to, term, force, recovering } = message;
   const parts = [`${from}>${to}`, typeName(message), `t${term}`, ...details(message)];

@@ -1,4 +1,4 @@
-/** What is on its way between replicas of a transcript's world, and how its commands name it. */
+/** Packets in flight between a transcript's replicas, and the filters that select them. */
 
 import type { Checkpoint } from '../../src/simulator/core/disk.ts';
 import type { ReplicaId } from '../../src/wire/entry.ts';
@@ -11,7 +11,7 @@ export interface Packet {
   readonly to: ReplicaId;
   readonly message: Message | null;
   readonly checkpoint: Checkpoint | null;
-  /** The sender's core did not ask for this checkpoint to be streamed, and hears nothing of its end. */
+  /** The sender's core did not request this stream, and is not notified of its result. */
   readonly unasked?: boolean;
 }
 

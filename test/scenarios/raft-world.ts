@@ -1,4 +1,4 @@
-/** The world behind raft transcripts: nothing happens in it but what a command says. */
+/** The simulated cluster that runs Raft transcripts. Only commands advance it. */
 import type { ProposeRefusal, RaftLimits } from '../../src/raft/contract.ts';
 import {
   bootstrapDisk,
@@ -20,7 +20,7 @@ import {
 } from './describe.ts';
 import { describePacket, type Packet, pickPackets } from './packets.ts';
 
-/** What cores run with unless `cluster` says otherwise. */
+/** The default limits, which `cluster` can override. */
 export const LIMITS: RaftLimits = {
   electionTicks: 10,
   heartbeatTicks: 1,
@@ -188,7 +188,7 @@ export class RaftWorld {
     return ids.length === 0 ? [...this.#replicas.values()] : ids.map((id) => this.#get(id));
   }
 
-  /** Nobody of `ids` hears a leader any more; `candidate` asks them for their votes. Only the outcome is printed. */
+  /** Makes `ids` lose their leader and `candidate` campaign. Prints only the outcome. */
   #elect(candidate: VirtualReplica, ids: string[]): void {
     const printed = [...this.#out];
     const flight = [...this.#flight];

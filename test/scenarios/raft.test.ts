@@ -1,10 +1,12 @@
 /**
- * Transcripts of the consensus core. `raft/` has one per rule or regression. `etcd/` has the situations of etcd's test
- * scripts, rebuilt in the words of this world: an outside judge. Each is named after its script in `testdata` of
- * https://github.com/etcd-io/raft (Apache-2.0) and claims what the script shows. Two scripts are about what this core
- * does not have: changes that are not validated, and reads under a lease.
+ * Runs transcripts of the Raft core. `raft/` has one per rule or regression. `etcd/` has the
+ * scenarios of etcd's test scripts, rewritten in our commands as an independent check. Each is
+ * named after its script in `testdata` of https://github.com/etcd-io/raft (Apache-2.0) and asserts
+ * what that script shows. Two scripts cover features that this core lacks: unvalidated membership
+ * changes, and lease reads.
  *
- * `UPDATE_SCENARIOS=1` writes the outputs afresh: read the difference before you keep it. Claims hold in any case.
+ * `UPDATE_SCENARIOS=1` regenerates the outputs; review the diff before committing it. Claims are
+ * always checked.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';

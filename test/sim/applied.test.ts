@@ -21,7 +21,7 @@ function hear(cluster: VirtualCluster, id: number, tables: readonly string[] | n
 }
 
 describe('onApplied', () => {
-  test('tells every member what has changed, of the tables that were asked for', () => {
+  test('notifies every member of changes to the requested tables', () => {
     const cluster = started(1);
     const all = cluster.members.map(({ id }) => hear(cluster, id, ['t', 'other']));
     const { index } = cluster.execute(cluster.elect().id, "INSERT INTO t (v) VALUES ('a')");
@@ -30,7 +30,7 @@ describe('onApplied', () => {
     for (const { heard } of all) expect(heard).toEqual([{ index, tables: ['t'] }]);
   });
 
-  test('says nothing of other tables, and nothing once it is withdrawn', () => {
+  test('is not called for other tables, or after unsubscribing', () => {
     const cluster = started(2, { size: 1 });
     const [others, withdrawn] = [hear(cluster, 1, ['other']), hear(cluster, 1)];
     withdrawn.stop();
@@ -39,7 +39,7 @@ describe('onApplied', () => {
     expect([others.heard, withdrawn.heard]).toEqual([[], []]);
   });
 
-  test('tells of a burst in a few calls, the last of which is behind all of it', () => {
+  test('coalesces a burst, and its last call covers the last write', () => {
     const cluster = started(3, { size: 1 });
     const { heard } = hear(cluster, 1, ['t']);
     const from = cluster.world.nowMs;
@@ -54,7 +54,7 @@ describe('onApplied', () => {
     expect(heard.at(-1)).toEqual({ index, tables: ['t'] });
   });
 
-  test('goes on for the others when one throws, at once or later', async () => {
+  test('still calls other listeners when one throws or rejects', async () => {
     const cluster = started(4, { size: 1 });
     const { service } = cluster.opened(1);
     service.onApplied(() => {
@@ -73,7 +73,7 @@ describe('onApplied', () => {
     expect(service.live().ok).toBe(true);
   });
 
-  test('tells that everything may have changed when a snapshot came in', () => {
+  test('reports that all tables may have changed after a snapshot', () => {
     const cluster = started(5, { checkpoint: { bytes: 2000, ms: 500 } });
     const leader = cluster.elect();
     const away = cluster.members.find(({ id }) => id !== leader.id)!;
@@ -89,7 +89,7 @@ describe('onApplied', () => {
     expect(heard.map(({ tables }) => tables)).toContain(null);
   });
 
-  test('says nothing while and after the node stops', () => {
+  test('is not called during or after shutdown', () => {
     const cluster = started(6, { size: 1 });
     const { heard } = hear(cluster, 1);
     cluster.execute(1, "INSERT INTO t (v) VALUES ('a')");
@@ -107,7 +107,7 @@ describe('onApplied', () => {
     [undefined, undefined],
     [() => {}, 't'],
     [() => {}, [1]],
-  ])('refuses %s, %s', (listener, tables) => {
+  ])('rejects %s, %s', (listener, tables) => {
     expect(() => parseWatchedTables(listener, tables as never)).toThrow(
       expect.objectContaining({ code: 'BAD_REQUEST' }),
     );

@@ -4,7 +4,7 @@ import { simulateCore } from '../../src/simulator/core/simulate-core.ts';
 
 const SEEDS = 150;
 
-test('any schedule keeps a cluster of cores safe, and a healed one goes on', {
+test('a cluster of cores is safe under any schedule, and makes progress once healed', {
   timeout: 600_000,
 }, () => {
   let committed = 0;
@@ -15,12 +15,12 @@ test('any schedule keeps a cluster of cores safe, and a healed one goes on', {
     committed += run.counts.committed;
     reads += run.counts.reads;
   }
-  // The schedules must get somewhere, or they prove nothing.
+  // The schedules must make progress, or they prove nothing.
   expect(committed).toBeGreaterThan(SEEDS * 20);
   expect(reads).toBeGreaterThan(SEEDS * 5);
 });
 
-test('one seed is one run, and another seed another', () => {
+test('the same seed gives the same run, and another seed a different one', () => {
   expect(simulateCore(7)).toEqual(simulateCore(7));
   expect(simulateCore(8).traceHash).not.toBe(simulateCore(7).traceHash);
 });

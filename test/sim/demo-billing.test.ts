@@ -1,4 +1,7 @@
-/** The demo's lock and live query, without a page: what is shown is what the database has, whatever visitors do. */
+/**
+ * Tests the demo's lock and live query without a browser: the view must match the database under
+ * any input.
+ */
 import { expect, test } from 'vitest';
 import { History } from '../../browser-demo/src/page/history.ts';
 import { Player } from '../../browser-demo/src/sim/player.ts';
@@ -17,7 +20,7 @@ function begin(seed: string) {
   });
   const history = new History();
   player.boot(6000);
-  /** What is shown some time after inputs. */
+  /** Applies the inputs and returns the view `ms` later. */
   function after(ms: number, ...inputs: Input[]): BillingView {
     for (const input of inputs) player.act(player.now, input);
     player.forward(ms);
@@ -31,7 +34,7 @@ function begin(seed: string) {
   return { player, after, rows };
 }
 
-test('under chaos no invoice has an older token than the one before, and the live query keeps up', () => {
+test('under chaos the fencing tokens of invoices never decrease, and the live query stays current', () => {
   const { player, after, rows } = begin('billing');
   after(5000, { type: 'pause', node: after(0).billers[0]!.node });
   after(15_000, { type: 'chaos', on: true });
@@ -47,7 +50,7 @@ test('under chaos no invoice has an older token than the one before, and the liv
   expect(player.simulation.checks().filter(({ broken }) => broken)).toEqual([]);
 });
 
-test('the live query leaves a dead node, and says when its table is gone', () => {
+test('the live query fails over from a dead node, and reports a dropped table', () => {
   const { after } = begin('moves');
   const before = after(0).live;
   const { node, index } = after(2000, { type: 'kill', node: before.node }).live;
@@ -57,7 +60,7 @@ test('the live query leaves a dead node, and says when its table is gone', () =>
   expect(live.error).toContain('no such table');
 });
 
-test('a run that is executed again shows the same', () => {
+test('a replayed run shows the same view', () => {
   const { player, after } = begin('again');
   const first = after(6000, { type: 'kill', node: after(0).billers[0]!.node });
   player.act(7000, { type: 'healAll' });

@@ -1,4 +1,4 @@
-/** What the demo's page reckons by itself, without a browser. */
+/** Tests the logic of the demo's page without a browser. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -10,12 +10,12 @@ import type { NodeState, NodeView } from '../../browser-demo/src/sim/protocol.ts
 import { runOf, SCENARIOS } from '../../browser-demo/src/sim/scenarios.ts';
 import { ROOT } from '../tidy/source.ts';
 
-test('every badge leads to a file', () => {
+test('every badge links to an existing file', () => {
   const paths = [...Object.values(SOURCES), ...Object.values(MESSAGE_SOURCES)];
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
-test('an entry is synced since the moment from which on it always was', () => {
+test("an entry's sync time is the start of the period in which it stayed synced", () => {
   const syncs = new Syncs();
   for (const [at, durable] of [
     [20, 3],
@@ -36,7 +36,7 @@ test('an entry is synced since the moment from which on it always was', () => {
   expect(syncs.since(1, 4, 100)).toBe(40);
 });
 
-test.each(SCENARIOS)('a link carries the scenario "$name" whole', async (scenario) => {
+test.each(SCENARIOS)('the scenario "$name" round-trips through a link', async (scenario) => {
   const linked = { run: runOf(scenario), at: 4321 };
   expect(await readLink(await writeLink(linked))).toEqual(linked);
 });
@@ -73,6 +73,9 @@ test.each([
   ],
   ['two sides', nodes(), between([1, 2], [3, 4, 5]), 3, /^The network is partitioned$/],
   ['one way closed', nodes(), [1 * 16 + 2], 3, /^Some network links are down$/],
-] as const)('the situation in words: %s', (_, members, cuts, leader, title) => {
-  expect(situationOf(members, cuts, leader).title).toMatch(title);
-});
+] as const)(
+  'the situation summary describes the cluster: %s',
+  (_, members, cuts, leader, title) => {
+    expect(situationOf(members, cuts, leader).title).toMatch(title);
+  },
+);

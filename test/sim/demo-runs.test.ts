@@ -51,7 +51,7 @@ test('a row survives the death of the leader that acknowledged it', () => {
   expect(answer?.rows.flat()).toContain('kept');
 });
 
-test('in chaos, with a bank, no rule breaks; the same run again is the same to the last event', () => {
+test('under chaos the bank workload violates no invariant, and a replay is identical', () => {
   const player = playerOf('chaos');
   player.boot(null);
   player.forward(500);
@@ -67,7 +67,7 @@ test('in chaos, with a bank, no rule breaks; the same run again is the same to t
   expect(again.simulation.world.traceHash()).toBe(player.simulation.world.traceHash());
 });
 
-test('who acts in the past forks the run: it is that of the inputs so far', () => {
+test('acting in the past forks the run and keeps the earlier inputs', () => {
   const player = playerOf('fork');
   player.boot(null);
   player.forward(2000);
@@ -83,7 +83,7 @@ test('who acts in the past forks the run: it is that of the inputs so far', () =
   expect(straight.simulation.world.traceHash()).toBe(player.simulation.world.traceHash());
 });
 
-test('a world that waited in the past goes on as one that began anew', () => {
+test('a world that was prepared at a past time continues like one replayed from the start', () => {
   const inputs: TimedInput[] = [
     { at: 1500, input: { type: 'load', perSecond: 50 } },
     { at: 1500, input: { type: 'chaos', on: true } },
@@ -92,7 +92,7 @@ test('a world that waited in the past goes on as one that began anew', () => {
   const run = { seed: 'understudy', inputs };
   const player = new Player(engineUnderTest(), run, { most: 8, apart: 500 });
   player.boot(10_000);
-  // Who looks at an early moment is prepared for first.
+  // The time being viewed is prepared first.
   player.focus(5000);
   let slices = 0;
   player.advanceStandbys(() => player.waiting.length === 0 && slices++ < 10_000);
@@ -104,7 +104,7 @@ test('a world that waited in the past goes on as one that began anew', () => {
   const moment = waiting! + 500;
   player.act(moment, { type: 'kill', node: 3 });
   expect(player.now).toBe(moment);
-  // It was taken: nobody waits there any more.
+  // The prepared world was consumed.
   expect(player.waiting).not.toContain(waiting);
   player.forward(500);
   const straight = playerOf('understudy', player.run.inputs);
@@ -113,7 +113,7 @@ test('a world that waited in the past goes on as one that began anew', () => {
   expect(player.simulation.checks().filter(({ broken }) => broken !== '')).toEqual([]);
 });
 
-test('a message that is lost is sent again; one that comes twice does no harm', () => {
+test('a lost message is resent, and a duplicate is harmless', () => {
   const player = playerOf('messages');
   player.boot(null);
   player.forward(1000);
@@ -132,7 +132,7 @@ test('a message that is lost is sent again; one that comes twice does no harm', 
   expect(player.simulation.checks().filter(({ broken }) => broken !== '')).toEqual([]);
 });
 
-test('once a split has healed, no message stays on its way', () => {
+test('no message stays in flight after a partition heals', () => {
   const player = playerOf('4711');
   player.boot(null);
   act(player, {
@@ -152,7 +152,7 @@ test('once a split has healed, no message stays on its way', () => {
   expect(left).toEqual([]);
 });
 
-test('a leader that slept through an election need not know what was acknowledged since', () => {
+test('a leader paused through an election violates no invariant by lacking later writes', () => {
   const player = playerOf('asleep');
   player.boot(null);
   player.forward(500);
@@ -168,7 +168,7 @@ test('a leader that slept through an election need not know what was acknowledge
   expect(player.simulation.checks().filter(({ broken }) => broken !== '')).toEqual([]);
 });
 
-test('a table of any length can be read: the first rows are shown', () => {
+test('a query on a long table shows its first rows', () => {
   const player = playerOf('long');
   player.boot(null);
   player.forward(1000);
@@ -185,7 +185,7 @@ test('a table of any length can be read: the first rows are shown', () => {
   expect(rows[0]).toEqual(['1000']);
 });
 
-test('a flipped bit in the log stops the node that reads it, and says where', () => {
+test('a flipped bit in the log stops the node with a corruption error', () => {
   const player = playerOf('rot');
   player.boot(null);
   player.forward(1000);
@@ -216,7 +216,7 @@ test('a sixth node joins, is promoted, and a wiped one comes back as a new repli
   expect(views.find(({ id }) => id === 6)?.role).toMatch(/follower|leader/);
 });
 
-test('the database of a node can be taken away as a file', () => {
+test("a node's database can be exported as a file", () => {
   const player = playerOf('export');
   player.boot(null);
   player.forward(1500);
@@ -225,7 +225,7 @@ test('the database of a node can be taken away as a file', () => {
   expect(new TextDecoder('latin1').decode(file!)).toContain('five nodes, one database');
 });
 
-test('a node whose old disk was put back is refused by those who remember', () => {
+test('a node with a rolled-back disk is rejected by peers that knew its later state', () => {
   const player = playerOf('old disk');
   player.boot(null);
   player.forward(1500);
@@ -251,7 +251,7 @@ test('a node whose old disk was put back is refused by those who remember', () =
   expect(player.simulation.checks().filter(({ broken }) => broken !== '')).toEqual([]);
 });
 
-test('who was removed and lost its disk stays out until it is let in again', () => {
+test('a removed and wiped node stays out until it is added again', () => {
   const player = playerOf('removed');
   player.boot(null);
   player.forward(3000);

@@ -1,11 +1,14 @@
-/** The demo's ready-made situations: each shows what it promises, breaks no rule, and is the same every time. */
+/**
+ * Tests that each demo scenario produces its expected events, violates no invariant, and is
+ * deterministic.
+ */
 import { describe, expect, test } from 'vitest';
 import { Player } from '../../browser-demo/src/sim/player.ts';
 import type { WorkerMessage } from '../../browser-demo/src/sim/protocol.ts';
 import { runOf, SCENARIOS, type Scenario } from '../../browser-demo/src/sim/scenarios.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
-/** What the events of each tell, in this order. */
+/** The expected events of each scenario, in order. */
 const TOLD: { readonly [name: string]: readonly RegExp[] } = {
   'a lock and a live query': [
     /acquires the lock/,
@@ -60,7 +63,7 @@ function played({ name, inputs, over }: Scenario): { player: Player; told: reado
 }
 
 describe.each(SCENARIOS)('$name', (scenario) => {
-  test('shows what it promises, and no rule breaks', () => {
+  test('produces its expected events and violates no invariant', () => {
     const { player, told } = played(scenario);
     const checks = player.simulation.checks();
     expect(checks.filter(({ broken }) => broken !== '')).toEqual([]);
@@ -74,7 +77,7 @@ describe.each(SCENARIOS)('$name', (scenario) => {
   });
 });
 
-test('those that end well end with equal databases everywhere', () => {
+test('scenarios that recover end with equal databases on all nodes', () => {
   const whole = SCENARIOS.filter(
     ({ name }) => !/a lock|old disk|members change|split vote/.test(name),
   );

@@ -1,11 +1,11 @@
-/** A visitor of the demo who writes as soon as there is a leader. */
+/** Tests a demo write that is sent as soon as there is a leader. */
 import { expect, test, vi } from 'vitest';
 import { Recorder } from '../../browser-demo/src/sim/recorder.ts';
 import { Simulation } from '../../browser-demo/src/sim/simulation.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
 test.each([0, 10, 30, 60, 100, 200])(
-  'a row written %i ms after the election survives the leader',
+  "a row written %i ms after the election survives the leader's death",
   (ms) => {
     const recorder = new Recorder();
     const answers = vi.spyOn(recorder, 'answer');

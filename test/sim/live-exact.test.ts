@@ -1,4 +1,4 @@
-/** Live and cached queries against plain ones: whatever is written, by whichever way it reaches their rows, all three agree. */
+/** Checks that live, cached and plain queries agree, however a write reaches their rows. */
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
@@ -84,39 +84,45 @@ async function write(client: Client, sql: string): Promise<void> {
   );
 }
 
-test.each([1, 2])('all agree after every write, seed %i', { timeout: 120_000 }, async (seed) => {
-  const { cluster, pass } = runningCluster(`exact ${seed}`);
-  const random = new Dice(seed);
-  const writer = cluster.connect([1, 2, 3]);
-  const reader = seed % 2 ? cluster.embedded(2) : cluster.connect([3], { followLeader: false });
-  await writer.batch(SCHEMA);
-  const results = QUERIES.map((sql) => resultsOf(reader.live(sql)));
-  for (let round = 0; round < ROUNDS; round++) {
-    const written = random.pick(writes(random.below(8), random.below(8)));
-    await write(writer, written);
-    const cached = await Promise.all(QUERIES.map((sql) => reader.query(sql, [], { cache: true })));
-    const plain = await Promise.all(QUERIES.map((sql) => reader.query(sql)));
-    await pass(10);
-    QUERIES.forEach((sql, i) => {
-      expect(cached[i], `cached ${sql} after ${written}`).toEqual(plain[i]);
-      expect(results[i]!.at(-1), `live ${sql} after ${written}`).toEqual(plain[i]);
-    });
-  }
-  for (const [i, all] of results.entries()) {
-    if (!/pragma_/.test(QUERIES[i]!)) expect(all.length, QUERIES[i]).toBeGreaterThan(1);
-    let had = new Set<unknown>();
-    for (const rows of all) {
-      for (const row of rows.removed) expect(had.delete(row)).toBe(true);
-      expect(rows.filter((row) => !had.has(row))).toEqual(rows.added);
-      expect(had.size + rows.added.length).toBe(rows.length);
-      had = new Set(rows);
+test.each([1, 2])(
+  'live, cached and plain queries agree after every write, seed %i',
+  { timeout: 120_000 },
+  async (seed) => {
+    const { cluster, pass } = runningCluster(`exact ${seed}`);
+    const random = new Dice(seed);
+    const writer = cluster.connect([1, 2, 3]);
+    const reader = seed % 2 ? cluster.embedded(2) : cluster.connect([3], { followLeader: false });
+    await writer.batch(SCHEMA);
+    const results = QUERIES.map((sql) => resultsOf(reader.live(sql)));
+    for (let round = 0; round < ROUNDS; round++) {
+      const written = random.pick(writes(random.below(8), random.below(8)));
+      await write(writer, written);
+      const cached = await Promise.all(
+        QUERIES.map((sql) => reader.query(sql, [], { cache: true })),
+      );
+      const plain = await Promise.all(QUERIES.map((sql) => reader.query(sql)));
+      await pass(10);
+      QUERIES.forEach((sql, i) => {
+        expect(cached[i], `cached ${sql} after ${written}`).toEqual(plain[i]);
+        expect(results[i]!.at(-1), `live ${sql} after ${written}`).toEqual(plain[i]);
+      });
     }
-  }
-  const { hits } = await reader.queryCache.stats();
-  expect(hits).toBeGreaterThan((ROUNDS * EXACT.length) / 2);
-});
+    for (const [i, all] of results.entries()) {
+      if (!/pragma_/.test(QUERIES[i]!)) expect(all.length, QUERIES[i]).toBeGreaterThan(1);
+      let had = new Set<unknown>();
+      for (const rows of all) {
+        for (const row of rows.removed) expect(had.delete(row)).toBe(true);
+        expect(rows.filter((row) => !had.has(row))).toEqual(rows.added);
+        expect(had.size + rows.added.length).toBe(rows.length);
+        had = new Set(rows);
+      }
+    }
+    const { hits } = await reader.queryCache.stats();
+    expect(hits).toBeGreaterThan((ROUNDS * EXACT.length) / 2);
+  },
+);
 
-test('a write to another table runs none of them again', async () => {
+test('a write to an unrelated table reruns no query', async () => {
   const { cluster, pass, metric } = runningCluster('other table');
   const db = cluster.embedded(1);
   await db.batch(SCHEMA);
@@ -144,7 +150,7 @@ test('a transaction conflicts with a write to a table that it joined by USING', 
   expect(found).toEqual([{ n: 1 }]);
 });
 
-test('a cascade is seen though its statement first ran without foreign keys, and so is a migration', async () => {
+test('the cache is invalidated by a cascade whose statement first ran without foreign keys, and by a migration', async () => {
   const db = runningCluster('cascade').cluster.embedded(1);
   const read = () => db.query('SELECT id FROM child', [], { cache: true });
   await db.batch(`${SCHEMA}; INSERT INTO parent VALUES (1, 1); INSERT INTO child VALUES (1, 1)`);

@@ -1,4 +1,4 @@
-/** Live queries in a cluster of whole nodes: what they cost, their bounds, and how they go on over failures. */
+/** Tests the cost, limits and failover of live queries in a virtual cluster. */
 import { expect, test, vi } from 'vitest';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
 import { LIVE } from '../../src/wire/live.ts';
@@ -21,7 +21,7 @@ async function begin(seed: string, options?: ServedClusterOptions) {
   return { ...running, id, db, follower: others(running.cluster, id)[0]! };
 }
 
-test('a thousand followers and a hundred writes of one batch cost one run', async () => {
+test('a thousand subscribers and a batch of a hundred writes cost one run', async () => {
   const { cluster, db, id, metric } = await begin('shared');
   const all = [db, cluster.embedded(id)].flatMap(({ live }) =>
     Array.from({ length: 500 }, () => live(COUNT)),
@@ -37,7 +37,7 @@ test('a thousand followers and a hundred writes of one batch cost one run', asyn
   expect(await nextRows(db.live(COUNT))).toEqual([{ n: 100 }]);
 });
 
-test('a slow follower costs nothing, is forgotten, and then gets one difference', async () => {
+test('a slow subscriber causes no runs, is evicted, and then gets one diff', async () => {
   const { db, id, metric, pass } = await begin('slow');
   await db.batch(`${INSERT}; ${INSERT}`);
   const live = db.live('SELECT * FROM t', [], { key: 'id' });
@@ -51,7 +51,7 @@ test('a slow follower costs nothing, is forgotten, and then gets one difference'
   expect([added, changed, removed]).toEqual([[], [{ id: 2, v: 20 }], []]);
 });
 
-test('of 10,000 rows only those that changed are sent, also to who skipped versions', async () => {
+test('only the changed rows of 10,000 are sent, even to a subscriber that skipped versions', async () => {
   const { cluster, db, id } = await begin('patches');
   await db.execute(
     'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) INSERT INTO t SELECT i, i FROM n',
@@ -80,7 +80,7 @@ test('of 10,000 rows only those that changed are sent, also to who skipped versi
   await expectCode(slow.next(), 'RESULT_TOO_LARGE');
 });
 
-test('a node refuses results beyond its memory, until others end', async () => {
+test('a node rejects results beyond its memory limit until other queries close', async () => {
   const { db, id, metric } = await begin('full');
   const large = (i: number) =>
     db.live("SELECT printf('%*s', 1000000, ?) FROM json_each('[1, 2, 3, 4]')", [i]);
@@ -95,7 +95,7 @@ test('a node refuses results beyond its memory, until others end', async () => {
   expect(metric(id, 'live_query_bytes')).toBeLessThan(64 * 2 ** 20);
 });
 
-test('at a node that is cut off: a remote client leaves, an embedded one says so and goes on behind a snapshot', async () => {
+test('at an isolated node, a remote client fails over, and an embedded one reports staleness and resumes after a snapshot', async () => {
   const { cluster, db, follower, pass, metric } = await begin('cut', {
     checkpoint: { bytes: 2000, ms: 500 },
   });
@@ -127,7 +127,7 @@ test('at a node that is cut off: a remote client leaves, an embedded one says so
   ]);
 });
 
-test('a change of node alone is no news', async () => {
+test('a failover alone emits no result', async () => {
   const { cluster, id, follower, pass } = await begin('failover');
   const live = cluster.connect([id, follower]).live(COUNT);
   await live.next();
@@ -139,7 +139,7 @@ test('a change of node alone is no news', async () => {
   expect(results).toEqual([[{ n: 1 }]]);
 });
 
-test.each([0, 1000])('an observer runs them itself, wakeMs %i', async (wakeMs) => {
+test.each([0, 1000])('an observer runs live queries locally, wakeMs %i', async (wakeMs) => {
   const { cluster, db, metric, pass } = await begin('observer');
   const observer = new VirtualObserver(cluster, { wakeMs });
   await pass(1000);
@@ -152,7 +152,7 @@ test.each([0, 1000])('an observer runs them itself, wakeMs %i', async (wakeMs) =
   expect([1, 2, 3].map((id) => metric(id, RUNS))).toEqual([0, 0, 0]);
 });
 
-test('a newcomer is told the time of now', async () => {
+test('a new subscriber to a time-dependent query gets the current time', async () => {
   const { db, pass } = await begin('clock');
   const read = () => nextRows(db.live("SELECT datetime('now')"));
   const first = await read();
@@ -160,7 +160,7 @@ test('a newcomer is told the time of now', async () => {
   expect(await read()).not.toEqual(first);
 });
 
-test('they end with their client, and with the node that it is in', async () => {
+test('live queries end when their client closes or their embedded node stops', async () => {
   const { cluster, db, follower, pass } = await begin('ends');
   const all = [db, cluster.embedded(follower)].map(({ live }) => live(COUNT));
   for (const live of all) await live.next();
@@ -171,14 +171,14 @@ test('they end with their client, and with the node that it is in', async () => 
   await ended;
 });
 
-test('below feature level 2 they are refused, and cached queries are plain ones', async () => {
+test('below feature level 2 live queries are rejected, and cached queries run uncached', async () => {
   const { db } = await begin('level', { featureLevel: { 1: 1, 2: 1, 3: 1 } });
   expect((await expectCode(db.live(COUNT).next(), 'NOT_SUPPORTED')).message).toContain('0.2');
   for (const _ of [1, 2]) expect(await db.query(COUNT, [], { cache: true })).toEqual([{ n: 0 }]);
   expect(await db.queryCache.stats()).toMatchObject({ uncacheable: 2, entries: 0 });
 });
 
-test('arguments that no client sends are refused', async () => {
+test('malformed arguments are rejected', async () => {
   const { cluster, id } = await begin('arguments');
   const none = new Uint8Array([0]);
   for (const params of [

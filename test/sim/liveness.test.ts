@@ -1,7 +1,8 @@
 /**
- * Liveness of whole nodes: whatever slow disks, busy loops, late messages, pauses, cuts, deaths and graceful ends did to a
- * cluster, once they are over a write at every node succeeds within a few election timeouts. `LIVENESS_SEEDS` sets how
- * many seeds, `LIVENESS_FROM` the first of them, `LIVENESS_SEED` runs one and says how long its writes took.
+ * Tests liveness of full nodes. After slow disks, busy event loops, delayed messages, pauses,
+ * partitions, crashes and restarts have stopped, a write at every node succeeds within a few
+ * election timeouts. `LIVENESS_SEEDS` sets the number of seeds and `LIVENESS_FROM` the first.
+ * `LIVENESS_SEED` runs one seed and prints how long its writes took.
  */
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
@@ -20,7 +21,7 @@ const ELECTION_MS = 1000;
  */
 const BOUND_MS = 10 * ELECTION_MS;
 
-/** One seed's cluster and what troubles it. */
+/** One seed's cluster and its fault injection. */
 class Trouble {
   readonly cluster: VirtualCluster;
   readonly #random: Random;
@@ -126,7 +127,7 @@ class Trouble {
     });
   }
 
-  /** Ends all trouble; returns when every process has its loop for itself. */
+  /** Stops all faults, and returns when no process is busy any more. */
   heal(): void {
     const { world, members } = this.cluster;
     this.#over = true;
@@ -179,9 +180,13 @@ describe('liveness', () => {
   const seeds =
     ONE === undefined ? Array.from({ length: SEEDS }, (_, i) => String(FROM + i)) : [ONE];
   // Virtual time is bounded in every step; the limit here is only for a machine that is busy otherwise.
-  test.each(seeds)('seed %s', { timeout: 180_000 }, (seed) => {
-    const ms = troubled(seed);
-    if (ONE !== undefined || process.env['LIVENESS_SHOW']) console.info(`seed ${seed}: ${ms} ms`);
-    expect(ms).toBeLessThan(BOUND_MS);
-  });
+  test.each(seeds)(
+    'writes succeed soon after faults stop, seed %s',
+    { timeout: 180_000 },
+    (seed) => {
+      const ms = troubled(seed);
+      if (ONE !== undefined || process.env['LIVENESS_SHOW']) console.info(`seed ${seed}: ${ms} ms`);
+      expect(ms).toBeLessThan(BOUND_MS);
+    },
+  );
 });

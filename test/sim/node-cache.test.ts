@@ -11,7 +11,7 @@ function change(what: Omit<CacheChange, 'cache'>): Operation {
   return { op: 'call', code: operation.code, params };
 }
 
-/** What every node holds below some keys. */
+/** The values of the keys on every node. */
 function everywhere(cluster: VirtualCluster, keys: readonly string[]): unknown[] {
   return cluster.alive.map(({ service }) => {
     let values: unknown;
@@ -29,7 +29,7 @@ function everywhere(cluster: VirtualCluster, keys: readonly string[]): unknown[]
   });
 }
 
-test('evicts and expires alike on all nodes, also on one that comes with a snapshot', () => {
+test('eviction and expiry are identical on all nodes, including one restored from a snapshot', () => {
   const cluster = founded(3, { checkpoint: { bytes: 2000, ms: 500 } });
   const { id } = cluster.leader()!;
   const late = others(cluster, id)[0]!;
@@ -62,7 +62,7 @@ function killLeader(cluster: VirtualCluster): number {
   return id;
 }
 
-/** How long after its time an entry ends when `disturb` is done to the idle cluster, milliseconds. */
+/** Milliseconds by which an entry expires late when `disturb` is applied to the idle cluster. */
 function lateness(disturb: (cluster: VirtualCluster) => void): number {
   const cluster = founded(3);
   const began = cluster.world.nowMs;
@@ -101,13 +101,13 @@ test.each<[string, (cluster: VirtualCluster) => void]>([
       cluster.converge();
     },
   ],
-])('the time of an idle cluster counts when %s', (_, disturb) => {
+])('idle time counts towards a TTL when %s', (_, disturb) => {
   const late = lateness(disturb);
   expect(late).toBeGreaterThanOrEqual(0);
   expect(late).toBeLessThan(6000);
 });
 
-test('an idle cluster writes its clock down seldom, and only while something has a time to live', () => {
+test('an idle cluster logs its clock rarely, and only while a TTL is pending', () => {
   const cluster = founded(3);
   const { id } = cluster.leader()!;
   const entriesWithin = (ms: number): number => {
@@ -122,7 +122,7 @@ test('an idle cluster writes its clock down seldom, and only while something has
   expect([entriesWithin(179_000), entriesWithin(2000)]).toEqual([0, 1]);
 });
 
-test('the time without a leader does not count', () => {
+test('time without a leader does not count towards a TTL', () => {
   const late = lateness((cluster) => {
     const gone = [cluster.leader()!.id, others(cluster, cluster.leader()!.id)[0]!];
     for (const id of gone) cluster.member(id).process.crash();

@@ -1,4 +1,7 @@
-/** The change feed in a cluster of whole nodes: the same one after snapshots and restarts, and at observers, who get nothing of webhooks. */
+/**
+ * Tests that the change feed is identical after snapshots and restarts and on observers, which
+ * receive no webhook data.
+ */
 import { expect, test } from 'vitest';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { CHANGES } from '../../src/modules/changes/operations.ts';
@@ -29,7 +32,7 @@ function feedAt(cluster: ServedCluster, service: Pick<NodeService, 'query'>): un
   return told;
 }
 
-test('members and observers have one feed, by the log, by snapshots and after restarts', () => {
+test('members and observers have the same feed, through the log, snapshots and restarts', () => {
   const cluster = started('changes');
   const { id, service } = cluster.leader()!;
   const early = new VirtualObserver(cluster);
@@ -61,7 +64,7 @@ test('members and observers have one feed, by the log, by snapshots and after re
   for (const feed of feeds) expect(feed).toEqual(feeds[0]);
 });
 
-test('a listener of a quiet table outlasts the retention, and is told how far it is', async () => {
+test('a listener on a quiet table outlasts the retention period, and receives progress events', async () => {
   const cluster = started('quiet changes');
   const db = cluster.connect([1, 2, 3]);
   async function scene(): Promise<void> {

@@ -1,4 +1,4 @@
-/** Damaged checkpoints under whole nodes: what there is to fall back to, and what there is not (rule S6, decision 0012). */
+/** Tests how nodes recover from corrupt checkpoints (rule S6, decision 0012). */
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { Bucket } from '../../src/simulator/backups/bucket.ts';
@@ -72,8 +72,8 @@ function installed(seed: number): { cluster: VirtualCluster; member: VirtualMemb
   return { cluster, member };
 }
 
-describe('a damaged checkpoint', () => {
-  test('the only one, and the log is whole: the node starts from the log, and takes a new one', () => {
+describe('a corrupt checkpoint', () => {
+  test('that is the only one is replaced by replaying the complete log', () => {
     const cluster = founded(1, ON_DEMAND);
     const member = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
     insert(cluster, 0, 20);
@@ -91,7 +91,7 @@ describe('a damaged checkpoint', () => {
     expect(filesOf(member.process)).toHaveLength(1);
   });
 
-  test('behind a snapshot from a peer: the node starts from the snapshot and the log behind it', () => {
+  test("after a peer's snapshot falls back to that snapshot and the later log", () => {
     const { cluster, member } = installed(3);
     insert(cluster, 30, 40);
     cluster.converge();
@@ -104,7 +104,7 @@ describe('a damaged checkpoint', () => {
     expectRows(cluster, member.id, 50);
   });
 
-  test('a snapshot from a peer, and nothing behind it: refused; its peers fill it again', () => {
+  test("that is a peer's snapshot with nothing after it fails the start, until peers refill the node", () => {
     const { cluster, member } = installed(4);
     member.process.kill();
     for (const file of filesOf(member.process)) spoil(member.process, file);
@@ -117,7 +117,7 @@ describe('a damaged checkpoint', () => {
   });
 });
 
-describe('a leader whose checkpoint is of no use to a follower (S12)', () => {
+describe('a leader that cannot serve its checkpoint to a follower (S12)', () => {
   /** The last one was away until it needs a snapshot, which both others have. */
   function withOneBehind(): [VirtualCluster, VirtualMember, VirtualMember, VirtualMember] {
     const cluster = founded(13, ON_DEMAND);
@@ -140,7 +140,7 @@ describe('a leader whose checkpoint is of no use to a follower (S12)', () => {
   test.each<[string, (process: VirtualProcess) => void]>([
     ['cannot be read', failReads],
     ['has rotted', (process) => spoil(process, filesOf(process).at(-1)!)],
-  ])('hands over when it %s', (_, harm) => {
+  ])('transfers leadership when it %s', (_, harm) => {
     const [cluster, leader, other, late] = withOneBehind();
     harm(leader.process);
     late.process.restart();
@@ -149,7 +149,7 @@ describe('a leader whose checkpoint is of no use to a follower (S12)', () => {
     expectRows(cluster, late.id, 30);
   });
 
-  test('hands over once a minute at most when the next one is no better', () => {
+  test('transfers leadership at most once a minute if its successor fails too', () => {
     const [cluster, leader, other, late] = withOneBehind();
     const { term } = cluster.status(leader.id);
     for (const { process } of [leader, other]) failReads(process);
@@ -163,7 +163,7 @@ describe('a leader whose checkpoint is of no use to a follower (S12)', () => {
   });
 });
 
-test('a follower without room for a snapshot is asked more and more seldom, and filled when there is room', () => {
+test('a snapshot for a follower with a full disk is retried with backoff until it fits', () => {
   const cluster = founded(11, ON_DEMAND);
   const leader = cluster.leader()!;
   const { process, id } = cluster.member(others(cluster, leader.id)[0]!);
@@ -192,7 +192,7 @@ test('a follower without room for a snapshot is asked more and more seldom, and 
   expect(cluster.status(leader.id).members.every((member) => member.note === undefined)).toBe(true);
 });
 
-test('whoever adds a node without room for the snapshot is told', () => {
+test('adding a node without disk space for the snapshot returns an error', () => {
   const cluster = founded(12, { ...ON_DEMAND, configured: { 4: [1, 2, 3, 4] } });
   const leader = cluster.leader()!;
   for (let round = 0; round < 3; round++) {
@@ -211,7 +211,7 @@ test('whoever adds a node without room for the snapshot is told', () => {
 });
 
 describe('a follower that is about to install a snapshot', () => {
-  test('stops when it cannot tell whether the manifest is in place, and is filled after a restart (rule D3)', () => {
+  test("stops if the manifest's rename has an unknown outcome, and catches up after a restart (rule D3)", () => {
     const { cluster, member } = behind(12);
     const { process } = member;
     process.disk.plan = ({ kind, file }) =>
@@ -226,12 +226,12 @@ describe('a follower that is about to install a snapshot', () => {
     expectRows(cluster, member.id, 30);
   });
 
-  test('of a term that its log has not stored yet starts after a power cut (rule S13)', () => {
+  test('from a term that its log has not stored yet can start after a power failure (rule S13)', () => {
     const cluster = founded(15, ON_DEMAND);
     const { id } = cluster.leader()!;
     const [late, heir] = others(cluster, id) as [number, number];
     const { process } = cluster.member(late);
-    // Syncs of a slow disk go on beside the loop.
+    // On a slow disk, syncs run in the background.
     process.disk.syncMs = [30, 30];
     insert(cluster, 0, 20);
     cluster.converge();
@@ -257,7 +257,7 @@ describe('a follower that is about to install a snapshot', () => {
     expectRows(cluster, late, 50);
   });
 
-  test('and is shut down meanwhile leaves its folder as it is', () => {
+  test('leaves its directory unchanged if it is shut down meanwhile', () => {
     const { cluster, member } = behind(13);
     const { process } = member;
     let syncs = 0;
@@ -291,7 +291,7 @@ function withBackups(seed: number, options: VirtualClusterOptions = {}): Virtual
   return cluster;
 }
 
-test('a leader copies nothing that has rotted into a backup, and hands over to one that takes it', async () => {
+test('a leader does not back up a corrupt checkpoint, and transfers leadership to a node that can back up', async () => {
   const cluster = withBackups(14, ON_DEMAND);
   const leader = cluster.elect();
   const create = () =>
@@ -312,7 +312,7 @@ test('a leader copies nothing that has rotted into a backup, and hands over to o
   expectRows(cluster, leader.id, 101);
 });
 
-test('a node alone whose checkpoint has rotted takes no backup, and goes on serving', async () => {
+test('a single node with a corrupt checkpoint takes no backup, and keeps serving', async () => {
   const cluster = withBackups(17, { ...ON_DEMAND, size: 1 });
   const { id, service, process } = cluster.elect();
   const create = () => drive(cluster.world, service.backups!.ask({ op: 'create' }, 20_000, false));
@@ -327,7 +327,7 @@ test('a node alone whose checkpoint has rotted takes no backup, and goes on serv
   expectRows(cluster, id, 102);
 });
 
-test('a leader that stops amid its first copy leaves the backup to the next one', async () => {
+test('if a leader stops during its first full backup, the next leader takes it', async () => {
   const cluster = withBackups(16);
   const { id, service, process } = cluster.elect();
   cluster.execute(id, 'CREATE TABLE t AS SELECT randomblob(2000000)');

@@ -1,4 +1,4 @@
-/** Counters in a cluster of whole nodes: the same ones everywhere, after restarts, snapshots and the end of their time. */
+/** Tests that counters are identical on all nodes after restarts, snapshots and expiry. */
 import { expect, test } from 'vitest';
 import { ADD } from '../../src/modules/counters/operations.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
@@ -8,7 +8,7 @@ function add(name: string, ttlMs: number | null = null): Operation {
   return { op: 'call', code: ADD.code, params: [name, 1, ttlMs] };
 }
 
-test('they end at the same index everywhere, also when nobody writes', () => {
+test('counters expire at the same index on all nodes, even without writes', () => {
   const cluster = founded(1);
   const { id } = cluster.leader()!;
   cluster.write(id, add('short', 3000));
@@ -24,7 +24,7 @@ test('they end at the same index everywhere, also when nobody writes', () => {
   expect(cluster.converge().index).toBeGreaterThan(index);
 });
 
-test('they come with a snapshot, and back from the disk of every node', () => {
+test('counters survive snapshots and restarts', () => {
   const cluster = founded(2, { checkpoint: { bytes: 2000, ms: 500 } });
   const { id } = cluster.leader()!;
   const late = others(cluster, id)[0]!;
@@ -56,7 +56,7 @@ test.each([
 });
 
 test.each([1, 3])(
-  'a write is not judged by the feature level before the log is applied, %i nodes',
+  "a write's feature level is not checked before the log is applied, %i nodes",
   (size) => {
     const cluster = founded(4, { size });
     cluster.write(1, { op: 'openSession', session: 5 });

@@ -1,4 +1,7 @@
-/** Administrative requests and checkpoints: each is answered once, and by its deadline, whatever happens around it. */
+/**
+ * Tests that each administrative request and checkpoint gets exactly one response, by its deadline,
+ * under any fault.
+ */
 import { describe, expect, test } from 'vitest';
 import type { AdminRequest } from '../../src/node/contract.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
@@ -8,7 +11,7 @@ import { urlOf, type VirtualCluster, type VirtualMember } from '../kit/virtual-c
 
 /** A disk that hangs may stop its node for so long. */
 const HANG_MS = 800;
-/** How late an answer may be otherwise: a tick, and the work before it. */
+/** Allowed response delay otherwise: one tick and the work before it. */
 const LATE_MS = 60;
 
 interface Asked {
@@ -44,7 +47,7 @@ const REQUESTS: readonly AdminRequest[] = [
   { op: 'transfer', to: 3 },
 ];
 
-/** What befalls the cluster, seen from the leader. */
+/** Faults to inject, relative to the leader. */
 const TROUBLES: { readonly [name: string]: (cluster: VirtualCluster, leader: string) => void } = {
   nothing: () => {},
   'a leader cut off': ({ world }, leader) => world.network.isolate(leader),
@@ -60,57 +63,63 @@ const TROUBLES: { readonly [name: string]: (cluster: VirtualCluster, leader: str
   },
 };
 
-describe.each(Object.keys(TROUBLES))('administration, and %s', (name) => {
-  test.each(REQUESTS)('%o', (request) => {
-    const cluster = founded(name);
-    const leader = cluster.leader()!;
-    cluster.world.run(500);
-    TROUBLES[name]!(cluster, leader.process.name);
-    const asked = cluster.alive.flatMap((member) =>
-      [30, 700, 3000].map((timeoutMs) => ask(cluster, member, request, timeoutMs)),
-    );
-    cluster.world.run(4500);
-    const hangs = name.includes('hangs') ? HANG_MS : 0;
-    for (const each of asked) expectInTime(each, LATE_MS + hangs);
-  });
-});
+describe.each(Object.keys(TROUBLES))(
+  'an administrative request meets its deadline with %s',
+  (name) => {
+    test.each(REQUESTS)('%o', (request) => {
+      const cluster = founded(name);
+      const leader = cluster.leader()!;
+      cluster.world.run(500);
+      TROUBLES[name]!(cluster, leader.process.name);
+      const asked = cluster.alive.flatMap((member) =>
+        [30, 700, 3000].map((timeoutMs) => ask(cluster, member, request, timeoutMs)),
+      );
+      cluster.world.run(4500);
+      const hangs = name.includes('hangs') ? HANG_MS : 0;
+      for (const each of asked) expectInTime(each, LATE_MS + hangs);
+    });
+  },
+);
 
-test.each([1, 2, 3, 4, 5, 6])('administration while nodes come and go (seed %d)', (seed) => {
-  const random = createRandom(`deadlines ${seed}`);
-  const cluster = founded(seed);
-  const open = new Map<Asked, VirtualMember>();
-  for (let step = 0; step < 40; step++) {
-    const { alive, world } = cluster;
-    const member = alive[random.below(Math.max(1, alive.length))];
-    if (member) {
-      const request = REQUESTS[random.below(REQUESTS.length)]!;
-      // The cluster stays as large as it is: requests that change it go to nodes that do not exist.
-      const harmless = request.op === 'removeMember' ? { ...request, id: 9 } : request;
-      open.set(ask(cluster, member, harmless, random.between(10, 4000)), { ...member });
+test.each([1, 2, 3, 4, 5, 6])(
+  'administrative requests meet their deadlines while nodes stop and restart (seed %d)',
+  (seed) => {
+    const random = createRandom(`deadlines ${seed}`);
+    const cluster = founded(seed);
+    const open = new Map<Asked, VirtualMember>();
+    for (let step = 0; step < 40; step++) {
+      const { alive, world } = cluster;
+      const member = alive[random.below(Math.max(1, alive.length))];
+      if (member) {
+        const request = REQUESTS[random.below(REQUESTS.length)]!;
+        // The cluster stays as large as it is: requests that change it go to nodes that do not exist.
+        const harmless = request.op === 'removeMember' ? { ...request, id: 9 } : request;
+        open.set(ask(cluster, member, harmless, random.between(10, 4000)), { ...member });
+      }
+      const fault = random.below(6);
+      const victim = cluster.members[random.below(3)]!;
+      if (fault === 0) world.network.isolate(victim.process.name);
+      else if (fault === 1) world.network.healAll();
+      else if (fault === 2 && cluster.alive.length === 3) {
+        victim.process.kill();
+        victim.process.restart();
+        for (const [asked, { id }] of open) if (id === victim.id) open.delete(asked);
+      }
+      world.run(random.between(10, 800));
     }
-    const fault = random.below(6);
-    const victim = cluster.members[random.below(3)]!;
-    if (fault === 0) world.network.isolate(victim.process.name);
-    else if (fault === 1) world.network.healAll();
-    else if (fault === 2 && cluster.alive.length === 3) {
-      victim.process.kill();
-      victim.process.restart();
-      for (const [asked, { id }] of open) if (id === victim.id) open.delete(asked);
-    }
-    world.run(random.between(10, 800));
-  }
-  cluster.world.run(5000);
-  expect(open.size).toBeGreaterThan(5);
-  for (const asked of open.keys()) expectInTime(asked);
-});
+    cluster.world.run(5000);
+    expect(open.size).toBeGreaterThan(5);
+    for (const asked of open.keys()) expectInTime(asked);
+  },
+);
 
-test('a removal whose first attempt is in doubt never says that nothing was done', () => {
+test('a removal whose first attempt has an unknown outcome never reports not-applied', () => {
   const cluster = founded(40, { world: { path: { latencyMs: [5, 10] } } });
   const leader = cluster.leader()!;
   const [gone, asking] = others(cluster, leader.id).map((id) => cluster.member(id));
   const asked = ask(cluster, asking!, { op: 'removeMember', id: gone!.id }, 4000);
   cluster.world.run(3);
-  // The request is under way, and nobody will hear what became of it.
+  // The request is in flight, and its outcome will be lost.
   leader.process.kill();
   gone!.process.kill();
   cluster.world.run(6000);
@@ -127,7 +136,7 @@ describe('after the deadline', () => {
     return [cluster, leader, asking!, third!];
   }
 
-  test('a request that was on its way to the leader all the time changes nothing', () => {
+  test('a request that reaches the leader late changes nothing', () => {
     const [cluster, leader, asking, third] = three('on its way');
     const { network } = cluster.world;
     network.setPath(asking.process.name, leader.process.name, { latencyMs: [600, 600] });
@@ -137,7 +146,7 @@ describe('after the deadline', () => {
     expect(cluster.status(leader.id).members).toHaveLength(3);
   });
 
-  test('who waited behind another change hears that nothing was done, and who waits longer is served', () => {
+  test('a request queued behind another change reports not-applied, and one with a longer timeout succeeds', () => {
     const [cluster, leader, asking, third] = three('behind');
     cluster.start(4);
     ask(cluster, leader, { op: 'addMember', id: 4, url: urlOf(4), voter: false }, 5000);
@@ -163,7 +172,7 @@ describe('after the deadline', () => {
     expect(asked.answers[0]!.error).toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('a change that was proposed by a leader that is cut off is in doubt', () => {
+  test('a change proposed by an isolated leader has an unknown outcome', () => {
     const [cluster, leader, , third] = three('cut off');
     cluster.world.network.isolate(leader.process.name);
     const asked = ask(cluster, leader, { op: 'removeMember', id: third.id }, 6000);
@@ -177,13 +186,13 @@ describe('checkpoints', () => {
     const cluster = founded(seed, { checkpoint: { bytes: 1e9, ms: 1e9 } });
     const member = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
     cluster.converge();
-    // The sync of a checkpoint's file does not come back; everything else goes on.
+    // Only the sync of a checkpoint file hangs.
     member.process.disk.plan = ({ kind, file }) =>
       kind === 'sync' && file.endsWith('.data') ? { type: 'hang' } : null;
     return { cluster, member };
   }
 
-  test('on a disk that hangs: each is answered by its deadline', () => {
+  test('on a hanging disk each get a response by their deadline', () => {
     const { cluster, member } = withHangingDisk('hangs');
     const answers: [number, string | null][] = [];
     for (const ms of [500, 100, 2000]) {
@@ -201,7 +210,7 @@ describe('checkpoints', () => {
     expect(member.service.live().ok).toBe(true);
   });
 
-  test('on a disk that hangs: whoever set no deadline is answered when the node ends', () => {
+  test('on a hanging disk and without a deadline get a response at shutdown', () => {
     const { cluster, member } = withHangingDisk('ends');
     const answers: (string | null)[] = [];
     for (let i = 0; i < 2; i++) member.service.checkpoint((error) => answers.push(error!.code));

@@ -1,4 +1,7 @@
-/** Failing disks under whole nodes: the node stops and says why, the others go on, a restart is sound (rules D3, S1). */
+/**
+ * Tests disk failures: the node stops and reports why, the others continue, and a restart is safe
+ * (rules D3, S1).
+ */
 import { describe, expect, test } from 'vitest';
 import type { Fault, FaultPlan } from '../../src/storage/faulty-folder.ts';
 import { founded, others, startWrite } from '../kit/founded.ts';
@@ -15,7 +18,7 @@ function failing(file: RegExp, fault: Fault): FaultPlan {
       : null;
 }
 
-describe('the log', () => {
+describe('a node stops if the log', () => {
   test.each([
     ['a leader', true, EIO],
     ['a leader', true, FULL],
@@ -48,8 +51,8 @@ describe('the log', () => {
   });
 });
 
-describe('the identity', () => {
-  test('a node that cannot store its promise stops, and founds with the others when it can', () => {
+describe('the identity file', () => {
+  test('a node that cannot store its bootstrap promise stops, and bootstraps with the others once it can', () => {
     const cluster = new VirtualCluster('promise', { started: [1, 2] });
     cluster.world.run(1000);
     const { process, service } = cluster.member(2);
@@ -64,7 +67,7 @@ describe('the identity', () => {
     cluster.elect();
   });
 
-  test('a node that cannot remember a peer stops; the others go on', () => {
+  test('a node that cannot record a peer stops, and the others continue', () => {
     const cluster = founded('memory');
     const leader = cluster.leader()!.id;
     const [victim, peer] = others(cluster, leader) as [number, number];
@@ -76,7 +79,7 @@ describe('the identity', () => {
     cluster.execute(leader, 'INSERT INTO t (id) VALUES (1)');
   });
 
-  test('a node whose identity cannot be written at the end still ends', () => {
+  test('a node shuts down even if it cannot write its identity', () => {
     const cluster = founded('end');
     const { process, service } = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
     process.disk.plan = failing(/identity/, EIO);
@@ -88,8 +91,8 @@ describe('the identity', () => {
   });
 });
 
-describe('founding', () => {
-  test('a founder whose disk is slow founds once', () => {
+describe('bootstrap', () => {
+  test('a node with a slow disk bootstraps only once', () => {
     const cluster = new VirtualCluster('slow', { world: { disk: { syncMs: [400, 600] } } });
     cluster.elect(60_000);
     cluster.until(
@@ -100,7 +103,7 @@ describe('founding', () => {
     expect(cluster.alive.every(({ service }) => service.live().ok)).toBe(true);
   });
 
-  test('a founder whose disk hangs while it writes the first entry', () => {
+  test('succeeds if the disk hangs during the first entry', () => {
     const cluster = new VirtualCluster('hang', {
       world: { disk: { syncMs: [1, 2] }, path: { latencyMs: [5, 10] } },
     });
@@ -113,7 +116,7 @@ describe('founding', () => {
 });
 
 describe('checkpoints', () => {
-  test('whoever asked for one hears that it failed; the node serves on and takes the next', () => {
+  test('a failed checkpoint is reported to its callers, and the node keeps serving and takes the next', () => {
     const cluster = founded('checkpoint', { checkpoint: { bytes: 1e9, ms: 1e9 } });
     const { id, process, service } = cluster.leader()!;
     process.disk.plan = failing(/check|page|section|manifest|part|gen/, FULL);
@@ -129,7 +132,7 @@ describe('checkpoints', () => {
     expect(answers[3]).toBeNull();
   });
 
-  test('one that is asked for while another is written is taken afterwards, with all that was there (S10)', () => {
+  test('a checkpoint requested during another is taken afterwards, and covers all earlier writes (S10)', () => {
     const cluster = founded('again', { size: 1, checkpoint: { bytes: 1e9, ms: 1e9 } });
     const { service } = cluster.leader()!;
     const numbers = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 400)';
@@ -145,7 +148,7 @@ describe('checkpoints', () => {
     expect(taken[1]).toBeGreaterThanOrEqual(index);
   });
 
-  test('a node that ends while it writes one', () => {
+  test('a node can shut down while it writes a checkpoint', () => {
     const cluster = founded('ends', { checkpoint: { bytes: 1e9, ms: 1e9 } });
     for (let i = 0; i < 20; i++)
       cluster.execute(1, 'INSERT INTO t VALUES (?, ?)', [i, 'x'.repeat(5000)]);

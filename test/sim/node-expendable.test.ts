@@ -1,4 +1,7 @@
-/** A member whose data is damaged asks whether the others can do without it: yes only while they are a majority. */
+/**
+ * Tests the auto-heal precondition: a member with corrupt data may discard it only while the others
+ * have a quorum without it.
+ */
 
 import { expect, test } from 'vitest';
 import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
@@ -12,7 +15,7 @@ import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const ELECTION_MS = 1000;
 
-/** Starts asking for the dead member `id`; the answer is undefined until it is there. */
+/** Starts the check for the dead member `id`. `answer` is undefined until it completes. */
 function ask(cluster: VirtualCluster, id: number): { answer: string | null | undefined } {
   const asked: { answer: string | null | undefined } = { answer: undefined };
   const size = cluster.members.length;
@@ -48,18 +51,18 @@ function answerOf(cluster: VirtualCluster, id: number): string | null {
   return asked.answer!;
 }
 
-test.each([1, 2, 3])('one of three, also the leader: the others can (seed %i)', (seed) => {
+test.each([1, 2, 3])('any one of three nodes, even the leader, may auto-heal (seed %i)', (seed) => {
   const cluster = founded(seed);
   const dead =
     seed === 1 ? cluster.leader()! : cluster.member(others(cluster, cluster.leader()!.id)[0]!);
   dead.process.kill();
   expect(answerOf(cluster, dead.id)).toBeNull();
-  // Who asked is no member, and disturbs none.
+  // The checking process does not join or disturb the cluster.
   const { members } = cluster.status(cluster.elect().id);
   expect(members.map(({ id }) => id)).toEqual([1, 2, 3]);
 });
 
-test('two of three, and one of two: they cannot', () => {
+test('two of three nodes, or one of two, may not auto-heal', () => {
   const three = founded(4);
   const [one, two] = others(three, three.leader()!.id);
   three.member(one!).process.kill();
@@ -71,7 +74,7 @@ test('two of three, and one of two: they cannot', () => {
   expect(answerOf(pair, 2)).toMatch(/no quorum without this one/);
 });
 
-test('a majority that is lost while it is asked is none', () => {
+test('the check fails if the quorum is lost while it runs', () => {
   const cluster = founded(6);
   const leader = cluster.leader()!;
   const [dead, last] = others(cluster, leader.id);
@@ -83,7 +86,7 @@ test('a majority that is lost while it is asked is none', () => {
   expect(asked.answer).toMatch(/no quorum without this one/);
 });
 
-test('nobody answers, and a number that is nobody’s', () => {
+test('the check fails if no node responds, or for an unknown node id', () => {
   const cluster = founded(7);
   expect(answerOf(cluster, 9)).toBe('node 9 is not a member of the cluster');
   for (const { process } of cluster.members) process.kill();

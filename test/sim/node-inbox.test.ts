@@ -1,4 +1,6 @@
-/** The bound on what a node has received from its peers and not taken in yet: what finds no room is lost, as on a network. */
+/**
+ * Tests the limit on unprocessed peer messages. Messages beyond it are dropped, as on a network.
+ */
 import { expect, test } from 'vitest';
 import type { NodeService } from '../../src/node/contract.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
@@ -19,25 +21,28 @@ function keepBusy(process: VirtualProcess, times: number): void {
   });
 }
 
-test.each([1, 2, 3])('what finds no room is dropped, counted and sent again (seed %d)', (seed) => {
-  const cluster = founded(seed, { limits: { maxInboxBytes: INBOX_BYTES } });
-  const leader = cluster.leader()!;
-  const slow = cluster.member(others(cluster, leader.id)[0]!);
-  keepBusy(slow.process, 10);
-  const text = 'x'.repeat(INBOX_BYTES / 4);
-  for (let i = 0; i < 100; i++) {
-    cluster.world.after(i * 20, () => {
-      startWrite(cluster, leader.service, `INSERT INTO t VALUES (${i}, '${text}')`);
-    });
-  }
-  cluster.world.run(3000);
-  expect(metric(slow.service, 'inbox_dropped_total')).toBeGreaterThan(0);
-  cluster.converge();
-  expect(cluster.rows(slow.id, 'SELECT count(*) FROM t')).toEqual([[100]]);
-  expect(cluster.alive.every(({ service }) => service.live().ok)).toBe(true);
-});
+test.each([1, 2, 3])(
+  'messages that overflow the inbox are dropped, counted and resent (seed %d)',
+  (seed) => {
+    const cluster = founded(seed, { limits: { maxInboxBytes: INBOX_BYTES } });
+    const leader = cluster.leader()!;
+    const slow = cluster.member(others(cluster, leader.id)[0]!);
+    keepBusy(slow.process, 10);
+    const text = 'x'.repeat(INBOX_BYTES / 4);
+    for (let i = 0; i < 100; i++) {
+      cluster.world.after(i * 20, () => {
+        startWrite(cluster, leader.service, `INSERT INTO t VALUES (${i}, '${text}')`);
+      });
+    }
+    cluster.world.run(3000);
+    expect(metric(slow.service, 'inbox_dropped_total')).toBeGreaterThan(0);
+    cluster.converge();
+    expect(cluster.rows(slow.id, 'SELECT count(*) FROM t')).toEqual([[100]]);
+    expect(cluster.alive.every(({ service }) => service.live().ok)).toBe(true);
+  },
+);
 
-test('a message larger than the inbox has room in an empty one', () => {
+test('an empty inbox accepts a message larger than its limit', () => {
   const cluster = founded(4, { limits: { maxInboxBytes: INBOX_BYTES } });
   const text = 'x'.repeat(10 * INBOX_BYTES);
   cluster.execute(1, 'INSERT INTO t VALUES (1, ?)', [text]);

@@ -1,4 +1,7 @@
-/** Releases beside each other: when the feature level of a cluster rises, and who is let in afterwards (rule C8). */
+/**
+ * Tests mixed-release clusters: when the feature level rises, and which nodes may join afterwards
+ * (rule C8).
+ */
 import { describe, expect, test } from 'vitest';
 import { ADD, GET } from '../../src/modules/counters/operations.ts';
 import type { ByteWriter } from '../../src/wire/bytes.ts';
@@ -20,8 +23,8 @@ function restart(cluster: VirtualCluster, id: number): void {
   cluster.opened(id);
 }
 
-describe('a cluster whose nodes are of one release', () => {
-  test('has its newest level from the founding on', () => {
+describe('a cluster of one release', () => {
+  test('bootstraps at the newest feature level', () => {
     const cluster = new VirtualCluster(1);
     cluster.until(() => cluster.leader() !== null, 10_000, 'no leader');
     const { entries } = cluster.leader()!.service.log!({ from: 1, limit: 2 });
@@ -32,7 +35,7 @@ describe('a cluster whose nodes are of one release', () => {
 });
 
 describe('a cluster with nodes of an older release', () => {
-  test('has their level, says whom it waits for, and rises when the last one is exchanged', () => {
+  test('stays at their level, reports which nodes it waits for, and rises when the last is upgraded', () => {
     const featureLevel: { [node: number]: number } = { 1: 1, 2: 1, 3: 1 };
     const cluster = new VirtualCluster(2, { featureLevel });
     cluster.until(() => cluster.leader() !== null, 10_000, 'no leader');
@@ -75,7 +78,7 @@ describe('a cluster with nodes of an older release', () => {
     }
   });
 
-  test('has no counters before it has risen, and says on whom that depends', async () => {
+  test('rejects counters until its level rises, and names the nodes that hold it back', async () => {
     const cluster = new VirtualCluster(4, { featureLevel: { 3: 1 } });
     cluster.until(() => cluster.leader() !== null, 10_000, 'no leader');
     cluster.world.run(2000);
@@ -95,7 +98,7 @@ describe('a cluster with nodes of an older release', () => {
     }
   });
 
-  test('rises or lets an older node in, but not both, when they come at the same time', () => {
+  test('either rises or admits a concurrently joining older node, but not both', () => {
     const outcomes = new Set<string>();
     for (let joinsAtMs = 0; joinsAtMs <= 2000; joinsAtMs += 50) {
       const featureLevel: { [node: number]: number } = { 3: 1, 4: 1 };

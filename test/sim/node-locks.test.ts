@@ -1,4 +1,7 @@
-/** Locks in a cluster of whole nodes: who waits hears of the end of a lease, whoever leads, and no change of leader ends one early. */
+/**
+ * Tests locks in a virtual cluster: waiters are notified when a lease expires, and failover never
+ * shortens a lease.
+ */
 import { expect, test } from 'vitest';
 import { ACQUIRE, LIST, RENEW, TURN } from '../../src/modules/locks/operations.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
@@ -14,7 +17,7 @@ function call(cluster: VirtualCluster, id: number, code: number, ...params: unkn
   return (outcome.result as unknown as { result: { rows: number[][] } }).result.rows[0]!;
 }
 
-/** Waits at a node until a token holds the lock; what it is told, and when. */
+/** Waits at a node until `token` holds the lock, and records the result and its time. */
 function wait(cluster: VirtualCluster, id: number, token: number, waitMs: number) {
   const told = { at: -1, holds: -1 as number | string };
   const params = ['job', token, waitMs];
@@ -35,7 +38,7 @@ function holder(cluster: VirtualCluster, id: number): unknown {
   return (found as QueryResult | null)?.rows[0]?.[1];
 }
 
-test('in an idle cluster a waiter hears of the end of a lease at any node', () => {
+test('in an idle cluster a waiter at any node is notified when a lease expires', () => {
   const cluster = founded('idle locks');
   const { id } = cluster.leader()!;
   expect(call(cluster, id, ACQUIRE.code, 'job', TTL_MS, true)).toEqual([1, 1, TTL_MS]);
@@ -52,7 +55,7 @@ test('in an idle cluster a waiter hears of the end of a lease at any node', () =
   expect(waiting.map(({ holds }) => holds)).toEqual([1, 1]);
 });
 
-test('who waits at a node that stops is told at once', () => {
+test('a waiter at a stopping node gets an error immediately', () => {
   const cluster = founded('locks and a node that stops');
   const { id } = cluster.leader()!;
   call(cluster, id, ACQUIRE.code, 'job', 3_600_000, true);

@@ -11,7 +11,7 @@ function votersSeenBy(cluster: VirtualCluster, id: number): number[] {
 }
 
 describe('joining', () => {
-  test.each([1, 2, 3, 4])('a question that is lost is asked again soon (seed %d)', (seed) => {
+  test.each([1, 2, 3, 4])('a lost join request is retried promptly (seed %d)', (seed) => {
     const cluster = founded(seed, { configured: { 4: [1, 2, 3, 4] } });
     // The handshake goes through, and what follows does not; for too short a time to end the connections.
     for (const id of [1, 2, 3]) {
@@ -25,7 +25,7 @@ describe('joining', () => {
   });
 
   test.each(['removed', 'cut off'])(
-    'the node that answers first is %s: another is asked',
+    'another node is asked if the first to respond is %s',
     (fate) => {
       const cluster = founded(5, { configured: { 4: [1, 2, 3, 4] } });
       const { network } = cluster.world;
@@ -46,8 +46,8 @@ describe('joining', () => {
   );
 });
 
-describe('a node that was filled by a checkpoint from before its time', () => {
-  test('does not take itself for removed when it starts again', () => {
+describe('a node that installed a snapshot from before it joined', () => {
+  test('does not consider itself removed after a restart', () => {
     const cluster = founded(5, {
       configured: { 4: [1, 2, 3, 4] },
       checkpoint: { bytes: 1e9, ms: 1e9 },
@@ -72,7 +72,7 @@ describe('a node that was filled by a checkpoint from before its time', () => {
 });
 
 describe('addresses', () => {
-  test('a node that comes back under another URL is known by it (M12)', () => {
+  test('a node that restarts with another URL updates its address (M12)', () => {
     const advertised: { [node: number]: string } = {};
     const cluster = founded(1, { advertised });
     for (const moved of [others(cluster, cluster.leader()!.id)[0]!, cluster.leader()!.id]) {
@@ -97,7 +97,7 @@ describe('addresses', () => {
 });
 
 describe('removed nodes', () => {
-  test('what waits there is answered, and it stays removed when it restarts', () => {
+  test('a removed node fails its pending requests, and stays removed after a restart', () => {
     const cluster = founded(10, { checkpoint: { bytes: 1, ms: 500 } });
     const gone = others(cluster, cluster.leader()!.id)[0]!;
     const member = cluster.member(gone);
@@ -132,7 +132,7 @@ describe('removed nodes', () => {
     expect(votersSeenBy(cluster, gone)).toEqual([1, 2, 3]);
   });
 
-  test('one that hears at once that it was removed and added again serves again', () => {
+  test('a node that learns of its removal and re-addition together serves again', () => {
     const roles: { [node: number]: 'learner' } = {};
     const cluster = founded(7, { roles });
     const { id } = cluster.leader()!;
@@ -149,7 +149,7 @@ describe('removed nodes', () => {
     cluster.execute(gone, 'INSERT INTO t (id) VALUES (1)');
   });
 
-  test('the last voter needs the removed one no more, also when it loses power right behind its answer (M15)', () => {
+  test('the last voter does not need the removed one, even if it loses power right after responding (M15)', () => {
     const cluster = founded(8, { size: 2, world: { disk: { syncMs: [5, 5] } } });
     const { id, process } = cluster.leader()!;
     const [gone] = others(cluster, id) as [number];
@@ -161,7 +161,7 @@ describe('removed nodes', () => {
     expect(votersSeenBy(cluster, id)).toEqual([id]);
   });
 
-  test('who is removed while it joins stays out', () => {
+  test('a node that is removed while it joins stays out', () => {
     const cluster = founded(13, { configured: { 4: [1, 2, 3, 4] } });
     const leader = cluster.leader()!.id;
     const { process } = cluster.start(4);
@@ -174,7 +174,7 @@ describe('removed nodes', () => {
     expect(members()).toEqual([1, 2, 3]);
   });
 
-  test('three become one, and three again', () => {
+  test('a cluster shrinks from three nodes to one and grows back', () => {
     const cluster = founded(12);
     const stays = cluster.leader()!.id;
     const gone = others(cluster, stays);
@@ -202,7 +202,7 @@ describe('removed nodes', () => {
 });
 
 describe('replaced replicas', () => {
-  test('when one is in, another disk may be lost while the others lose power (M15)', () => {
+  test('after a replacement completes, another disk may be lost while the others lose power (M15)', () => {
     const cluster = founded(9);
     const exchange = (id: number): void => {
       const { process } = cluster.member(id);
@@ -224,7 +224,7 @@ describe('replaced replicas', () => {
     cluster.execute(cluster.elect().id, 'INSERT INTO t (id) VALUES (1)');
   });
 
-  test('a learner whose disk is lost time and again leaves nobody behind', () => {
+  test('a learner that repeatedly loses its disk leaves no stale members', () => {
     const cluster = founded(21, { configured: { 4: [1, 2, 3, 4] }, roles: { 4: 'learner' } });
     cluster.start(4);
     const { process } = cluster.member(4);
@@ -251,7 +251,7 @@ describe('replaced replicas', () => {
   });
 });
 
-describe('whoever is not let in yet is never told to found a cluster of its own', () => {
+describe('the waiting message does not suggest bootstrapping for', () => {
   test('a node that lost its disk while there is no majority', () => {
     const cluster = founded('wiped in a minority');
     const { id } = cluster.leader()!;
@@ -268,7 +268,7 @@ describe('whoever is not let in yet is never told to found a cluster of its own'
     cluster.until(() => cluster.status(lost!.id).waiting === '', 20_000, 'is not let in');
   });
 
-  test('a node that is refused by all', () => {
+  test('a node that all peers reject', () => {
     const cluster = founded('refused', {
       secrets: { 3: 'another secret than the others have' },
       started: [1, 2],
@@ -283,7 +283,7 @@ describe('whoever is not let in yet is never told to found a cluster of its own'
 });
 
 describe('administration', () => {
-  test('everybody who invites the same node is answered', () => {
+  test('concurrent requests to add the same node all succeed', () => {
     const cluster = founded(30, { configured: { 4: [4] }, expectExisting: { 4: true } });
     const answers: (QuorliteError | null)[] = [];
     const add = { op: 'addMember', id: 4, url: urlOf(4), voter: true } as const;
@@ -296,7 +296,7 @@ describe('administration', () => {
     expect(answers).toEqual([null, null, null]);
   });
 
-  test('requests are answered when the node stops', () => {
+  test('pending requests get a response when the node stops', () => {
     const cluster = founded(31);
     const { service } = cluster.leader()!;
     const answers: (string | undefined)[] = [];
@@ -312,7 +312,7 @@ describe('administration', () => {
   });
 });
 
-describe('a member that was taken out and comes back with an empty disk', () => {
+describe('a removed member that returns with an empty disk', () => {
   /** Takes a follower out, and starts it again without what it had. */
   function returned(featureLevel?: VirtualClusterOptions['featureLevel']): {
     cluster: VirtualCluster;
@@ -332,7 +332,7 @@ describe('a member that was taken out and comes back with an empty disk', () => 
     process.restart();
   }
 
-  test('stays out until it is added, whoever leads; from then on a lost disk is one like any other', () => {
+  test('stays out under any leader until it is added, and afterwards rejoins normally after a disk loss', () => {
     const { cluster, gone } = returned();
     cluster.world.run(10_000);
     expect(cluster.status(gone).waiting).toMatch(
@@ -364,13 +364,13 @@ describe('a member that was taken out and comes back with an empty disk', () => 
     );
   });
 
-  test('comes in by itself while the cluster is at a level that knows no barred numbers', () => {
+  test('rejoins automatically at a feature level without barred node ids', () => {
     const { cluster } = returned({ 1: 1, 2: 1, 3: 1 });
     cluster.until(() => votersSeenBy(cluster, cluster.elect().id).length === 3, 20_000, 'not in');
   });
 });
 
-test('a promotion that is asked for amid a replacement does not bring the lost replica back', () => {
+test('a promotion during a replacement does not bring back the lost replica', () => {
   const codes: (string | undefined)[] = [];
   // The ids decide which of the two replicas of the number is meant.
   for (let seed = 1; seed <= 8; seed++) {
@@ -394,7 +394,7 @@ test('a promotion that is asked for amid a replacement does not bring the lost r
 });
 
 test.each([0, 100])(
-  'a replica that is added again gets no vote before it has answered (M10; %d more entries)',
+  'a re-added replica gets no vote before it has responded (M10; %d more entries)',
   (entries) => {
     const cluster = founded(41, { size: 2 });
     const { id, service } = cluster.leader()!;

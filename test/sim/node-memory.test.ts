@@ -1,4 +1,7 @@
-/** Nodes whose runtime has little memory for the SQL engine: what a cluster founded with them allows, and who gets in. */
+/**
+ * Tests nodes with little engine memory: the settings that a cluster bootstraps with, and which
+ * nodes may join.
+ */
 import { describe, expect, test } from 'vitest';
 import { DEFAULT_SETTINGS, LARGE_PAGE_COUNT } from '../../src/state-machine/settings.ts';
 import { founded } from '../kit/founded.ts';
@@ -11,20 +14,20 @@ function settingsOf(cluster: VirtualCluster, id: number): { readonly [name: stri
   return cluster.opened(id).service.settings();
 }
 
-describe('the largest database of a new cluster', () => {
+describe('the database size limit of a new cluster', () => {
   test.each([
     { large: [1, 2, 3], pages: LARGE_PAGE_COUNT },
     { large: [1, 3], pages: DEFAULT_SETTINGS.maxPageCount },
     { large: [], pages: DEFAULT_SETTINGS.maxPageCount },
-  ])('founded by nodes of which $large have a disk for it: $pages pages', ({ large, pages }) => {
+  ])('is $pages pages if the nodes $large can page to disk', ({ large, pages }) => {
     const cluster = founded('large', { large });
     expect(settingsOf(cluster, 2)).toMatchObject({ maxPageCount: pages });
   });
 });
 
-describe('memory for the engine', () => {
+describe('engine memory', () => {
   test.each([1, 2, 3])(
-    'a cluster founded with a small node %d has settings that fit it',
+    'a cluster bootstrapped with a small node %d has settings that fit it',
     (small) => {
       const cluster = founded(small, { engineBytes: { [small]: 48 * MIB } });
       cluster.converge();
@@ -37,12 +40,12 @@ describe('memory for the engine', () => {
     },
   );
 
-  test('the smallest of several counts', () => {
+  test('the smallest node determines the settings', () => {
     const cluster = founded(4, { engineBytes: { 1: 100 * MIB, 3: 64 * MIB } });
     expect(settingsOf(cluster, 2)).toMatchObject({ hardMemoryBytes: 64 * MIB });
   });
 
-  test('a node alone, and one with room enough', () => {
+  test('a single node lowers the settings only if it is small', () => {
     const alone = founded(5, { size: 1, engineBytes: { 1: 48 * MIB } });
     expect(settingsOf(alone, 1)).toMatchObject(SMALL);
     const large = founded(6, { size: 1, engineBytes: { 1: 1024 * MIB } });
@@ -50,7 +53,7 @@ describe('memory for the engine', () => {
     expect(settingsOf(large, 1)).toMatchObject({ softMemoryBytes, hardMemoryBytes });
   });
 
-  test('a founder that dies at any moment leaves all of it or nothing', () => {
+  test('a crash at any point of the bootstrap never leaves partial settings', () => {
     for (let ms = 0; ms <= 200; ms += 10) {
       const cluster = new VirtualCluster(`founder ${ms}`, { engineBytes: { 2: 48 * MIB } });
       cluster.world.run(ms);
@@ -63,7 +66,7 @@ describe('memory for the engine', () => {
     }
   });
 
-  test('a small node says that the settings outgrew it', () => {
+  test('a small node reports settings that exceed its memory', () => {
     const cluster = founded(8, { engineBytes: { 2: 48 * MIB } });
     expect(cluster.opened(2).service.readiness().reasons).toEqual([]);
     const raised = { hardMemoryBytes: 256 * MIB };
@@ -75,7 +78,7 @@ describe('memory for the engine', () => {
     expect(cluster.opened(1).service.readiness().reasons).toEqual([]);
   });
 
-  test('a small node is not let in before the settings fit it', () => {
+  test('a small node cannot join until the settings fit it', () => {
     const cluster = founded(7, { configured: { 4: [1, 2, 3, 4] }, engineBytes: { 4: 48 * MIB } });
     cluster.start(4);
     cluster.world.run(5000);

@@ -1,4 +1,4 @@
-/** A busy leader sends at once only to the followers that a majority needs. */
+/** Tests that a busy leader sends entries immediately only to the followers needed for a quorum. */
 import { expect, test } from 'vitest';
 import { founded, others, startWrite } from '../kit/founded.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
@@ -47,7 +47,7 @@ test.each([
   [5, 4, [true, true, false, false]],
   [3, 0, [true, true]],
 ])(
-  'of %i voters that gather for %i ms, those that answer each entry: %j',
+  'with %i voters and %i ms of batching, the followers that get each entry immediately are %j',
   (size, gatherMs, prompt) => {
     const { cluster, leader, followers, sent } = busy(size, gatherMs);
     expect(Math.max(...writeAt(cluster, leader, 200))).toBeLessThan(1);
@@ -56,7 +56,7 @@ test.each([
   },
 );
 
-test('when the prompt follower falls silent, one write waits for the gathering, and the other takes its place', () => {
+test('if the prompt follower goes silent, one write waits for the batch, then the other follower replaces it', () => {
   const { cluster, leader, followers, name } = busy(3);
   cluster.world.network.clog(name(leader), name(followers[0]!));
   const [first, ...rest] = writeAt(cluster, leader, 100);
@@ -64,7 +64,7 @@ test('when the prompt follower falls silent, one write waits for the gathering, 
   expect(Math.max(...rest)).toBeLessThan(1);
 });
 
-test('a follower whose clients wait for entries gets them at once', () => {
+test('a follower whose clients wait for entries gets them immediately', () => {
   const { cluster, followers } = busy(3);
   expect(Math.max(...writeAt(cluster, followers[1]!, 100).slice(1))).toBeLessThan(1.5);
 });

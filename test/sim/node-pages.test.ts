@@ -38,7 +38,7 @@ function stir(cluster: VirtualCluster, id: number, rounds: number): void {
 const SUM = 'SELECT count(*), sum(length(v)), sum(id) FROM t';
 
 describe('a database ten times the page memory', () => {
-  it('is the same on all nodes, in bounded memory, through restarts from the checkpoint', () => {
+  it('stays identical on all nodes, in bounded memory, across restarts from a checkpoint', () => {
     const cluster = founded(11, OPTIONS);
     const { id } = cluster.leader()!;
     fill(cluster, id, 1, 2 * PAGES);
@@ -66,13 +66,14 @@ describe('a database ten times the page memory', () => {
     cluster.converge();
   });
 
-  it('comes to a node that needs a snapshot, and to one that lost its disk', () => {
+  it('is replicated to a node that needs a snapshot, and to one that lost its disk', () => {
     const cluster = founded(12, OPTIONS);
     const { id } = cluster.leader()!;
     const [late, wiped] = others(cluster, id) as [number, number];
     cluster.member(late).process.kill();
     fill(cluster, id, 1, 2 * PAGES);
-    // The log that it misses goes only when nobody who is there needs it, and two checkpoints have it.
+    // The log that it lacks is compacted only when no connected node needs it and two checkpoints
+    // cover it.
     for (let round = 0; round < 4; round++) {
       cluster.world.run(3000);
       stir(cluster, id, 10);
@@ -95,7 +96,7 @@ describe('a database ten times the page memory', () => {
     }
   });
 
-  it('scratch that outgrows the cache makes a checkpoint due', () => {
+  it('triggers a checkpoint when the scratch file outgrows the cache', () => {
     const cluster = founded(15, { ...OPTIONS, checkpoint: { bytes: 2 ** 30, ms: 1e8 } });
     const { id, service } = cluster.leader()!;
     fill(cluster, id, 1, 2 * PAGES);
@@ -110,7 +111,7 @@ describe('a database ten times the page memory', () => {
     expect(metric(service, 'checkpoint_index')).toBe(index);
   });
 
-  it('a power failure leaves scratch that nobody believes', () => {
+  it('ignores the scratch file after a power failure', () => {
     const cluster = founded(13, OPTIONS);
     const { id } = cluster.leader()!;
     fill(cluster, id, 1, 2 * PAGES);
@@ -161,7 +162,7 @@ describe('a database ten times the page memory', () => {
   });
 });
 
-describe('a disk that fails under pages', () => {
+describe('a disk fault in the page store', () => {
   const EIO: Fault = { type: 'error', kind: 'io' };
   const FULL: Fault = { type: 'error', kind: 'no-space' };
   const SHORT: Fault = { type: 'short', bytes: 0 };
@@ -179,7 +180,7 @@ describe('a disk that fails under pages', () => {
     ['a checkpoint', 'read', IMAGES, EIO],
     ['a checkpoint', 'read', IMAGES, FLIP],
   ] as const)(
-    '%s, %s, %s, %j: the node stops and says so, and comes back whole',
+    '%s, %s, %s, %j: the node stops with an error, and recovers on restart',
     (_, kind, file, fault) => {
       const cluster = founded(`${kind} ${file} ${JSON.stringify(fault)}`, {
         ...OPTIONS,

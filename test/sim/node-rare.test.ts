@@ -1,4 +1,6 @@
-/** Rare moments on whole nodes: a connection that a newer one replaces, a snapshot that comes too late, a slow leader. */
+/**
+ * Tests rare races on full nodes: a replaced connection, an outdated snapshot and a slow leader.
+ */
 import { describe, expect, test } from 'vitest';
 import { readFrame } from '../../src/node/peers/frames.ts';
 import {
@@ -44,7 +46,7 @@ describe('a connection to the leader', () => {
     const { replica } = cluster.member(leader).service;
     const hello = { ...handlers.get(leader)!.hello(), replica };
     cluster.world.run(500);
-    // As the transport tells it: the old one down, the new one up, and nothing between.
+    // The transport reports the old connection down and the new one up, with nothing in between.
     const handler = handlers.get(follower.id)!;
     const newer: Peer = { hello, connection: 1_000_000 };
     handler.up(newer);
@@ -157,20 +159,20 @@ describe('a command that keeps the leader busy (rule T6)', () => {
     return { elections: cluster.elect().service.status().term - term, ok: write.outcome!.ok };
   }
 
-  test('slow: the followers heard of it before it began, and wait', () => {
+  test('causes no election if marked slow, because followers learn of it in advance', () => {
     expect(run(true)).toEqual({ elections: 0, ok: true });
   });
 
-  test('not marked as slow: they elect another', () => {
+  test('causes an election if not marked slow', () => {
     expect(run(false).elections).toBeGreaterThan(0);
   });
 
-  test('slow, and replayed by a cluster that starts as a whole: nobody waits for a leader that is none', () => {
+  test('does not delay the election when a restarted cluster replays it', () => {
     const cluster = founded(4);
     const leader = cluster.leader()!;
     const sql = 'INSERT INTO t (id) VALUES (1)';
     expect(cluster.write(leader.id, { op: 'execute', sql, slow: true }).ok).toBe(true);
-    // What follows says on every disk that it is committed.
+    // Later entries record on every disk that it is committed.
     insert(cluster, leader.id, 2, 10);
     cluster.converge();
     for (const { process } of cluster.members) process.kill();

@@ -1,4 +1,4 @@
-/** Reads on whole nodes while the state under them is replaced, or goes away. */
+/** Tests reads while a node's state is replaced or shut down. */
 import { expect, test } from 'vitest';
 import type { Consistency, NodeService, QueryStream } from '../../src/node/contract.ts';
 import { type OpenExport, openFreshExport } from '../../src/node/reads/fresh-export.ts';
@@ -25,7 +25,7 @@ function next(cluster: VirtualCluster, stream: QueryStream, rows: number): unkno
   return answer;
 }
 
-test('a stream ends when a snapshot takes the place of the state that it shows', () => {
+test('a stream fails when a snapshot replaces the state that it reads', () => {
   const cluster = founded(1, { checkpoint: { bytes: 2000, ms: 500 } });
   for (let i = 0; i < 10; i++) cluster.execute(1, 'INSERT INTO t (id) VALUES (?)', [i]);
   cluster.converge();
@@ -48,7 +48,7 @@ test('a stream ends when a snapshot takes the place of the state that it shows',
   expect(next(cluster, openStream(cluster, away.service), 1000)).toEqual({ rows: 200, done: true });
 });
 
-test('a stream ends with the node', () => {
+test('a stream fails when its node shuts down', () => {
   const cluster = founded(2);
   for (let i = 0; i < 10; i++) cluster.execute(1, 'INSERT INTO t (id) VALUES (?)', [i]);
   const stream = openStream(cluster, cluster.member(1).service);
@@ -61,7 +61,7 @@ test('a stream ends with the node', () => {
   expect(next(cluster, stream, 4)).toMatchObject({ code: 'SHUTTING_DOWN' });
 });
 
-test('a replica that is asked how stale it is at once after a change of leaders does not guess', () => {
+test('a replica does not guess its lag right after a leadership change', () => {
   const cluster = founded(3);
   cluster.world.run(1000);
   const to = others(cluster, cluster.leader()!.id)[0]!;
@@ -71,7 +71,7 @@ test('a replica that is asked how stale it is at once after a change of leaders 
   else expect(answer.lagMs).toBeLessThanOrEqual(1);
 });
 
-/** An export that is closed again: the index that it stands at, or why there is none. */
+/** Opens and closes an export. Returns its index or its error code. */
 function exported(
   cluster: VirtualCluster,
   service: NodeService,
@@ -98,7 +98,7 @@ test('a node that has just started exports what was acknowledged before', () => 
   }
 });
 
-test('a node that is cut off exports what it has only to who asks for that', () => {
+test('an isolated node serves only stale exports', () => {
   const cluster = founded(5);
   const away = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
   cluster.converge();
@@ -107,7 +107,7 @@ test('a node that is cut off exports what it has only to who asks for that', () 
   expect(exported(cluster, away.service, 'stale')).toBeGreaterThan(0);
 });
 
-test('a node that lost its disk has nothing to show yet, which is no other cluster and no missing table', () => {
+test('a wiped node reports NOT_READY, not a cluster mismatch or a missing table', () => {
   const cluster = founded(6);
   const leader = cluster.leader()!.id;
   const { id, process } = cluster.member(others(cluster, leader)[0]!);
@@ -128,7 +128,7 @@ test('a node that lost its disk has nothing to show yet, which is no other clust
     service.query({ sql: 'SELECT id FROM t', timeoutMs: 1000, ...request }, (error) => {
       codes.push(error?.code);
     });
-    // At once: the client has time left to ask another node.
+    // It fails immediately, so that the client has time to try another node.
     expect(codes).toEqual(['NOT_READY']);
   }
   cluster.world.network.healAll();

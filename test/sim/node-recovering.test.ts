@@ -27,8 +27,8 @@ function twoOfThree(seed: number): {
   return { cluster, sync, leader, lost, away };
 }
 
-describe('a relaxed mode that was left', () => {
-  test('a replica that lost power in it recovers in durable mode, too, over any number of boots', () => {
+describe('switching sync modes', () => {
+  test('a replica that lost power in a relaxed mode still recovers in durable mode, across any number of restarts', () => {
     const { cluster, sync, leader, lost, away } = twoOfThree(10);
     lost.process.crash({ survives: () => false });
     leader.process.kill();
@@ -36,7 +36,7 @@ describe('a relaxed mode that was left', () => {
     for (let boots = 0; boots < 2; boots++) {
       lost.process.restart();
       if (!away.process.alive) away.process.restart();
-      // These two together have not got what was acknowledged, so they must not elect anybody.
+      // These two lack an acknowledged write, so they must not elect a leader.
       cluster.world.run(8000);
       expect(cluster.leader()).toBeNull();
       lost.process.kill();
@@ -56,7 +56,7 @@ describe('a relaxed mode that was left', () => {
     cluster.execute(cluster.elect().id, 'INSERT INTO t (id) VALUES (2)');
   });
 
-  test('a replica whose machine stayed up is whole: opening the log synced it', () => {
+  test('a replica whose machine stayed up needs no recovery, because opening the log synced it', () => {
     const { cluster, sync, leader, lost, away } = twoOfThree(11);
     lost.process.kill();
     sync[lost.id] = { mode: 'durable' };
@@ -87,7 +87,7 @@ describe('a relaxed mode that was left', () => {
 });
 
 describe('recovering', () => {
-  test('one machine that lost power recovers, then counts again', () => {
+  test('a node that lost power recovers, then counts towards the quorum again', () => {
     const cluster = founded(1, RELAXED);
     const lost = others(cluster, cluster.leader()!.id)[0]!;
     cluster.execute(1, 'INSERT INTO t (id) VALUES (1)');
@@ -102,7 +102,7 @@ describe('recovering', () => {
     cluster.execute(cluster.elect().id, 'INSERT INTO t (id) VALUES (3)');
   });
 
-  test('a single voter has nobody to recover from', () => {
+  test('a single voter skips recovery', () => {
     const cluster = founded(2, { ...RELAXED, size: 1 });
     cluster.execute(1, 'INSERT INTO t (id) VALUES (1)');
     cluster.world.run(1000);
@@ -113,7 +113,7 @@ describe('recovering', () => {
   });
 
   test.each([3, 4, 5])(
-    'all machines lose power at once (seed %d): the cluster serves again',
+    'the cluster serves again after all machines lose power together (seed %d)',
     (seed) => {
       const cluster = founded(seed, RELAXED);
       cluster.execute(1, 'INSERT INTO t (id) VALUES (1)');
@@ -128,7 +128,7 @@ describe('recovering', () => {
   );
 
   test.each(Array.from({ length: 12 }, (_, i) => 20 + i))(
-    'a majority lost power: the whole replica is waited for, and its log wins (seed %d)',
+    'after a majority loses power, the cluster waits for the intact replica and uses its log (seed %d)',
     (seed) => {
       const cluster = founded(seed, RELAXED);
       const leader = cluster.leader()!.id;
@@ -146,9 +146,9 @@ describe('recovering', () => {
     },
   );
 
-  test('a whole replica that comes back too late stops and says so, and joins anew when it is wiped (R3)', () => {
+  test('an intact replica that returns too late stops with an error, and rejoins once wiped (R3)', () => {
     const cluster = founded(40, { sync: { mode: 'interval', ms: 500 } });
-    // The founding is synced everywhere, the next write nowhere.
+    // The bootstrap is synced on all nodes, and the next write on none.
     cluster.world.run(2000);
     const whole = cluster.leader()!;
     cluster.execute(whole.id, 'INSERT INTO t (id) VALUES (1)');

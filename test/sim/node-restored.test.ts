@@ -1,13 +1,13 @@
 /**
- * Old copies of a disk that are put back: whoever met the replica since then refuses it, so that it can neither vote
- * twice nor help to forget what it had acknowledged (rules M6, D13).
+ * Tests rolled-back disks. A peer that has seen the replica's later state rejects it, so it can
+ * neither vote twice nor help to lose acknowledged writes (rules M6, D13).
  */
 import { expect, test } from 'vitest';
 import { copyDisk } from '../../src/simulator/cluster/copy-disk.ts';
 import { founded, others } from '../kit/founded.ts';
 
 test.each([1, 2, 5])(
-  'a copy made %i starts ago, met by a follower that missed a write',
+  'a disk copy from %i starts ago cannot form a quorum with a follower that missed a write',
   (starts) => {
     const cluster = founded(`restored ${starts}`);
     const leader = cluster.leader()!;

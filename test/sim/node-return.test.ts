@@ -1,4 +1,7 @@
-/** A node that comes back under a leader that has never heard it: what it lacks comes from the log, and then it counts. */
+/**
+ * Tests that a node which returns under a new leader catches up from the log and then counts
+ * towards the quorum.
+ */
 import { expect, test } from 'vitest';
 import { founded, others } from '../kit/founded.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
@@ -24,7 +27,7 @@ test.each([
   ['its leader', 2],
   ['the node', 3],
   ['its leader', 4],
-])('no snapshot when %s has the newest checkpoint, seed %i', (newest, seed) => {
+])('no snapshot is sent when %s has the newest checkpoint, seed %i', (newest, seed) => {
   const cluster = founded(seed, ON_DEMAND);
   const first = cluster.leader()!;
   const write = (count: number): void => {

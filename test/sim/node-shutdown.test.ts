@@ -1,4 +1,4 @@
-/** The graceful end of nodes, and commands that keep a leader busy. */
+/** Tests graceful shutdown, and commands that keep a leader busy. */
 import { describe, expect, test } from 'vitest';
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
@@ -18,7 +18,7 @@ const NEVER = { bytes: 1e9, ms: 1e9 };
 
 describe('shutdown', () => {
   test.each([0, 37, 150, 400, 700, 900])(
-    'an idle leader hands over, whenever (after %d ms)',
+    'an idle leader transfers leadership (after %d ms)',
     (ms) => {
       const cluster = founded(`idle ${ms}`);
       cluster.world.run(2000 + ms);
@@ -38,7 +38,7 @@ describe('shutdown', () => {
     },
   );
 
-  test('writes under way at a follower are answered before it ends', () => {
+  test('pending writes at a follower complete before it stops', () => {
     const cluster = founded('follower', { world: { path: { latencyMs: [5, 10] } } });
     const follower = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
     cluster.execute(follower.id, 'INSERT INTO t (id) VALUES (0)');
@@ -49,7 +49,7 @@ describe('shutdown', () => {
     expect(write.outcome).toMatchObject({ ok: true });
   });
 
-  test('writes under way at a leader are answered before it ends', () => {
+  test('pending writes at a leader complete before it stops', () => {
     const cluster = founded('leader', { world: { path: { latencyMs: [5, 10] } } });
     const { service } = cluster.leader()!;
     const writes = [1, 2, 3].map((i) =>
@@ -60,7 +60,7 @@ describe('shutdown', () => {
     expect(writes.every(({ outcome }) => outcome!.ok)).toBe(true);
   });
 
-  test('a successor that does not come is waited for once', () => {
+  test('a leader waits only once for an unresponsive successor', () => {
     const cluster = founded('no successor');
     const { service, id } = cluster.leader()!;
     for (const other of others(cluster, id)) cluster.member(other).process.pause();
@@ -75,7 +75,7 @@ describe('shutdown', () => {
     expect(ended - from).toBeLessThan(900);
   });
 
-  test('asked for by several, before and after its end, is one', () => {
+  test('repeated calls share one shutdown, before and after it completes', () => {
     const cluster = founded('several');
     const { service } = cluster.leader()!;
     const ends: (string | null)[] = [];
@@ -85,7 +85,7 @@ describe('shutdown', () => {
     expect(ends).toEqual([null, null, null, null]);
   });
 
-  test('all nodes at once, twice over', () => {
+  test('all nodes can shut down together, twice', () => {
     const cluster = founded('all');
     const { alive } = cluster;
     for (let round = 0; round < 2; round++) {
@@ -102,7 +102,7 @@ describe('shutdown', () => {
     }
   });
 
-  test('without a quorum', () => {
+  test('a leader without a quorum shuts down and reports pending writes as unknown', () => {
     const cluster = founded('alone');
     const { id, service } = cluster.leader()!;
     for (const other of others(cluster, id)) cluster.member(other).process.kill();
@@ -118,7 +118,7 @@ describe('shutdown', () => {
 });
 
 describe('slow commands', () => {
-  test('hold elections back while the leader is silent, but not when its connection is lost', () => {
+  test('delay elections while the leader is silent, but not when its connection is lost', () => {
     const cluster = founded('slow');
     const leader = cluster.leader()!;
     const operation = { op: 'execute', sql: 'INSERT INTO t (id) VALUES (1)', slow: true } as const;
@@ -178,7 +178,7 @@ describe('entries that take long to apply', () => {
   test.each([
     [1, 1000],
     [3, 250],
-  ])('make a checkpoint due: a start of %d after a kill applies few of them', (size, ms) => {
+  ])('trigger checkpoints, so %d nodes replay few of them after a kill', (size, ms) => {
     const { cluster, cost } = costly('killed', size);
     cost.ms = ms;
     const count = 20_000 / ms;
@@ -189,13 +189,13 @@ describe('entries that take long to apply', () => {
     expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[count]]);
   });
 
-  test('leave a checkpoint of many slices its time, however many wait', () => {
+  test('do not starve a multi-slice checkpoint, however many are queued', () => {
     const { cluster, cost } = costly('many');
     const numbers = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1500)';
     cluster.execute(1, `${numbers} INSERT INTO t SELECT i, printf('%.*c', 8000, 'x') FROM n`);
     cost.ms = 1000;
     const { service } = cluster.member(1);
-    // Marked slow they are an entry each, between which others have their turn.
+    // Each slow command is its own entry, so other work can run between them.
     const operation = { op: 'execute', sql: 'INSERT INTO t (v) VALUES (1)', slow: true } as const;
     const request = {
       operation: (out: ByteWriter) => writeOperation(out, operation),
@@ -207,7 +207,7 @@ describe('entries that take long to apply', () => {
     expect(replayed(cluster, cost)).toBeLessThanOrEqual(10_000);
   });
 
-  test('are behind a last checkpoint when the node ends: the next start applies none', () => {
+  test('are covered by a final checkpoint at shutdown, so the next start replays none', () => {
     const { cluster, cost } = costly('ended');
     cost.ms = 1000;
     for (let i = 0; i < 2; i++) cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');
@@ -216,7 +216,7 @@ describe('entries that take long to apply', () => {
     expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[2]]);
   });
 
-  test('keep a node that starts from being ready, which says how far it is', () => {
+  test("delay a starting node's readiness, which reports the replay's progress", () => {
     const { cluster, cost } = costly('replay');
     cost.ms = 100;
     for (let i = 0; i < 20; i++) cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');
@@ -236,7 +236,7 @@ describe('entries that take long to apply', () => {
     expect(cluster.rows(1, 'SELECT count(*) FROM t', 'stale')).toEqual([[20]]);
   });
 
-  test('no checkpoint is taken at the end when it would spare the next start little', () => {
+  test('cause no checkpoint at shutdown if it would save little replay time', () => {
     const { cluster, cost } = costly('idle');
     cost.ms = 10;
     for (let i = 0; i < 5; i++) cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');

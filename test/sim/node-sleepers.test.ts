@@ -1,4 +1,4 @@
-/** Learners that sleep: left alone, woken by the leader when there is something new, and then as new as everybody. */
+/** Tests hibernating learners, which the leader wakes when there are new entries. */
 import { describe, expect, test } from 'vitest';
 import type { Transport } from '../../src/transport/contract.ts';
 import { administer, founded } from '../kit/founded.ts';
@@ -7,7 +7,7 @@ import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 const WAKE_MS = 30_000;
 const LEARNER = 4;
 
-/** Three voters and a learner that sleeps; `dialled` holds whom each node keeps dialling. */
+/** Three voters and a hibernating learner. `dialled` records the peers that each node dials. */
 function withLearner(seed: number): { cluster: VirtualCluster; dialled: Map<number, number[]> } {
   const dialled = new Map<number, number[]>();
   const watched = (transport: Transport, id: number): Transport => {
@@ -46,8 +46,8 @@ function dialling(dialled: Map<number, number[]>): number[] {
   return [1, 2, 3].filter((id) => dialled.get(id)?.includes(LEARNER));
 }
 
-describe('a learner that sleeps', () => {
-  test('is left alone while nothing is new, and for its time when something is', () => {
+describe('a hibernating learner', () => {
+  test('is not woken without new entries, nor before its wakeMs', () => {
     const { cluster, dialled } = withLearner(1);
     expect(dialling(dialled)).toEqual([1, 2, 3]);
     sleep(cluster);
@@ -72,7 +72,7 @@ describe('a learner that sleeps', () => {
     cluster.until(() => dialling(dialled).length > 0, WAKE_MS, 'nobody woke it');
   });
 
-  test('catches up on its own when somebody asks it', () => {
+  test('catches up by itself when it gets a request', () => {
     const { cluster, dialled } = withLearner(2);
     sleep(cluster);
     cluster.execute(cluster.elect().id, "INSERT INTO t VALUES (1, 'news')");
@@ -97,7 +97,7 @@ describe('a learner that sleeps', () => {
     cluster.converge();
   });
 
-  test('one that broke off is dialled again at once', () => {
+  test('is redialled immediately if it crashed instead', () => {
     const { cluster, dialled } = withLearner(4);
     cluster.member(LEARNER).process.kill();
     cluster.world.run(5000);
@@ -106,7 +106,7 @@ describe('a learner that sleeps', () => {
     cluster.converge();
   });
 
-  test('one that shall vote is woken at once', () => {
+  test('is woken immediately for a promotion', () => {
     const { cluster, dialled } = withLearner(6);
     const { id } = cluster.elect();
     sleep(cluster);
@@ -122,7 +122,7 @@ describe('a learner that sleeps', () => {
     expect(answer).toBeNull();
   });
 
-  test('one that was promoted is a voter like others', () => {
+  test('is treated like any voter after its promotion', () => {
     const { cluster, dialled } = withLearner(5);
     const { id } = cluster.elect();
     expect(administer(cluster, id, { op: 'promote', id: LEARNER })).toBeNull();

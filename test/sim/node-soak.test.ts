@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { founded, startWrite } from '../kit/founded.ts';
 
-test('ten minutes of writes at all nodes leave nothing behind', () => {
+test('ten minutes of writes at all nodes leak no resources', () => {
   const cluster = founded('soak', { checkpoint: { bytes: 20_000, ms: 10_000 } });
   const gauges = (): { [name: string]: number } => {
     const wanted = /(pending|open|log_bytes|checkpoint_bytes|sessions|keys)$/;

@@ -1,4 +1,7 @@
-/** Topics in a cluster of whole nodes: heard at any node, forgotten by all at once, and kept over snapshots and restarts. */
+/**
+ * Tests topics in a virtual cluster: delivery at any node, identical expiry, and persistence across
+ * snapshots and restarts.
+ */
 import { expect, test } from 'vitest';
 import { EVENTS, PUBLISH } from '../../src/modules/topics/operations.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
@@ -12,7 +15,7 @@ function publish(cluster: VirtualCluster, id: number, topic: string, event: stri
   return outcome.index;
 }
 
-/** Listens at a node; what it is told, and when. */
+/** Listens at a node, and records the result and its time. */
 function hear(cluster: VirtualCluster, id: number, topic: string, after: string, waitMs = 60_000) {
   const told: { at: number; rows: readonly (readonly SqlValue[])[]; code?: string } = {
     at: -1,
@@ -28,7 +31,7 @@ function hear(cluster: VirtualCluster, id: number, topic: string, after: string,
   return told;
 }
 
-test('listeners at all nodes hear an event at once, and where they are after a wait in vain', () => {
+test('listeners at all nodes get an event immediately, or their position after a timeout', () => {
   const cluster = founded('topics');
   const { id } = cluster.leader()!;
   const first = String(publish(cluster, id, 't', '1'));
@@ -46,7 +49,7 @@ test('listeners at all nodes hear an event at once, and where they are after a w
   expect(hear(cluster, ids[0]!, 't', String(short.rows[0]![0])).rows).toEqual([[second, '2']]);
 });
 
-test('an idle cluster forgets events in time, and all replicas the same ones', () => {
+test('an idle cluster expires the same events on all replicas, on time', () => {
   const cluster = founded('topics in time', { checkpoint: { bytes: 2000, ms: 500 } });
   const { id } = cluster.leader()!;
   cluster.write(id, { op: 'settings', patch: { topicMs: 5000 } });

@@ -1,4 +1,7 @@
-/** Interactive transactions with bad luck, and what the rest of a node makes of them, in virtual time. */
+/**
+ * Tests interactive transactions under faults, and their effect on the rest of a node, in virtual
+ * time.
+ */
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { InteractiveTransaction } from '../../src/client/interactive/contract.ts';
@@ -39,7 +42,7 @@ afterEach(async () => {
   cluster.converge();
 });
 
-test('writes wait in the order in which they came, up to a bound; reads and counters do not', async () => {
+test('writes queue in order behind a transaction, up to a limit; reads and counters do not wait', async () => {
   await open({ limits: { maxPendingWrites: 3, maxTransactions: 2 } });
   const tx = await writing(db, 'a');
   await db.counter('free').add(1);
@@ -59,7 +62,7 @@ test('writes wait in the order in which they came, up to a bound; reads and coun
   expect(await values()).toEqual([...'abcde']);
 });
 
-test('one that idles or lasts ends, frees the lock, and says why; so does a closed client', async () => {
+test('an idle or overlong transaction, or one whose client closes, is rolled back and releases the lock', async () => {
   await open();
   const idle = await writing(follower, 'idle');
   const [, next] = await Promise.all([follower.execute(INSERT, ['a']), writing(follower, 'long')]);
@@ -81,7 +84,7 @@ test('one that idles or lasts ends, frees the lock, and says why; so does a clos
   expect(await values()).toEqual(['a', 'b']);
 });
 
-test('a dead leader ends the open one, and who waited begins at the next', async () => {
+test('a leader crash aborts the open transaction, and a waiting one begins at the next leader', async () => {
   await open();
   const lost = await writing(follower, 'lost');
   const waiting = writing(follower, 'a');
@@ -92,7 +95,7 @@ test('a dead leader ends the open one, and who waited begins at the next', async
   expect(await values()).toEqual(['a']);
 });
 
-test('whenever the leader dies during a commit, the client learns what became of it', async () => {
+test('the client learns the outcome wherever the leader dies during a commit', async () => {
   await open({ world: { path: { latencyMs: [2, 2] } } });
   const remote = cluster.connect([1, 2, 3]);
   await remote.execute('DELETE FROM t');
@@ -113,7 +116,7 @@ test('whenever the leader dies during a commit, the client learns what became of
   expect(committed.length % 9).toBeGreaterThan(0);
 });
 
-test('what was read of a commit that never came through is not committed', async () => {
+test('a transaction that read from an aborted commit cannot commit', async () => {
   await open();
   const first = await writing(db, 'withdrawn');
   const second = db.begin({ mode: 'immediate' });
@@ -126,7 +129,7 @@ test('what was read of a commit that never came through is not committed', async
   await expectCode((await second).commit(), 'CONFLICT');
 });
 
-test('a leader that is cut off confirms no reads', async () => {
+test('an isolated leader confirms no reads', async () => {
   await open();
   cluster.world.network.isolate(cluster.leader()!.process.name);
   const [deferred, readonly] = [await db.begin(), await db.begin({ mode: 'readonly' })];
@@ -136,7 +139,7 @@ test('a leader that is cut off confirms no reads', async () => {
   cluster.world.network.healAll();
 });
 
-test('feed, live queries, log page and a restart see one commit, without what was undone', async () => {
+test('the change feed, live queries, the log view and a restart see one commit, without undone statements', async () => {
   await open();
   await db.settings.set({ changeMs: 60_000 });
   const { index: after } = await db.execute('DELETE FROM t');
@@ -169,7 +172,7 @@ test('feed, live queries, log page and a restart see one commit, without what wa
   expect(await values(cluster.embedded(1))).toEqual(['a', v]);
 });
 
-test('a restore under an open one makes it conflict, and the next sees the restored schema', async () => {
+test('a restore makes an open transaction conflict, and the next one sees the restored schema', async () => {
   await open();
   const copy = await cluster.copy();
   await db.batch("INSERT INTO t VALUES (1, 'later'); ALTER TABLE t ADD more");
@@ -181,7 +184,7 @@ test('a restore under an open one makes it conflict, and the next sees the resto
   await next.commit();
 });
 
-test('tables are rebuilt as migrators do it, and keep what refers to them', async () => {
+test('a table rebuild in the style of migration tools keeps child rows', async () => {
   await open();
   await db.batch(`INSERT INTO t VALUES (1, 'a');
     CREATE TABLE child (t REFERENCES t ON DELETE CASCADE); INSERT INTO child VALUES (1)`);
@@ -207,14 +210,14 @@ test('tables are rebuilt as migrators do it, and keep what refers to them', asyn
   const broken = await db.begin();
   await broken.batch(`${off}; DELETE FROM t`);
   await expectCode(broken.commit(), 'SQL_CONSTRAINT');
-  // No switch is left for the next one.
+  // No PRAGMA carries over to the next transaction.
   const next = await db.begin();
   await next.batch('ALTER TABLE t RENAME TO u; DELETE FROM u');
   expect(await next.query('SELECT * FROM child UNION SELECT * FROM of_t')).toEqual([]);
   await next.commit();
 });
 
-test('too many steps, pages or bytes end it, and the next one works', async () => {
+test('exceeding the step, page or byte limit aborts a transaction, and the next one works', async () => {
   await open();
   await db.settings.set({
     entryBytes: 65_536,
@@ -234,13 +237,13 @@ test('too many steps, pages or bytes end it, and the next one works', async () =
   await (await writing(db, 'a')).commit();
 });
 
-test('a cluster of feature level 1 refuses', async () => {
+test('a cluster at feature level 1 rejects transactions', async () => {
   await open({ featureLevel: { 1: 1, 2: 1, 3: 1 } });
   for (const client of [db, follower])
     expect((await expectCode(client.begin(), 'NOT_SUPPORTED')).message).toContain('0.2');
 });
 
-test('writes that fill its connection and its session do not keep one from its end', async () => {
+test("writes that fill a transaction's connection and session do not block its commit", async () => {
   await open();
   const remote = cluster.connect([1, 2, 3]);
   await remote.execute('DELETE FROM t');
@@ -252,7 +255,7 @@ test('writes that fill its connection and its session do not keep one from its e
   expect(await values()).toEqual(['a', 'b', ...waiting]);
 });
 
-test('nor do writes that fill the session of its node, whenever the leader dies during that commit', async () => {
+test("writes that fill the node's session do not block a commit, wherever the leader dies during it", async () => {
   await open({ world: { path: { latencyMs: [2, 2] } } });
   await db.settings.set({ sessionWindow: 16 });
   const waiting = Array.from({ length: 16 }, (_, i) => i);
@@ -278,7 +281,7 @@ test('nor do writes that fill the session of its node, whenever the leader dies 
   expect([...outcomes]).toEqual(['TRANSACTION_ENDED not-applied', 'committed']);
 });
 
-test('those who waited at a node that died do not idle with the lock one after the other', async () => {
+test('waiters from a dead node do not each hold the lock until the idle timeout', async () => {
   await open();
   const [dying, living] = others(cluster, cluster.leader()!.id);
   await writing(follower, 'lost');
@@ -313,7 +316,7 @@ test('a statement that waited for the lock has no earlier time than the writes b
   await expectTimeInOrder();
 });
 
-test('a commit that a deposed leader could not log does not bring its times to the next one', async () => {
+test('a commit that a deposed leader could not log does not carry its timestamps to the next leader', async () => {
   await open();
   const { name } = cluster.leader()!.process;
   const tx = await db.begin({ mode: 'immediate' });
@@ -328,7 +331,7 @@ test('a commit that a deposed leader could not log does not bring its times to t
   });
 });
 
-test('time does not go back behind a transaction when the calendar of the leader does', async () => {
+test("time does not go backwards after a transaction when the leader's wall clock does", async () => {
   await open();
   const tx = await db.begin();
   await sleep(1000);

@@ -1,4 +1,7 @@
-/** Volatile caches in clusters of whole nodes: what is kept, what is lost, and that they always come back. */
+/**
+ * Tests which volatile cache data survives faults in a virtual cluster, and that the cache always
+ * becomes available again.
+ */
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { GET, ofKind } from '../../src/modules/cache/operations.ts';
 import { administer, founded, others, restartAll } from '../kit/founded.ts';
@@ -7,7 +10,7 @@ import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { change, changeRequest, gauges, getRequest, rowOf, valuesAt } from '../kit/volatile.ts';
 
-// Files share a process: those before and behind this one have modules with the real number.
+// Test files share a process, and the others must load these modules with the real constant.
 vi.hoisted(() => vi.resetModules());
 afterAll(() => {
   vi.doUnmock('../../src/modules/volatile/operations.ts');
@@ -38,8 +41,8 @@ function restartUntilReady(cluster: VirtualCluster, id: number): void {
   cluster.until(() => service.readiness().ok, 20_000, `node ${id} is not ready`);
 }
 
-describe('use', () => {
-  test('nothing runs before the first call, and no disk is touched after it', () => {
+describe('volatile caches', () => {
+  test('start on first use, and never touch the disk afterwards', () => {
     const cluster = founded(1);
     cluster.world.run(3000);
     expect(gauges(cluster, 'epoch')).toEqual([0, 0, 0]);
@@ -63,14 +66,14 @@ describe('use', () => {
     expect(gauges(cluster, 'epoch')).toEqual([0, 0, 0]);
   });
 
-  test('nodes start their volatile replica when a peer asks', async () => {
+  test('start on a node when a peer requests them', async () => {
     const cluster = new ServedCluster(1);
     cluster.elect();
     const cache = cluster.embedded(cluster.leader()!.id).cache('c', { volatile: true });
     expect(await drive(cluster.world, cache.set('a', 1))).toMatchObject({ changed: true });
   });
 
-  test('below feature level 2 they are refused, and work once it has risen', () => {
+  test('are rejected below feature level 2, and work once it has risen', () => {
     const featureLevel = { 3: 1 };
     const cluster = founded(2, { featureLevel });
     const refusal = /volatile caches need Quorlite 0.2 or newer on all nodes: .*3/;
@@ -82,7 +85,7 @@ describe('use', () => {
     expect(change(cluster, 1, { key: 'a', set: 1 })).toEqual([null, 1]);
   });
 
-  test('an observer has no copy, and asks the cluster also for stale reads', () => {
+  test('are not replicated to an observer, which forwards even stale reads', () => {
     const cluster = new ServedCluster(3);
     cluster.elect();
     const observer = new VirtualObserver(cluster);
@@ -102,7 +105,7 @@ describe('use', () => {
     observer.converge();
   });
 
-  test('a write that is sent again takes effect once, also at a node that came by a snapshot', () => {
+  test('apply a retried write once, even at a node that installed a snapshot', () => {
     const cluster = founded(4);
     const session = { id: 77, sequence: 5, acknowledged: 3 };
     const key = { scope: '', key: 'k', hash: new Uint8Array(16) };
@@ -126,7 +129,7 @@ describe('use', () => {
     }
   });
 
-  test('when they are full the least recently used go, alike everywhere', () => {
+  test('evict the same least recently used entries on all nodes when full', () => {
     const cluster = founded(5);
     cluster.write(1, { op: 'settings', patch: { cacheEntries: 3 } });
     for (const key of ['0', '1', '2', '0', '3']) change(cluster, 2, { key, set: 1 });
@@ -151,7 +154,7 @@ describe.each([true, false])('time to live, volatile: %s', (volatile) => {
   }
 
   test.each([0, HOUR, -HOUR])(
-    'an entry of an idle cluster ends on time when clocks jump by %i ms',
+    'an entry in an idle cluster expires on time when clocks jump by %i ms',
     (jump) => {
       const cluster = founded(6, { limits: { applyGatherMs: 0 } });
       change(cluster, 1, { key: 'b', set: 1, volatile });
@@ -167,7 +170,7 @@ describe.each([true, false])('time to live, volatile: %s', (volatile) => {
 });
 
 test.each([true, false])(
-  'many keys are listed page by page beside writes, volatile: %s',
+  'many keys are listed page by page during writes, volatile: %s',
   async (volatile) => {
     const cluster = new ServedCluster(15, { size: 1 });
     cluster.elect();
@@ -198,7 +201,7 @@ test.each([true, false])(
 );
 
 describe('crashes', () => {
-  test('the time that an idle leader counted is not lost with it', () => {
+  test('TTL time that passed under an idle leader still counts after it dies', () => {
     const cluster = founded(7);
     change(cluster, 1, { key: 'a', set: 1, ttlMs: 20_000 });
     cluster.world.run(15_000);
@@ -210,17 +213,14 @@ describe('crashes', () => {
     expect(gauges(cluster, 'entries')).toEqual([0, 0]);
   });
 
-  test.each([1, 2, 3, 4])(
-    'nodes that restart one by one, each when the last is ready, lose nothing (seed %i)',
-    (seed) => {
-      const cluster = founded(seed);
-      fill(cluster);
-      for (const id of [1, 2, 3, 2, 1, 3]) restartUntilReady(cluster, id);
-      expect(valuesAt(cluster, 3, ['7'])).toEqual(['7'.padEnd(20_000)]);
-      expect(gauges(cluster, 'entries')).toEqual([200, 200, 200]);
-      expect(gauges(cluster, 'epoch')).toEqual([1, 1, 1]);
-    },
-  );
+  test.each([1, 2, 3, 4])('a rolling restart loses nothing (seed %i)', (seed) => {
+    const cluster = founded(seed);
+    fill(cluster);
+    for (const id of [1, 2, 3, 2, 1, 3]) restartUntilReady(cluster, id);
+    expect(valuesAt(cluster, 3, ['7'])).toEqual(['7'.padEnd(20_000)]);
+    expect(gauges(cluster, 'entries')).toEqual([200, 200, 200]);
+    expect(gauges(cluster, 'epoch')).toEqual([1, 1, 1]);
+  });
 
   test.each([
     { size: 1, killed: [1], back: [1] },
@@ -231,7 +231,7 @@ describe('crashes', () => {
     { size: 3, killed: [1, 2, 3], back: [2, 3] },
     { size: 5, killed: [1, 2, 3], back: [2] },
   ])(
-    'of $size, $killed die and $back return: empty, with higher versions',
+    'if $killed of $size nodes die and $back return, the cache is empty and versions are higher',
     ({ size, killed, back }) => {
       const cluster = founded(8, { size });
       const [, version] = change(cluster, 1, { key: 'a', set: 1 });
@@ -249,7 +249,7 @@ describe('crashes', () => {
     },
   );
 
-  test('a node that stops answers what waits for it, and refuses what follows', () => {
+  test('a stopping node fails its pending requests and rejects new ones', () => {
     const cluster = founded(18);
     change(cluster, 3, { key: 'a', set: 1 });
     cluster.world.network.isolate('n3');
@@ -265,7 +265,7 @@ describe('crashes', () => {
     expect(heard).toMatchObject([{ code, outcome: 'unknown' }, { code }, { code }]);
   });
 
-  test('versions are reserved as they are used, and none is given that is not', () => {
+  test('versions are reserved as they are used, and no unreserved version is issued', () => {
     const cluster = founded(9);
     let highest = change(cluster, 1, { key: 'a', set: 1 })[1];
     const refusals = new Set<string>();
@@ -283,7 +283,7 @@ describe('crashes', () => {
     expect(change(cluster, 1, { key: 'a', set: 1 })[1]).toBeGreaterThan(highest);
   });
 
-  test('without a majority only stale reads are answered; a cut loses nothing', () => {
+  test('without a quorum only stale reads succeed, and a partition loses nothing', () => {
     const cluster = founded(10);
     change(cluster, 1, { key: 'a', set: 1 });
     cluster.world.network.partition(['n1'], ['n2'], ['n3']);
@@ -297,10 +297,10 @@ describe('crashes', () => {
   });
 });
 
-describe('members', () => {
+describe('membership', () => {
   const configured = { 4: [1, 2, 3, 4], 5: [1, 2, 3, 5] };
 
-  test('the entries move with the cluster to other nodes, and to a wiped one', () => {
+  test('entries move with the cluster to new nodes, and to a wiped one', () => {
     const cluster = founded(11, { configured });
     fill(cluster);
     cluster.start(4);
@@ -321,7 +321,7 @@ describe('members', () => {
     expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
   });
 
-  test('a far node comes to vote while writes never pause', () => {
+  test('a distant node becomes a voter under continuous writes', () => {
     const cluster = founded(16);
     change(cluster, 1, { key: 'a', set: 1 });
     for (const near of ['n1', 'n2'])
@@ -334,7 +334,7 @@ describe('members', () => {
     expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
   });
 
-  test('a first call that found no majority does not keep its node from being ready', () => {
+  test("a first call that failed without a quorum does not block its node's readiness", () => {
     const cluster = founded(17);
     cluster.world.network.isolate('n3');
     cluster.member(3).process.restart();
@@ -344,7 +344,7 @@ describe('members', () => {
     cluster.until(() => cluster.member(3).service.readiness().ok, 10_000, 'node 3 is not ready');
   });
 
-  test('one node grows to two', () => {
+  test('entries survive growing from one node to two', () => {
     const cluster = founded(12, { size: 1, configured: { 2: [1, 2] } });
     change(cluster, 1, { key: 'a', set: 1 });
     cluster.start(2);
@@ -353,7 +353,7 @@ describe('members', () => {
     expect(valuesAt(cluster, 2, ['a'])).toEqual([2]);
   });
 
-  test('a learner gets a copy when it is asked, and votes when it is promoted', () => {
+  test('a learner gets the entries on first use, and votes when it is promoted', () => {
     const cluster = founded(13, { configured, roles: { 4: 'learner' } });
     change(cluster, 1, { key: 'a', set: 1 });
     cluster.start(4);
@@ -367,7 +367,7 @@ describe('members', () => {
     expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1, 1]);
   });
 
-  test('a majority of the voters of before does not answer beside a new epoch', () => {
+  test('a majority of the previous voters does not serve reads once there is a new epoch', () => {
     let isDeaf = true;
     const cluster = founded(14, {
       configured,
@@ -393,7 +393,7 @@ describe('members', () => {
   });
 });
 
-test('a client may be as far ahead of its answers as with SQL, and no further', () => {
+test('a client may have as many pending writes as with SQL, and no more', () => {
   const cluster = founded(40);
   const ahead = (sequence: number) => () =>
     change(cluster, 1, { key: 'a', set: 1 }, { session: { id: 9, sequence, acknowledged: 1 } });

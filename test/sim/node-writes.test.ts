@@ -1,11 +1,13 @@
-/** Writes on whole nodes: every one is answered once, in time and honestly, whatever happens around it. */
+/**
+ * Tests that every write gets exactly one timely response with a correct outcome, under any fault.
+ */
 import { describe, expect, test } from 'vitest';
 import { writeOperation } from '../../src/wire/operation.ts';
 import { founded, others, startWrite } from '../kit/founded.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 describe('before there is a leader', () => {
-  test('more writes wait than a session has room for: all are answered, and the node lives', () => {
+  test('writes beyond the session window all get a response, and the node survives', () => {
     const cluster = new VirtualCluster(1, { size: 1 });
     const { service } = cluster.opened(1);
     const writes = Array.from({ length: 1500 }, () => startWrite(cluster, service, 'SELECT 1'));
@@ -21,7 +23,7 @@ describe('before there is a leader', () => {
     expect(service.live().ok).toBe(true);
   });
 
-  test('each write waits as long as it said, not as long as the first one', () => {
+  test('each write waits for its own timeout, not that of the first', () => {
     const cluster = new VirtualCluster(2, { started: [1] });
     const { service } = cluster.opened(1);
     const short = startWrite(cluster, service, 'SELECT 1', { timeoutMs: 200 });
@@ -42,7 +44,7 @@ describe('before there is a leader', () => {
     expect(long.outcome).toMatchObject({ ok: true });
   });
 
-  test('a write that is given up while it waits is answered and never done', () => {
+  test('a write that is aborted while it waits gets a response and is never applied', () => {
     const cluster = new VirtualCluster(3, { started: [1] });
     const write = startWrite(cluster, cluster.opened(1).service, 'CREATE TABLE t (id)');
     write.giveUp();
@@ -56,7 +58,7 @@ describe('before there is a leader', () => {
 });
 
 describe('with a leader', () => {
-  test('entries that waited for room are proposed as soon as there is some', () => {
+  test('entries that waited for capacity are proposed as soon as there is some', () => {
     const cluster = founded(10, { size: 1 });
     const { service } = cluster.member(1);
     const from = cluster.world.nowMs;
@@ -68,7 +70,7 @@ describe('with a leader', () => {
     expect(cluster.world.nowMs - from).toBeLessThan(20);
   });
 
-  test('a follower has the answer of many rows as the leader has it', () => {
+  test('a follower returns the same many-row result as the leader', () => {
     const cluster = founded(11);
     const leader = cluster.leader()!;
     const [asked] = others(cluster, leader.id);
@@ -80,7 +82,7 @@ describe('with a leader', () => {
     expect(outcome).toMatchObject({ result: { results: [{ rows }, { rows: [[1]] }] } });
   });
 
-  test('an answer to an earlier life of a node is no answer to this one', () => {
+  test("a response meant for a node's previous process is ignored after a restart", () => {
     const cluster = founded(12, { world: { path: { latencyMs: [2, 3] } } });
     const leader = cluster.leader()!;
     const [forwards, silent] = others(cluster, leader.id).map((id) => cluster.member(id));
@@ -105,7 +107,7 @@ describe('with a leader', () => {
     expect(second.outcome).toMatchObject({ ok: true, result: { result: { rows: [[2]] } } });
   });
 
-  test('frames that are lost on the way to the leader and back are made up for', () => {
+  test('frames lost between follower and leader are resent', () => {
     const cluster = founded(11);
     const leader = cluster.leader()!;
     const follower = cluster.member(others(cluster, leader.id)[0]!);
@@ -125,7 +127,7 @@ describe('with a leader', () => {
   });
 });
 
-test('long results of more bytes than may wait for a follower all reach it', () => {
+test("large results that exceed a follower's send buffer all reach it", () => {
   const cluster = founded(77);
   const { service } = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
   const sql = 'INSERT INTO t (v) VALUES (1) RETURNING zeroblob(1500000)';

@@ -1,4 +1,7 @@
-/** Whole nodes in virtual time: founding, failover, forwarding, reads, wiped disks, membership, snapshots. */
+/**
+ * Tests full nodes in virtual time: bootstrap, failover, forwarding, reads, wiped disks, membership
+ * and snapshots.
+ */
 import { describe, expect, test } from 'vitest';
 import type { AdminRequest, ClusterStatus, QueryStream } from '../../src/node/contract.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
@@ -15,7 +18,7 @@ function others(cluster: VirtualCluster, id: number): number[] {
   return cluster.alive.map((member) => member.id).filter((one) => one !== id);
 }
 
-describe('founding', () => {
+describe('bootstrap', () => {
   test('three pristine nodes become one cluster', () => {
     const cluster = new VirtualCluster(1);
     cluster.elect(2000);
@@ -34,7 +37,7 @@ describe('founding', () => {
     ]);
   });
 
-  test('node 1 started alone founds nothing, says whom it waits for, and founds when all are there', () => {
+  test('node 1 alone does not bootstrap, reports which nodes it waits for, and bootstraps once all are up', () => {
     const cluster = new VirtualCluster(2, { started: [1] });
     cluster.world.run(20_000);
     expect(cluster.leader()).toBeNull();
@@ -48,7 +51,7 @@ describe('founding', () => {
   });
 
   test.each([5, 20, 60, 120, 200, 400])(
-    'a founder that dies after %d ms founds the same cluster later',
+    'a bootstrapping node that dies after %d ms bootstraps the same cluster later',
     (ms) => {
       const cluster = new VirtualCluster(`founder ${ms}`, {
         world: { path: { latencyMs: [5, 20] } },
@@ -67,7 +70,7 @@ describe('founding', () => {
     },
   );
 
-  test('a founder whose disk is lost before it founded starts over', () => {
+  test('a node that loses its disk before it has bootstrapped starts over', () => {
     const cluster = new VirtualCluster(3, { world: { path: { latencyMs: [20, 40] } } });
     cluster.world.run(150);
     cluster.member(1).process.kill();
@@ -76,7 +79,7 @@ describe('founding', () => {
     cluster.elect();
   });
 
-  test('one configured node founds at once', () => {
+  test('a single configured node bootstraps immediately', () => {
     const cluster = new VirtualCluster(4, { size: 1 });
     cluster.elect(500);
     cluster.execute(1, 'CREATE TABLE t (x)');
@@ -86,7 +89,7 @@ describe('founding', () => {
     expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[0]]);
   });
 
-  test('fewer nodes found only when told to', () => {
+  test('a subset of the nodes bootstraps only if configured to', () => {
     const cluster = new VirtualCluster(5, { started: [1, 2], foundWith: [1, 2] });
     cluster.elect();
     expect(cluster.status(1).members).toHaveLength(2);
@@ -98,7 +101,7 @@ describe('founding', () => {
     );
   });
 
-  test('nodes with another secret never meet', () => {
+  test('nodes with different secrets never connect', () => {
     const cluster = new VirtualCluster(6, { secrets: { 3: 'another secret altogether' } });
     cluster.world.run(10_000);
     expect(cluster.leader()).toBeNull();
@@ -107,7 +110,7 @@ describe('founding', () => {
 });
 
 describe('writes', () => {
-  test('are accepted at every node and seen there at once', () => {
+  test('are accepted at every node and immediately visible there', () => {
     const cluster = founded(10);
     for (const id of [1, 2, 3]) {
       cluster.execute(id, 'INSERT INTO t (id, v) VALUES (?, ?)', [id, `from ${id}`]);
@@ -130,7 +133,7 @@ describe('writes', () => {
     cluster.converge();
   });
 
-  test('go on within a second after kill -9 of the leader, within five when it falls silent', () => {
+  test('resume within a second after kill -9 of the leader, and within five if it goes silent', () => {
     const cluster = founded(12);
     const first = cluster.leader()!;
     first.process.kill();
@@ -147,7 +150,7 @@ describe('writes', () => {
     expect(cluster.world.nowMs - from).toBeLessThan(5000);
   });
 
-  test('a minority refuses honestly', () => {
+  test('are rejected by a minority, with a correct outcome', () => {
     const cluster = founded(13);
     const { id } = cluster.leader()!;
     cluster.world.network.isolate(cluster.member(id).process.name);
@@ -168,7 +171,7 @@ describe('writes', () => {
     cluster.converge();
   });
 
-  test('the outcome of a write in flight when its leader is cut off is never a guess', () => {
+  test('in flight at an isolated leader report an unknown outcome', () => {
     const cluster = founded(14);
     const { id, process, service } = cluster.leader()!;
     cluster.world.network.isolate(process.name);
@@ -189,13 +192,13 @@ describe('writes', () => {
     cluster.world.network.healAll();
     cluster.elect();
     cluster.converge();
-    // It was replicated to nobody, so whoever was elected without it has overwritten it.
+    // It was never replicated, so the new leader has overwritten it.
     expect(cluster.rows(id, 'SELECT count(*) FROM t')).toEqual([[0]]);
   });
 });
 
 describe('disks', () => {
-  test('a node that restarts from a checkpoint and the log behind it', () => {
+  test('a node restarts from a checkpoint and the log after it', () => {
     const cluster = founded(23, { checkpoint: { bytes: 2000, ms: 1000 } });
     for (let i = 0; i < 100; i++)
       cluster.execute(1, 'INSERT INTO t VALUES (?, ?)', [i, 'x'.repeat(200)]);
@@ -209,7 +212,7 @@ describe('disks', () => {
     expect(service).not.toBe(cluster.member(2).service);
   });
 
-  test('a node that was away so long that the log is gone gets a snapshot', () => {
+  test('a node whose missing entries were compacted gets a snapshot', () => {
     const cluster = founded(24, { checkpoint: { bytes: 2000, ms: 500 } });
     const away = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
     away.process.kill();
@@ -261,7 +264,7 @@ describe('membership', () => {
     expect(cluster.elect().service.status().members).toHaveLength(2);
   });
 
-  test('leadership is handed to the node that is named', () => {
+  test('leadership is transferred to the named node', () => {
     const cluster = founded(32);
     const to = others(cluster, cluster.leader()!.id)[1]!;
     let done: unknown = null;
@@ -274,7 +277,7 @@ describe('membership', () => {
   });
 });
 
-test('who changed the cluster sees it changed, also at a follower', () => {
+test('the caller of a membership change sees its effect, even at a follower', () => {
   const cluster = founded(33, { world: { path: { latencyMs: [5, 40] } } });
   const asking = (): VirtualMember => cluster.member(others(cluster, cluster.leader()!.id)[0]!);
   function change(request: AdminRequest): ClusterStatus {
@@ -296,7 +299,7 @@ test('who changed the cluster sees it changed, also at a follower', () => {
   expect(change({ op: 'removeMember', id: gone }).members).toHaveLength(2);
 });
 
-test('who changes the cluster while nobody leads hears NO_QUORUM', () => {
+test('a membership change without a leader fails with NO_QUORUM', () => {
   const cluster = founded(34);
   const [alone, ...gone] = cluster.members;
   for (const { process } of gone) process.kill();
@@ -321,12 +324,12 @@ describe('reads', () => {
     }
   });
 
-  test('a lagging replica says how stale it is, and refuses when that is too much', () => {
+  test('a lagging replica reports its lag, and rejects reads beyond maxLagMs', () => {
     const cluster = founded(41);
     const follower = others(cluster, cluster.leader()!.id)[0]!;
     cluster.world.run(1000);
     expect(cluster.query(follower, 'SELECT 1', { maxLagMs: 500 })).toMatchObject({ rows: [[1]] });
-    // It asks when it cannot know: heartbeats alone would say less.
+    // Heartbeats alone cannot prove so small a lag, so the follower asks the leader.
     expect(cluster.query(follower, 'SELECT 1', { maxLagMs: 30 })).toMatchObject({ rows: [[1]] });
     cluster.world.network.isolate(cluster.member(follower).process.name);
     cluster.world.run(3000);
@@ -367,7 +370,7 @@ describe('streams', () => {
     return answer;
   }
 
-  test('a stream keeps its snapshot, and ends when it was idle too long', () => {
+  test('a stream keeps its snapshot, and expires when idle for too long', () => {
     const cluster = founded(60, { limits: { pinIdleMs: 5000 } });
     for (let i = 0; i < 10; i++) cluster.execute(1, 'INSERT INTO t (id) VALUES (?)', [i]);
     const stream = openStream(cluster, 1);
@@ -378,7 +381,7 @@ describe('streams', () => {
     expect(next(cluster, stream, 4)).toMatchObject({ code: 'SNAPSHOT_TOO_OLD' });
   });
 
-  test('the oldest stream ends when readers hold too many old pages', () => {
+  test('the oldest stream expires when readers pin too many old pages', () => {
     const cluster = founded(61, { limits: { maxPinBytes: 64 * 1024 } });
     for (let i = 0; i < 50; i++)
       cluster.execute(1, 'INSERT INTO t VALUES (?, ?)', [i, 'x'.repeat(2000)]);
@@ -391,7 +394,7 @@ describe('streams', () => {
   });
 });
 
-test('a founder whose requests cannot be sent asks again later, not at once', () => {
+test('a bootstrapping node whose requests cannot be sent retries after a delay', () => {
   let isCut = true;
   let tries = 0;
   const cluster = new VirtualCluster('unsent', {
@@ -408,7 +411,7 @@ test('a founder whose requests cannot be sent asks again later, not at once', ()
   cluster.elect();
 });
 
-test('a forwarded write whose frame comes twice is not refused for its own copy (rule C2)', () => {
+test('a forwarded write whose frame is duplicated is not rejected because of its duplicate (rule C2)', () => {
   const cluster = new VirtualCluster('twice', {
     limits: { maxPendingWrites: 1 },
     transport(link) {

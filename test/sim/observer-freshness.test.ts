@@ -1,4 +1,7 @@
-/** What an observer serves right after its start, after a crash, and when it no longer replicates. In virtual time. */
+/**
+ * Tests an observer's freshness after its start, after a crash, and when it stops replicating, in
+ * virtual time.
+ */
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';

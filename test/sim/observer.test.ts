@@ -51,8 +51,8 @@ function counters(observer: VirtualObserver) {
   return observer.service.observing().counters;
 }
 
-describe('following', () => {
-  test('from the first entry on: same pages, own reads, writes for the cluster', () => {
+describe('replication', () => {
+  test('an observer replicates from the first entry, reads locally and forwards writes', () => {
     const cluster = started(1);
     const observer = new VirtualObserver(cluster);
     fill(cluster, 5);
@@ -66,7 +66,7 @@ describe('following', () => {
     observer.converge();
   });
 
-  test('from a snapshot, while writes go on', () => {
+  test('an observer starts from a snapshot during writes', () => {
     const cluster = started(2, ON_DEMAND);
     fill(cluster, 30, 2000);
     compact(cluster);
@@ -80,7 +80,7 @@ describe('following', () => {
     );
   });
 
-  test('reads before anything came in wait for it, and say so in the end', () => {
+  test('reads wait for the first data, and time out with NOT_READY', () => {
     const cluster = started(3);
     cluster.world.network.isolate('observer3');
     const observer = new VirtualObserver(cluster);
@@ -92,7 +92,7 @@ describe('following', () => {
     expect(observer.rows('SELECT count(*) FROM t')).toEqual([[0]]);
   });
 
-  test('a bound of lag holds while it is fed, and is refused when it is not', () => {
+  test('a read with maxLagMs succeeds while the observer replicates, and fails otherwise', () => {
     const cluster = started(4);
     const observer = new VirtualObserver(cluster);
     observer.converge();
@@ -108,7 +108,7 @@ describe('following', () => {
     expect(stale.lagMs).toBeGreaterThan(9_000);
   });
 
-  test('refusals, retries and failures change nothing that an observer could see', () => {
+  test('rejected, retried and failed writes do not make an observer diverge', () => {
     const cluster = started(5);
     const observer = new VirtualObserver(cluster);
     const { service } = cluster.opened(1);
@@ -131,7 +131,7 @@ describe('following', () => {
     expect(counters(observer)).toMatchObject({ snapshots: 0, repairs: 0 });
   });
 
-  test('listeners hear of tables that they asked for', () => {
+  test('listeners are notified only of the requested tables', () => {
     const cluster = started(6);
     cluster.execute(1, 'CREATE TABLE other (x)');
     const observer = new VirtualObserver(cluster);
@@ -149,21 +149,24 @@ describe('following', () => {
   });
 });
 
-describe('trouble', () => {
-  test.each([11, 12, 13])('the feeder dies, seed %i: another one goes on where it was', (seed) => {
-    const cluster = started(seed);
-    const observer = new VirtualObserver(cluster, { nodes: [1] });
-    fill(cluster, 3);
-    observer.converge();
-    const feeder = feederOf(cluster, observer);
-    cluster.member(feeder).process.kill();
-    fill(cluster, 3);
-    observer.converge();
-    expect(feederOf(cluster, observer)).not.toBe(feeder);
-    expect(counters(observer).snapshots).toBe(0);
-  });
+describe('faults', () => {
+  test.each([11, 12, 13])(
+    'if the source node dies, the observer resumes from another, seed %i',
+    (seed) => {
+      const cluster = started(seed);
+      const observer = new VirtualObserver(cluster, { nodes: [1] });
+      fill(cluster, 3);
+      observer.converge();
+      const feeder = feederOf(cluster, observer);
+      cluster.member(feeder).process.kill();
+      fill(cluster, 3);
+      observer.converge();
+      expect(feederOf(cluster, observer)).not.toBe(feeder);
+      expect(counters(observer).snapshots).toBe(0);
+    },
+  );
 
-  test('the leader dies: writes and linearizable reads go on', () => {
+  test('writes and linearizable reads continue after the leader dies', () => {
     const cluster = started(14);
     const observer = new VirtualObserver(cluster);
     observer.converge();
@@ -175,7 +178,7 @@ describe('trouble', () => {
     observer.converge();
   });
 
-  test('a feeder that is cut off from the others is left', () => {
+  test('the observer leaves an isolated source node', () => {
     const cluster = started(15);
     const observer = new VirtualObserver(cluster);
     observer.converge();
@@ -191,7 +194,7 @@ describe('trouble', () => {
     cluster.until(() => observer.rows('SELECT v FROM t').length === 1, 5000, 'nothing comes in');
   });
 
-  test('a feeder that stops says so', () => {
+  test('a stopping source node notifies the observer', () => {
     const cluster = started(16);
     const observer = new VirtualObserver(cluster);
     observer.converge();
@@ -205,7 +208,7 @@ describe('trouble', () => {
     observer.converge();
   });
 
-  test('asleep for as long as the log lasts: missed entries', () => {
+  test('a paused observer catches up from the log while the log is retained', () => {
     const cluster = started(17);
     const observer = new VirtualObserver(cluster);
     observer.converge();
@@ -217,7 +220,7 @@ describe('trouble', () => {
     expect(counters(observer).snapshots).toBe(0);
   });
 
-  test('asleep for longer: only the pages that changed', () => {
+  test('an observer behind the compacted log receives only the changed pages', () => {
     const cluster = started(18, ON_DEMAND);
     fill(cluster, 60, 2000);
     const observer = new VirtualObserver(cluster, { checkpointMs: 500 });
@@ -233,13 +236,13 @@ describe('trouble', () => {
     expect(snapshots).toBe(1);
     expect(snapshotPages).toBeGreaterThan(0);
     expect(snapshotPages).toBeLessThan(10);
-    // What it has now is kept, as a delta.
+    // The new state is stored as a delta checkpoint.
     observer.restart();
     observer.converge();
     expect(counters(observer).snapshots).toBe(0);
   });
 
-  test('a value that ends in a page of zeros, which no snapshot brings, is read and changed', () => {
+  test('a value that ends in a zero page, which snapshots omit, can be read and changed', () => {
     const cluster = started(31, ON_DEMAND);
     cluster.execute(1, 'INSERT INTO t (id, r) VALUES (1000, zeroblob(20000))');
     compact(cluster);
@@ -251,7 +254,7 @@ describe('trouble', () => {
     observer.converge();
   });
 
-  test('a transaction reads, and is guarded by, a table that the copy does not have yet', async () => {
+  test('a transaction reads and guards a table that the observer does not have yet', async () => {
     const cluster = started(32);
     cluster.converge();
     const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });
@@ -269,7 +272,7 @@ describe('trouble', () => {
     expect(read).toEqual([0, 1]);
   });
 
-  test('a write that the log has failed keeps the index of its entry', async () => {
+  test("a write that fails when applied reports its entry's index", async () => {
     const cluster = started(33);
     const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });
     const sql = 'INSERT OR FAIL INTO t (id) VALUES (1), (1)';
@@ -302,7 +305,7 @@ describe('trouble', () => {
     expect(observer.service.settings()['resultRows']).toBe(100_000);
   });
 
-  test('killed and restarted: on from its checkpoint, without the cluster at first', () => {
+  test('a killed observer restarts from its checkpoint, even without the cluster', () => {
     const cluster = started(20);
     const observer = new VirtualObserver(cluster, { checkpointMs: 1000 });
     fill(cluster, 4);
@@ -319,7 +322,7 @@ describe('trouble', () => {
     expect(counters(observer).snapshots).toBe(0);
   });
 
-  test('killed in the middle of a snapshot: it starts that over', () => {
+  test('an observer killed during a snapshot restarts the snapshot', () => {
     const cluster = started(21, ON_DEMAND);
     fill(cluster, 60, 3000);
     compact(cluster);
@@ -333,19 +336,22 @@ describe('trouble', () => {
     observer.converge();
   });
 
-  test.each([22, 23, 24])('the feeder dies in the middle of a snapshot, seed %i', (seed) => {
-    const cluster = started(seed, ON_DEMAND);
-    fill(cluster, 60, 3000);
-    compact(cluster);
-    cluster.world.network.setAllPaths({ bytesPerMs: 100 });
-    const observer = new VirtualObserver(cluster);
-    cluster.until(() => counters(observer).snapshotPages > 20, 20_000, 'no pages');
-    cluster.member(feederOf(cluster, observer)).process.kill();
-    observer.converge(60_000);
-    expect(counters(observer)).toMatchObject({ snapshots: 1, repairs: 0 });
-  });
+  test.each([22, 23, 24])(
+    'a snapshot completes if the source node dies during it, seed %i',
+    (seed) => {
+      const cluster = started(seed, ON_DEMAND);
+      fill(cluster, 60, 3000);
+      compact(cluster);
+      cluster.world.network.setAllPaths({ bytesPerMs: 100 });
+      const observer = new VirtualObserver(cluster);
+      cluster.until(() => counters(observer).snapshotPages > 20, 20_000, 'no pages');
+      cluster.member(feederOf(cluster, observer)).process.kill();
+      observer.converge(60_000);
+      expect(counters(observer)).toMatchObject({ snapshots: 1, repairs: 0 });
+    },
+  );
 
-  test('a wiped feeder comes back with the same data', () => {
+  test('the observer converges after its source node is wiped', () => {
     const cluster = started(25);
     const observer = new VirtualObserver(cluster, { nodes: [2] });
     fill(cluster, 4);
@@ -358,7 +364,7 @@ describe('trouble', () => {
     observer.converge(60_000);
   });
 
-  test('another cluster at the same addresses: it says so and starts over', () => {
+  test('an observer that finds another cluster at its addresses logs that and starts over', () => {
     const cluster = started(26);
     const said: string[] = [];
     const say = (message: string): void => void said.push(message);
@@ -386,7 +392,7 @@ describe('trouble', () => {
     observer.converge();
   });
 
-  test('says once why nobody feeds it, however often it asks', () => {
+  test('a repeated connection failure is logged once', () => {
     const cluster = started(29);
     const said: string[] = [];
     const say = (message: string): void => void said.push(message);
@@ -397,7 +403,7 @@ describe('trouble', () => {
     expect(said.filter((message) => message === 'lost connection to source node')).toHaveLength(1);
   });
 
-  test('bounds: observers of a node', () => {
+  test('a node limits its number of observers', () => {
     const cluster = started(27, { streamLimits: { observers: 1 } });
     const observers = [1, 2, 3].map(() => new VirtualObserver(cluster));
     for (const observer of observers) observer.converge();
@@ -408,12 +414,12 @@ describe('trouble', () => {
     expect(fourth.service.readiness().reasons.join()).toMatch(/too many observers/);
   });
 
-  test('a slow observer holds nothing up: it is fed as fast as it takes, then from a snapshot', () => {
+  test('a slow observer blocks nothing: it gets entries at its own pace, then a snapshot', () => {
     const cluster = started(28, ON_DEMAND);
     const observer = new VirtualObserver(cluster);
     observer.converge();
     observer.process.pause();
-    // More than what may be on its way to it.
+    // More than its in-flight limit.
     fill(cluster, 40, 60_000);
     for (const server of cluster.servers.values()) {
       expect(server.stats().observers).toBeLessThanOrEqual(1);
@@ -424,8 +430,8 @@ describe('trouble', () => {
   });
 });
 
-describe('what an observer never gets', () => {
-  test('sessions, keys and whoever they belong to, in entries and snapshots', () => {
+describe('an observer never receives', () => {
+  test('sessions, idempotency keys or their owners, in entries or snapshots', () => {
     const cluster = started(30, ON_DEMAND);
     const secrets = ['name-of-a-token', 'key-of-somebody'];
     const keyed = (number: number): void => {
@@ -451,7 +457,7 @@ describe('what an observer never gets', () => {
     const all = received.join('\n');
     expect(all).toContain('randomblob');
     for (const secret of [...secrets, 'sessions', 'keys']) expect(all).not.toContain(secret);
-    // And nobody else's secret is in its files.
+    // Its files contain none of these secrets either.
     const folder = observer.process.disk.folder('data');
     for (const name of folder.list()) {
       const file = folder.open(name, { create: false });
@@ -462,15 +468,15 @@ describe('what an observer never gets', () => {
   });
 });
 
-describe('asleep by choice', () => {
-  test('entries wait for the next wake or for a read that must not be old', () => {
+describe('hibernation', () => {
+  test('entries wait for the next wake-up, or for a read that needs fresh data', () => {
     const cluster = started(40);
     const observer = new VirtualObserver(cluster, { wakeMs: 30_000 });
     const { index } = cluster.execute(cluster.elect().id, "INSERT INTO t (v) VALUES ('first')");
     const isHere = (): boolean => observer.service.databaseHash().index >= index;
     cluster.until(isHere, 40_000, 'nothing comes in');
     cluster.world.run(35_000);
-    // The first one after a long time wakes it, those behind it wait.
+    // The first entry after a long pause wakes it, and later ones wait.
     fill(cluster, 1);
     cluster.world.run(1000);
     fill(cluster, 3);

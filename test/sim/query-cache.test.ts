@@ -1,4 +1,7 @@
-/** The query cache: how fresh it is, what it never keeps, and which entries go. `live-exact.test.ts` compares it with plain reads. */
+/**
+ * Tests the query cache's freshness, uncacheable queries and eviction. `live-exact.test.ts`
+ * compares it with plain reads.
+ */
 import { expect, test } from 'vitest';
 import type { QueryOptions } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
@@ -18,7 +21,7 @@ async function begin(seed: string) {
   return { ...running, db, read, other: running.cluster.connect([1, 2, 3]) };
 }
 
-test('with maxLagMs no node is asked, within the bound and until an own write', async () => {
+test('with maxLagMs a hit contacts no node, within the bound and until the client writes', async () => {
   const { db, other, read, pass } = await begin('lag');
   const within = { consistency: { maxLagMs: 2000 } };
   await read(within);
@@ -36,7 +39,7 @@ test('with maxLagMs no node is asked, within the bound and until an own write', 
   await expectCode(read({ ...within, cache: true }), 'SHUTTING_DOWN');
 });
 
-test('no read is older than it may be while another client writes and leaders die', async () => {
+test('no read is staler than allowed while another client writes and leaders die', async () => {
   const { cluster, db, other, read, pass } = await begin('history');
   const { world } = cluster;
   /** When each write was acknowledged. */
@@ -66,7 +69,7 @@ test('no read is older than it may be while another client writes and leaders di
   expect(Math.min(localHits, hits - localHits)).toBeGreaterThan(100);
 });
 
-test('without a quorum it answers what a node would', async () => {
+test('without a quorum a cached query behaves like an uncached one', async () => {
   const { cluster } = await begin('alone');
   const { query } = cluster.embedded(1);
   await query('SELECT n FROM t', [], { cache: true });
@@ -77,7 +80,7 @@ test('without a quorum it answers what a node would', async () => {
   ]);
 });
 
-test('clock and chance are never kept, wherever they hide', async () => {
+test('queries that use time or randomness are never cached, even indirectly', async () => {
   const { db, pass } = await begin('volatile');
   await db.batch("CREATE VIEW dice AS SELECT RANDOM() AS r; UPDATE t SET n = 'now'");
   const all = [
@@ -97,7 +100,7 @@ test('clock and chance are never kept, wherever they hide', async () => {
   expect(await db.queryCache.stats()).toMatchObject({ uncacheable: 2 * all.length, entries: 0 });
 });
 
-test('parameters that look alike have entries of their own; integers come as each call asks', async () => {
+test("similar parameters get separate entries, and integers follow each call's option", async () => {
   const { db } = await begin('keys');
   const sql = 'SELECT ?1 AS v, typeof(?1) AS type';
   for (const integers of ['auto', 'bigint'] as const) {
@@ -109,7 +112,7 @@ test('parameters that look alike have entries of their own; integers come as eac
   expect(await db.queryCache.stats()).toMatchObject({ hits: 7, misses: 7 });
 });
 
-test('entries go by age, and the least recently used for want of room', async () => {
+test('entries expire by TTL, and the least recently used are evicted when the cache is full', async () => {
   const { db, pass } = await begin('room');
   const { configure, stats, clear } = db.queryCache;
   await configure({ maxEntries: 2, ttlMs: 1000 });
@@ -126,7 +129,7 @@ test('entries go by age, and the least recently used for want of room', async ()
   expect(await stats()).toMatchObject({ entries: 0, bytes: 0 });
 });
 
-test('transactions pass it by; errors and PRAGMAs are those of plain reads', async () => {
+test('transactions bypass the cache, and errors and PRAGMAs match plain reads', async () => {
   const { db, read } = await begin('refusals');
   await db.transaction((tx) => tx.query('SELECT n FROM t'));
   expect((await db.queryCache.stats()).misses).toBe(0);
@@ -154,7 +157,7 @@ test('transactions pass it by; errors and PRAGMAs are those of plain reads', asy
   await expectCode(read({ cache: { ttlMs: 0 } }), 'BAD_REQUEST');
 });
 
-test('a loop of local hits lets timers in', async () => {
+test('a loop of local hits does not starve timers', async () => {
   const { read, pass } = await begin('turns');
   const within = { consistency: { maxLagMs: 60_000 } };
   await read(within);
@@ -164,7 +167,7 @@ test('a loop of local hits lets timers in', async () => {
   expect(hasPassed).toBe(true);
 });
 
-test('a date function in a generated column is kept', async () => {
+test('a date function in a generated column is cacheable', async () => {
   const { db } = await begin('generated');
   await db.execute('ALTER TABLE t ADD COLUMN day AS (date(n))');
   for (const _ of [1, 2]) await db.query('SELECT day FROM t');

@@ -1,4 +1,7 @@
-/** A restore into a running cluster, in virtual time: all or nothing whatever fails, and what everybody else sees of it. */
+/**
+ * Tests that a restore into a running cluster is atomic under faults, and how other clients see it,
+ * in virtual time.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { PAUSE, STAGE, SWITCH } from '../../src/modules/restore/operations.ts';
@@ -33,7 +36,7 @@ async function newEra(db: Client, era: number, rows: number): Promise<void> {
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
-  'all or nothing under crashes, lost disks and partitions, seed %i',
+  'a restore is atomic under crashes, lost disks and partitions, seed %i',
   async (seed) => {
     const dice = new Dice(seed);
     const pageCacheBytes = dice.pick([0, 64 * 1024]);
@@ -110,7 +113,7 @@ function disturb(
   }
 }
 
-test('meanwhile writes are refused and may come again; reads and locks go on', async () => {
+test('during a restore writes are rejected as retryable, and reads and locks continue', async () => {
   const [cluster, db] = running(1);
   const copy = await cluster.copy();
   await newEra(db, 1, 10);
@@ -140,7 +143,7 @@ test('meanwhile writes are refused and may come again; reads and locks go on', a
   ]);
 });
 
-test('a worker of a group outlasts the pause, and gets what is to be done again', async () => {
+test('a consumer survives the write pause, and gets restored events again', async () => {
   const [cluster, db] = running(10, 1);
   await db.notify('jobs', 1);
   const copy = await cluster.copy();
@@ -154,7 +157,7 @@ test('a worker of a group outlasts the pause, and gets what is to be done again'
   expect(await next).toMatchObject({ value: { value: 1 } });
 });
 
-test('the pause lasts as long as the way back takes, and ends when that fails', async () => {
+test('the write pause lasts while the undo point is backed up, and ends if that fails', async () => {
   const [cluster, db] = running(2);
   const copy = await cluster.copy();
   await expect(cluster.restore(copy, () => Promise.reject(new Error('no store')))).rejects.toThrow(
@@ -165,7 +168,7 @@ test('the pause lasts as long as the way back takes, and ends when that fails', 
   expect(await db.query(ERAS)).toEqual([]);
 });
 
-test('live queries, cached rows, guards and the change feed learn of it; a stream keeps its rows', async () => {
+test('a restore invalidates live queries, cached rows, guards and the change feed, but an open stream keeps its rows', async () => {
   const [cluster, db] = running(3);
   await db.settings.set({ changeMs: 1_000_000 });
   await newEra(db, 0, 1);
@@ -196,7 +199,7 @@ test('live queries, cached rows, guards and the change feed learn of it; a strea
   expect(value.changes).toMatchObject([{ before: { era: 0 } }]);
 });
 
-test('another schema with the same number of changes is noticed', async () => {
+test('a different schema with the same schema version is detected', async () => {
   const [cluster, db] = running(4, 1);
   const empty = await cluster.copy();
   await db.execute('CREATE TABLE u AS SELECT 1 AS a');
@@ -209,7 +212,7 @@ test('another schema with the same number of changes is noticed', async () => {
   expect(await db.query('SELECT * FROM u')).toEqual([{ a: 1 }, { a: 4 }]);
 });
 
-test('only pages that differ are sent, and a copy from the pause is the way back', async () => {
+test('only differing pages are sent, and a backup taken during the pause undoes the restore', async () => {
   const [cluster, db] = running(5, 1);
   await newEra(db, 0, 1000);
   const copy = await cluster.copy();
@@ -227,7 +230,7 @@ test('only pages that differ are sent, and a copy from the pause is the way back
 });
 
 test.each(['the same cluster', 'an empty one with a shorter log'])(
-  'modules are restored into %s; versions and tokens grow',
+  'modules are restored into %s, and versions and fencing tokens increase',
   async (into) => {
     const [old, before] = running(6, 1);
     old.world.run(100_000);
@@ -267,7 +270,7 @@ test.each(['the same cluster', 'an empty one with a shorter log'])(
   },
 );
 
-test('nodes that keep all pages in memory are not sent more than they can hold', async () => {
+test('a restore that exceeds the page memory of in-memory nodes is rejected', async () => {
   const cluster = new RestoringCluster(8, { size: 1, limits: { maxPageBytes: 1024 * 1024 } });
   cluster.execute(1, 'CREATE TABLE t (era, v)');
   cluster.execute(1, FILL, [200, 0]);
@@ -278,7 +281,7 @@ test('nodes that keep all pages in memory are not sent more than they can hold',
   expect(cluster.rows(1, ERAS)).toEqual([[1, 201]]);
 });
 
-test('staged bytes that make no sense change nothing, and are in no export', () => {
+test('invalid staged bytes change nothing, and appear in no export', () => {
   const cluster = new RestoringCluster(9, { size: 1 });
   cluster.execute(1, 'CREATE TABLE t (era, v)');
   const { hash } = cluster.converge();
