@@ -35,11 +35,11 @@ export const LIMITS: RaftLimits = {
 /**
  * Commands (replicas by number; `[…]` optional):
  *
- *     cluster 1 2 3 [relaxed] [limit=value …]   founded at the first one; all others pristine
+ *     cluster 1 2 3 [relaxed] [limit=value …]   bootstrapped by the first; all others pristine
  *     elect 1 [2 3]                             the others (all, or these) have lost their leader; 1 campaigns; settle
  *     run n [1 2 …]                             n ticks each, settling in between
  *     pristine 4                                a new replica with an empty disk
- *     past 1 term=4 vote=2 commit=2 log 1 3 3   1 starts anew; behind the founding its log has entries of these terms
+ *     past 1 term=4 vote=2 commit=2 log 1 3 3   1 restarts; after the bootstrap its log has entries of these terms
  *     campaign 1 | tick 1 [n] | lost 1 | stall 1 on|off | propose 1 text [n] | read 1 context
  *     change 1 learner:4 voter:5 remove:2 | change 1 leave
  *     transfer 1 2 | checkpoint 1 [keep] | unreachable 1 2

@@ -6,7 +6,7 @@
  *     1>2 append t2 prev=1/1 [2/2] commit=1
  *     > status 2 3 must follower commit=1
  *
- * Lines that begin with `> ` are commands; the lines behind a command, up to the next command, comment or empty line,
+ * Lines that begin with `> ` are commands; the lines after a command, up to the next command, comment or empty line,
  * are its output. Running a transcript gives the same file with fresh outputs. A command with a claim has no output in
  * the file: what it prints must fulfil the claim, also when the outputs are written afresh.
  */

@@ -1,4 +1,7 @@
-/** A sample of the simulator's seeds, and the simulator itself: that it repeats, gets somewhere, and tells failures apart. */
+/**
+ * Runs a sample of the simulator's seeds, and tests that the simulator is deterministic, makes
+ * progress and classifies failures.
+ */
 import { describe, expect, test } from 'vitest';
 import { type CampaignPlan, runCampaign } from '../../src/simulator/campaign.ts';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
@@ -59,7 +62,7 @@ test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
   expect(tallies.node.counts['cluster pages compared']).toBeGreaterThan(SAMPLE);
 });
 
-test.each(FAULTS)('$name strikes, and is survived', LONG, async (fault) => {
+test.each(FAULTS)('the cluster survives the fault $name', LONG, async (fault) => {
   const checkpoint = { bytes: 1000, ms: 300 };
   const swarm = { faultsMs: 3000, restMs: 300, driftPpm: 200, checkpoint };
   let struck = 0;
@@ -72,7 +75,7 @@ test.each(FAULTS)('$name strikes, and is survived', LONG, async (fault) => {
 });
 
 test(
-  'a seed repeats, also with its story told, an upgrade, backups, a token and an observer; another differs',
+  'a seed is deterministic with logging, an upgrade, backups, a token and an observer, and another seed differs',
   LONG,
   async () => {
     const swarm = {
@@ -120,7 +123,7 @@ test.each([1, 2])(
   },
 );
 
-test('in a run with a token its clients show it', LONG, async () => {
+test("clients authenticate with the run's token", LONG, async () => {
   let refusal: unknown;
   const revoking = trickle(async (context) => {
     const db = context.connect();
@@ -131,7 +134,7 @@ test('in a run with a token its clients show it', LONG, async () => {
   expect(refusal).toMatchObject({ code: 'UNAUTHENTICATED' });
 });
 
-describe('failures are told apart', () => {
+describe('failure classification', () => {
   const failureOf = async (options: Partial<SimulateOptions>) =>
     (await simulate(1, small(options))).failure;
 
@@ -139,12 +142,12 @@ describe('failures are told apart', () => {
     ['safety', /lost/, () => Promise.reject(new Violation('lost'))],
     ['crash', /TypeError: odd/, () => Promise.reject(new TypeError('odd'))],
     ['liveness', /actor 0 of trickle hang/, () => new Promise<void>(() => {})],
-  ] as const)('%s of a workload', LONG, async (kind, words, last) => {
+  ] as const)('a workload failure is classified as %s', LONG, async (kind, words, last) => {
     const failure = await failureOf({ workloads: [trickle(last)] });
     expect(failure).toEqual({ kind, message: expect.stringMatching(words) });
   });
 
-  /** Node 2 of a run begins with a release to which `flaw` happens. */
+  /** Starts node 2 on a release that has `flaw`. */
   function flawed(flaw: (node: ReturnType<Release>) => void): Partial<SimulateOptions> {
     const earlierRelease: Release = (runtime, given) => {
       const node = heldAt(1)(runtime, given);
@@ -154,7 +157,7 @@ describe('failures are told apart', () => {
     return { earlierRelease, swarm: { upgrade: true, upgradeFrom: 1, roughFounding: false } };
   }
 
-  test('a node that stops without a cause', LONG, async () => {
+  test('a node that stops without an injected cause is a crash', LONG, async () => {
     const failure = await failureOf(flawed(({ inside }) => inside.replica.fail(new Error('why'))));
     expect(failure).toEqual({
       kind: 'crash',
@@ -162,7 +165,7 @@ describe('failures are told apart', () => {
     });
   });
 
-  test('a replica with another state', LONG, async () => {
+  test('a diverged replica is a safety violation', LONG, async () => {
     const failure = await failureOf(
       flawed(({ inside }) =>
         Object.assign(inside.replica.stateMachine, { databaseHash: () => 'odd' }),

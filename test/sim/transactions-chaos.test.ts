@@ -1,6 +1,7 @@
 /**
- * Interactive transactions amid the simulator's faults: transfers of a bank, and lists that are read and appended to. Each step
- * goes to any node, some twice; commits are sent again until their fate is known. `CHAOS_SEEDS` and `CHAOS_FROM` choose the seeds.
+ * Tests interactive transactions under the simulator's faults, with bank transfers and list
+ * appends. Each step goes to a random node, some twice. Commits are retried until their outcome is
+ * known. `CHAOS_SEEDS` and `CHAOS_FROM` select the seeds.
  */
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/remote/connect.ts';
@@ -40,7 +41,7 @@ const TOTAL = 100 * KEYS;
 const WAIT_MS = 3000;
 const FAILED = Symbol('failed');
 
-/** Null: the node has not answered. */
+/** Null means that the node did not respond. */
 type Dialogue<T> = Generator<Step, T, CommandOutcome | null>;
 type Execute = (sql: string, ...params: (number | string)[]) => Dialogue<unknown>;
 
@@ -205,7 +206,7 @@ async function story(cluster: Cluster, random: Random): Promise<void> {
 }
 
 test.each(seeds)(
-  'strictly serializable, each commit once: seed %s',
+  'transactions are strictly serializable and commit once: seed %s',
   { timeout: 180_000 },
   async (seed) => {
     const fixed = {

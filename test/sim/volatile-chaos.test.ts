@@ -116,7 +116,7 @@ function found([saw, version]: Row): Found {
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
-  'seed %i',
+  'volatile caches are linearizable per epoch and recover from faults, seed %i',
   { timeout: 60_000 },
   (seed) => {
     const run = new Run(seed);

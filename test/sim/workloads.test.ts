@@ -1,4 +1,7 @@
-/** Each workload achieves what it is for on a cluster without faults, and its oracle notices a client that breaks a promise. */
+/**
+ * Tests that each workload makes progress on a fault-free cluster, and that its oracle detects a
+ * client that violates a guarantee.
+ */
 import { describe, expect, test } from 'vitest';
 import type { Client, Transaction } from '../../src/client/contract.ts';
 import type { Cache } from '../../src/modules/cache/client.ts';
@@ -18,12 +21,12 @@ import { loadSqliteEngine } from '../../wasm/load/node.ts';
 const engine = loadSqliteEngine();
 const SLOW = { timeout: 300_000 };
 const CALM = { voters: 3, learners: 0, upgrade: false, backups: false, faultsMs: 8000, limits: {} };
-/** Those that share a name in the simulator's list stand apart here. */
+/** Workloads that share a name in the simulator's list are tested separately here. */
 const APART = [cache, eviction, retention, topics];
 const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
 const NAMES = ALL.map(({ name }) => name).sort();
 
-/** What a run of each workload has to count. */
+/** The counters that a run of each workload must increment. */
 const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   bank: ['transfers', 'audits', 'failed'],
   cache: ['gets', 'swaps', 'takes'],
@@ -48,11 +51,11 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   volatile: ['gets', 'swaps', 'takes', 'ballast', 'runs without a loss'],
 };
 
-/** The calls of a client that break a promise. */
+/** Client methods that violate a guarantee. */
 type Lie = (db: Client) => object;
 type Call = (...given: never[]) => Promise<unknown>;
 
-/** Runs a workload whose clients tell `lie`. */
+/** Runs a workload with clients modified by `lie`. */
 function run(name: string, lie: Lie = () => ({})): Promise<RunResult> {
   const honest = ALL.find((workload) => workload.name === name)!;
   const workload: Workload = {
@@ -89,7 +92,7 @@ function denied(call: Call): Call {
   });
 }
 
-/** Gives the answer that the same question had before. */
+/** Returns the previous result of the same call. */
 function remembered(call: Call): Call {
   const answers = new Map<string, unknown>();
   return async (...given) => {
@@ -264,20 +267,20 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
 ];
 
 describe('without faults', () => {
-  test.each(NAMES)('%s does its work', SLOW, async (name) => {
+  test.each(NAMES)('%s makes progress', SLOW, async (name) => {
     const { failure, counts } = await run(name);
     expect(failure).toBeNull();
     expect(ACHIEVED[name]!.filter((what) => !counts[`${name} ${what}`])).toEqual([]);
   });
 });
 
-describe('with a client that lies', () => {
-  test('each workload is lied to', () => {
+describe('with a faulty client', () => {
+  test('every workload has a test case', () => {
     expect([...new Set(LIES.map(([name]) => name))].sort()).toEqual(NAMES);
   });
 
   for (const [name, what, lie, found] of LIES) {
-    test(`${name} notices ${what}`, SLOW, async () => {
+    test(`${name} detects ${what}`, SLOW, async () => {
       const { failure } = await run(name, lie);
       expect(failure).toMatchObject({ kind: 'safety', message: expect.stringMatching(found) });
     });

@@ -1,4 +1,7 @@
-/** What clients asked and heard, for whoever looks into a failure. The verdict comes from the workloads' own histories. */
+/**
+ * Records client calls and results for debugging a failure. The verdict comes from the workloads'
+ * own histories.
+ */
 import { inspect } from 'node:util';
 
 /** Methods whose results take further calls. */

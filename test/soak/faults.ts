@@ -1,4 +1,7 @@
-/** What befalls the machines of a soak. Each fault makes sure that it was felt, and undoes itself as an operator would. */
+/**
+ * Faults for the soak test. Each verifies that it had an effect, then repairs it as an operator
+ * would.
+ */
 import { appendFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +11,7 @@ import { canMount } from '../kit/small-disk.ts';
 import type { Machine } from './machine.ts';
 import type { Site } from './site.ts';
 
-/** What a fault is given. It begins on a whole cluster. */
+/** The context of a fault, which always starts on a healthy cluster. */
 export interface Scene {
   readonly site: Site;
   readonly random: Random;
@@ -27,7 +30,7 @@ export interface Fault {
 
 const HOUR_MS = 3_600_000;
 const REFUSED = /its disk was restored from an old copy/;
-/** Deno says it in words only. */
+/** Deno reports it only in the message. */
 const FULL = /ENOSPC|no space left/i;
 const NO_MOUNTS = canMount() ? '' : '(needs user namespaces)';
 
@@ -48,7 +51,10 @@ export const FAULTS: readonly Fault[] = [
   { name: 'shifted-clock', missing: '', inflict: shiftClock },
 ];
 
-/** The leader half of the time, where it is among `machines`. It draws alike whoever leads. */
+/**
+ * Picks the leader half of the time, if it is among `machines`. The random draws do not depend on
+ * which node leads.
+ */
 function victimOf({ site, random, leader }: Scene, machines = site.machines): Machine {
   const [any, wantsLeader] = [random.pick(machines), random.chance(0.5)];
   const victim = wantsLeader && machines.includes(leader) ? leader : any;
@@ -60,7 +66,10 @@ function mounted({ site }: Scene): Machine[] {
   return site.machines.filter(({ disk }) => disk !== null);
 }
 
-/** Lets a fault last: shorter or longer than an election takes, and until the others have gone on. */
+/**
+ * Keeps a fault active for less or more than an election takes, and until the other nodes have made
+ * progress.
+ */
 async function endure({ random, progress }: Scene): Promise<void> {
   await sleep(random.pick([0, 500, 3000]));
   await progress();
@@ -92,7 +101,9 @@ async function pause(scene: Scene): Promise<void> {
   victim.node.signal('SIGCONT');
 }
 
-/** Cuts a node from all others. Clients still reach it. Sometimes it is killed behind the cut. */
+/**
+ * Isolates a node from its peers. Clients still reach it. Sometimes it is killed while isolated.
+ */
 async function cut(scene: Scene, ways: readonly ('from' | 'to')[]): Promise<void> {
   const { site, random } = scene;
   const victim = victimOf(scene);
@@ -110,7 +121,7 @@ async function cut(scene: Scene, ways: readonly ('from' | 'to')[]): Promise<void
   site.network.heal(random.chance(0.5));
 }
 
-/** Waits until another node leads, and says that it does not reach `victim`. */
+/** Waits until another node leads and reports `victim` as unreachable. */
 async function untilMissed({ site }: Scene, victim: Machine): Promise<void> {
   const others = site.machines.filter((machine) => machine !== victim);
   await site.until(`a leader misses node ${victim.id}`, async () => {
@@ -120,7 +131,10 @@ async function untilMissed({ site }: Scene, victim: Machine): Promise<void> {
   });
 }
 
-/** The node may serve on or stop, but says why; with room it goes on, or starts again. */
+/**
+ * The node may keep serving or stop, but must log the cause. Once space is freed it continues or is
+ * restarted.
+ */
 async function fillDisk(scene: Scene): Promise<void> {
   const { site } = scene;
   const victim = victimOf(scene, mounted(scene));
@@ -128,7 +142,7 @@ async function fillDisk(scene: Scene): Promise<void> {
   const ballast = join(victim.disk!.outside, 'ballast');
   const known = node.output.length;
   await site.until(`node ${victim.id} says that its disk is full`, async () => {
-    // Again and again: the node frees what it needs no more.
+    // Refill repeatedly, because the node frees files that it no longer needs.
     await fill(ballast);
     return FULL.test(node.output.slice(known));
   });
@@ -169,7 +183,9 @@ async function protectDisk(scene: Scene): Promise<void> {
   site.launch(victim);
 }
 
-/** A node has ended by itself, with an error that names the cause and without a stack trace. */
+/**
+ * Asserts that the node exited by itself, with an error that names the cause and no stack trace.
+ */
 async function expectEnd({ id, node }: Machine, cause: RegExp): Promise<void> {
   const ending = await node.ended;
   const isNamed = cause.test(node.output) && !/\n\s+at /.test(node.output);
@@ -178,8 +194,9 @@ async function expectEnd({ id, node }: Machine, cause: RegExp): Promise<void> {
 }
 
 /**
- * A snapshot of the volume is put back. Who remembers more of the node refuses it (rule D13), and then it is wiped, as it
- * says. After a further start everybody remembers more; without one it may be taken in, as if it had been away.
+ * Rolls the volume back to a snapshot. A peer that has seen the node's later state rejects it (rule
+ * D13), and the node is then wiped, as its error advises. After a further restart all peers have
+ * seen a later state. Without one it may be accepted, as if it had been offline.
  */
 async function rollBack(scene: Scene): Promise<void> {
   const { site, random, progress } = scene;
@@ -209,7 +226,7 @@ async function rollBack(scene: Scene): Promise<void> {
   victim.replaceData(null);
   site.launch(victim);
   await site.whole();
-  // Who is invited is dialled at the address that it names, past the relays.
+  // An added node is dialled at its advertised address, which bypasses the relays.
   await restart(site, victim);
 }
 

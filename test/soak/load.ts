@@ -1,4 +1,7 @@
-/** What the simulator's workloads run on in a soak: real time, real clients, and a record of their calls. */
+/**
+ * The context for the simulator's workloads in a soak test: real time, real clients, and a record
+ * of their calls.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../src/client/contract.ts';
@@ -15,7 +18,7 @@ export class Load {
   readonly record = new CallRecord();
   /** What the workloads have counted, by `workload what`. */
   readonly counts = new Map<string, number>();
-  /** Actors go on while this is true. */
+  /** Actors run while this is true. */
   running = true;
   readonly #urls: readonly string[];
   readonly #clients: Client[] = [];

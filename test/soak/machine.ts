@@ -1,4 +1,4 @@
-/** One node of a soak with what it runs on: a runtime, a volume and a clock of its own. */
+/** One node of a soak test, with its own runtime, volume and clock. */
 import { appendFileSync, cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NodeProcess } from '../kit/process-cluster.ts';
@@ -7,7 +7,6 @@ import type { SmallDisk } from '../kit/small-disk.ts';
 
 const PROGRAM = join(import.meta.dirname, 'shifted-clock.mjs');
 
-/** What a machine is made of. */
 export interface MachineOptions {
   readonly id: number;
   readonly url: string;
@@ -18,7 +17,6 @@ export interface MachineOptions {
   readonly args: readonly string[];
 }
 
-/** See the file's comment. */
 export class Machine {
   readonly id: number;
   readonly node: NodeProcess;
@@ -26,7 +24,7 @@ export class Machine {
   readonly #folder: string;
   /** The data folder, as this process finds it. */
   readonly #data: string;
-  /** That of the newest start. */
+  /** The runtime of the latest start. */
   runtime: ServerRuntime | null = null;
 
   constructor({ id, url, folder, disk, args }: MachineOptions) {

@@ -27,7 +27,7 @@ export class RelayedNetwork {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   }
 
-  /** Nothing arrives from `from` at `to`, whoever dialled. */
+  /** Blocks traffic from `from` to `to`, whichever of them dialled. */
   cut(from: number, to: number): void {
     const way = `${from}>${to}`;
     this.#cuts.add(way);

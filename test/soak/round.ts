@@ -13,17 +13,16 @@ import { steadyWrites } from './steady-writes.ts';
 
 /** Workloads of a round, beside the steady writes. */
 const WORKLOADS_AT_ONCE = 3;
-/** So many acknowledged writes show that the cluster goes on. */
+/** This many acknowledged writes count as progress. */
 const PROGRESS_WRITES = 20;
 
-/** What a round draws from. */
 export interface RoundOptions {
   readonly faults: readonly Fault[];
   readonly workloads: readonly Workload[];
   readonly sizes: readonly number[];
 }
 
-/** What happened in a round that found nothing. */
+/** The summary of a round that passed. */
 export interface RoundSummary {
   readonly size: number;
   /** Names, in the order in which they came. */

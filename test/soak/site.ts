@@ -1,4 +1,4 @@
-/** The cluster of one round: machines, the network between them, a journal, and waits that end. */
+/** The cluster of one round: machines, their network, a journal, and bounded waits. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,20 +10,19 @@ import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
 import { Machine } from './machine.ts';
 import { RelayedNetwork } from './network.ts';
 
-/** What does not happen within this time, on however busy a machine, never will. */
+/** The timeout of a wait, long enough for a very busy machine. */
 const PATIENCE_MS = 120_000;
 const POLL_MS = 100;
-/** A node that does not answer within this time is asked again. */
+/** A request to a node is retried after this time. */
 const ASK_MS = 5000;
-/** Room for the log, its spare and the checkpoints of a round. */
+/** Enough for the log, its spare segment and the checkpoints of a round. */
 const VOLUME_MEGABYTES = 128;
-/** So often that who was away for some seconds needs a snapshot. */
+/** Frequent enough that a node needs a snapshot after a few seconds offline. */
 const CHECKPOINTS = 'bytes=256KiB,ms=2000';
 
 /** The runtimes that are installed. */
 export const RUNTIMES: readonly ServerRuntime[] = SERVER_RUNTIMES.filter(({ missing }) => !missing);
 
-/** See the file's comment. */
 export class Site {
   readonly machines: Machine[] = [];
   readonly network = new RelayedNetwork();
@@ -94,12 +93,11 @@ export class Site {
     throw new Error(`waited in vain until ${what}`);
   }
 
-  /** What a node says of the cluster; null while it does not answer. */
+  /** The node's view of the cluster, or null if it does not respond. */
   async status({ node }: Machine): Promise<ClusterStatus | null> {
     return (await ask(`${node.url}/v1/cluster`)) as ClusterStatus | null;
   }
 
-  /** Whether a node says that it serves. */
   async isReady({ node }: Machine): Promise<boolean> {
     return (await ask(`${node.url}/readyz`)) !== null;
   }
@@ -140,7 +138,7 @@ export class Site {
   }
 }
 
-/** The JSON of a good answer, else null. */
+/** The JSON of a successful response, otherwise null. */
 async function ask(url: string): Promise<unknown> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(ASK_MS) });

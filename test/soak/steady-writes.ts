@@ -12,7 +12,7 @@ const TIMEOUTS_MS = [500, 3000, 20_000];
 /** Rows of ballast that are overwritten in turn: the log grows, the database does not. */
 const BALLAST_ROWS = 100;
 
-/** See the file's comment. It counts `acknowledged`. */
+/** Counts `acknowledged`. */
 export const steadyWrites: Workload = { name: 'steady', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {

@@ -1,4 +1,4 @@
-/** The API alone, asked by path: for tests without a server. */
+/** The HTTP API without a server, which tests call by path. */
 
 import { type Api, type ApiOptions, createApi } from '../../src/api/app.ts';
 import { gateOf } from './gates.ts';
@@ -8,7 +8,6 @@ export interface AskedApi extends Api {
   request(pathOrUrl: string, init?: RequestInit): Promise<Response>;
 }
 
-/** Makes one. */
 export function createAskedApi(options: Omit<ApiOptions, 'gate'> & Partial<ApiOptions>): AskedApi {
   const api = createApi({ gate: gateOf(options.service), ...options });
   return {

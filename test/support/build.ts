@@ -1,4 +1,4 @@
-/** Makes sure that `dist` holds what the sources say, for tests that start processes. */
+/** Keeps `dist` up to date for tests that start processes. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,10 @@ export const BROWSER_FOLDER: string = join(ROOT, 'dist', 'browser');
 /** Written by `scripts/build.mjs`, with the time at which it began. */
 const STAMP = join(ROOT, 'dist', '.built');
 
-/** Builds unless the last build is newer than every source. Test files run at once: one builds, the others wait. */
+/**
+ * Builds unless the last build is newer than every source. Test files run concurrently, so one
+ * builds and the others wait.
+ */
 export function ensureBuilt(): void {
   if (isFresh()) return;
   const release = acquire('build');

@@ -11,23 +11,21 @@ import { ROOT } from '../tidy/source.ts';
 /** The built command. */
 export const COMMAND: string = join(ROOT, 'dist', 'node', 'quorlite.js');
 
-/** How a command ended. */
 export interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** How it is run. */
 export interface RunOptions {
   readonly env?: { readonly [name: string]: string };
   readonly input?: string | Uint8Array;
-  /** A file that is standard input, as behind `<`. */
+  /** A file to redirect to standard input. */
   readonly inputFile?: string;
   readonly cwd?: string;
 }
 
-/** Runs a command to its end. Variables of this machine that name the product do not reach it. */
+/** Runs a command to completion, without the inherited `QUORLITE_*` variables. */
 export async function run(
   args: readonly string[],
   options: RunOptions = {},
@@ -47,7 +45,10 @@ export async function run(
   return { code, stdout, stderr };
 }
 
-/** Runs a command in this process, from the sources: for the many ways to write a line that starts nothing. */
+/**
+ * Runs a command in this process, from the sources. Faster for the many command lines that start no
+ * node.
+ */
 export async function runHere(args: readonly string[]): Promise<CommandResult> {
   const written = { stdout: '', stderr: '' };
   const stream = (name: keyof typeof written): TextStream => ({
@@ -62,7 +63,7 @@ export async function runHere(args: readonly string[]): Promise<CommandResult> {
   return { code, ...written };
 }
 
-/** Starts a command that goes on; the caller ends it. */
+/** Starts a long-running command. The caller must stop it. */
 export function start(args: readonly string[], options: RunOptions = {}): ChildProcess {
   const env = Object.entries(process.env).filter(
     ([name]) => !name.startsWith('QUORLITE_') && !/^(NO|FORCE)_COLOR$/.test(name),

@@ -1,4 +1,4 @@
-/** Gates and callers over a service that is no whole node. */
+/** Access gates and callers for a mock service. */
 import type { Gate } from '../../src/api/access/contract.ts';
 import { FOREVER } from '../../src/api/access/credentials/lifetimes.ts';
 import { type GateOptions, NodeGate } from '../../src/api/access/gate.ts';
@@ -13,7 +13,7 @@ function hostOf(service: NodeService, monotonicMs = () => 0): Omit<GateOptions, 
   return { service, platform, limits: DEFAULT_LIMITS };
 }
 
-/** Without a secret it lets everybody in. */
+/** Without a secret it admits every caller. */
 export function gateOf(
   service: NodeService,
   { monotonicMs, ...options }: Partial<GateOptions> & { monotonicMs?(): number } = {},
@@ -21,7 +21,7 @@ export function gateOf(
   return new NodeGate({ ...hostOf(service, monotonicMs), secret: null, ...options });
 }
 
-/** Lets everybody in with one right. */
+/** Admits every caller with one right. */
 export function gateWith(service: NodeService, right: Right): Gate {
   const holder = {
     kind: 'jwt',

@@ -1,4 +1,4 @@
-/** Clock and timers that stand still until a test moves them. */
+/** A clock and timers that only a test advances. */
 import type { Clock, TimerHandle, Timers } from '../../src/platform/contract.ts';
 
 interface Pending {
@@ -6,7 +6,6 @@ interface Pending {
   readonly callback: () => void;
 }
 
-/** Time in a test's hands. */
 export class ManualTime implements Clock, Timers {
   #now = 0;
   #pending: Pending[] = [];

@@ -1,6 +1,6 @@
 /**
- * A node service that records what it is asked and answers what a test sets: for tests of the API alone (routing,
- * checking, encoding). Whatever concerns a database is tested against real nodes, by `test/conformance/http.ts`.
+ * A mock node service that records requests and returns preset results, for tests of API routing,
+ * validation and encoding. `test/conformance/http.ts` tests database behaviour against real nodes.
  */
 import type {
   AdminRequest,
@@ -30,7 +30,6 @@ export const STATUS: ClusterStatus = {
   waiting: '',
 };
 
-/** The recorder and its levers. */
 export interface Recorder extends NodeService {
   readonly writes: (WriteRequest & { readonly decoded: DecodedOperation })[];
   readonly queries: QueryRequest[];

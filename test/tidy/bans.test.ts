@@ -1,4 +1,4 @@
-/** What must not appear in which rooms. */
+/** Checks that each layer avoids the constructs banned in it. */
 import { describe, expect, test } from 'vitest';
 import { importsOf, lineAt, listFiles, readSource, type Source } from './source.ts';
 
@@ -72,28 +72,28 @@ function knowsNode(path: string): boolean {
 }
 
 describe('determinism', () => {
-  test('consensus knows no clock, chance, promise or difference between runtimes', () => {
+  test('consensus uses no clock, randomness, promise or runtime-dependent API', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
     expect(sources(['src/raft']).flatMap((source) => violations(source, bans))).toEqual([]);
   });
 
-  test('the state machine neither', () => {
+  test('the state machine uses no clock, randomness, promise or runtime-dependent API', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
     expect(sources(['src/state-machine']).flatMap((s) => violations(s, bans))).toEqual([]);
   });
 
-  test('the virtual runtime has its time and chance from the seed', () => {
+  test('the virtual runtime derives time and randomness from the seed', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
     expect(sources(['src/runtime/virtual']).flatMap((s) => violations(s, bans))).toEqual([]);
   });
 
-  test('the simulator too; its promises wait for one turn of the loop, whenever that comes', () => {
+  test('the simulator uses no real clock, randomness, runtime-dependent API or lazy import', () => {
     const all = sources(['src/simulator']).filter(({ path }) => !path.endsWith('/macrotasks.ts'));
     const bans = [...CLOCKS_AND_CHANCE, ...RUNTIME_DIFFERENCES, LATE_CODE];
     expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
   });
 
-  test('the node, its log and its network take clock and chance from the platform', () => {
+  test('the node, its log and its network get time and randomness from the platform', () => {
     const folders = ['src/node', 'src/storage', 'src/transport', 'src/wire', 'src/platform'];
     expect(sources(folders).flatMap((s) => violations(s, CLOCKS_AND_CHANCE))).toEqual([]);
   });
@@ -116,7 +116,7 @@ describe('shared code is web-standard', () => {
   });
 });
 
-describe('the bans themselves', () => {
+describe('the ban patterns', () => {
   function hits(bans: readonly Ban[], code: string): number {
     const source: Source = { path: 'x.ts', text: code, code, comments: '' };
     return violations(source, bans).length;
@@ -129,21 +129,21 @@ describe('the bans themselves', () => {
     'performance.now()',
     'setTimeout(f, 1)',
     'crypto.getRandomValues(x)',
-  ])('%s is found', (code) => expect(hits(CLOCKS_AND_CHANCE, code)).toBeGreaterThan(0));
+  ])('%s is flagged', (code) => expect(hits(CLOCKS_AND_CHANCE, code)).toBeGreaterThan(0));
 
   test.each(['clock.performance', 'updateDate(x)', 'options.setTimeout', 'value instanceof Date'])(
-    '%s is not',
+    '%s is not flagged',
     (code) => expect(hits(CLOCKS_AND_CHANCE, code)).toBe(0),
   );
 
-  test('powers of whole numbers pass, others do not', () => {
+  test('integer powers are allowed, and other powers are not', () => {
     expect(hits(RUNTIME_DIFFERENCES, '2 ** 53 - 1')).toBe(0);
     expect(hits(RUNTIME_DIFFERENCES, '2 ** 0.5')).toBe(1);
     expect(hits(RUNTIME_DIFFERENCES, '2 ** x')).toBe(1);
     expect(hits(RUNTIME_DIFFERENCES, 'Math.log2(x) + Math.floor(y)')).toBe(1);
   });
 
-  test('async in its forms', () => {
+  test('async functions and arrows are flagged', () => {
     expect(hits(PROMISES, 'async function f')).toBe(1);
     expect(hits(PROMISES, 'f = async (a) => a')).toBe(1);
     expect(hits(PROMISES, 'syncAsync(done)')).toBe(0);

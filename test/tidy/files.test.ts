@@ -28,12 +28,12 @@ describe('names and exports', () => {
 });
 
 describe('tests', () => {
-  test('none is picked out, postponed or repeated until it passes', () => {
+  test('no test uses only, todo or retry', () => {
     const pattern = /\b(?:test|it|describe)\s*\.\s*(?:only|todo)\b|\bretry\s*:/g;
     expect(tests.flatMap((path) => find(readSource(path), pattern))).toEqual([]);
   });
 
-  test('no leftovers', () => {
+  test('source comments have no TODO markers', () => {
     const wrong = product.flatMap((path) => {
       const source = readSource(path);
       return [...source.comments.matchAll(/\b(?:TODO|FIXME|XXX|HACK)\b/g)].map(
@@ -44,7 +44,7 @@ describe('tests', () => {
   });
 });
 
-test('no text names places of a private machine', () => {
+test("no file mentions a private machine's paths", () => {
   const folders = [
     'src',
     'wasm',
@@ -77,7 +77,7 @@ test('packages come from the public registry', () => {
   expect([...hosts].filter((host) => host !== 'https://registry.npmjs.org')).toEqual([]);
 });
 
-test('every dependency is decided on in docs/decisions', () => {
+test('every dependency has a record in docs/decisions', () => {
   const info = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
     readonly [kind: string]: { readonly [name: string]: string } | undefined;
   };

@@ -1,9 +1,9 @@
-/** Imports point one way: who may see whom. */
+/** Checks that imports follow the layering. */
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { importsOf, listFiles, readSource } from './source.ts';
 
-/** Rooms by the beginning of their paths; the longest beginning decides. */
+/** Layers by path prefix. The longest prefix wins. */
 const ROOMS: { readonly [beginning: string]: string } = {
   'src/wire/': 'wire',
   'src/raft/': 'raft',
@@ -47,12 +47,12 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'wasm/sqlite/record.ts': 'row-hook',
   'wasm/sqlite/inspector.ts': 'row-hook',
   'wasm/sqlite/trusted.ts': 'row-hook',
-  // What an owner of pages and a thread that reads them say to each other.
+  // The protocol between the owner of the pages and a thread that reads them.
   'wasm/reader-thread/protocol.ts': 'engine',
   'wasm/reader-thread/write-batch.ts': 'engine',
 };
 
-/** The files of a module (`src/modules`) belong to the rooms that they are a face for. */
+/** Each file of a module (`src/modules`) belongs to the layer that it serves. */
 const FACES: { readonly [file: string]: string } = {
   operations: 'wire',
   'transaction-parts': 'wire',
@@ -123,7 +123,7 @@ const SHARED = [
   'export',
 ];
 
-/** Rooms whose code a room may use. */
+/** The layers whose code each layer may import. */
 const USES: { readonly [room: string]: readonly string[] } = {
   wire: [],
   raft: ['wire'],
@@ -144,9 +144,9 @@ const USES: { readonly [room: string]: readonly string[] } = {
   import: ['import-options', 'wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
   remote: ['wire', 'client'],
-  // Of the state machine it takes where a statement ends.
+  // It uses the state machine's statement splitter.
   rqlite: ['wire', 'client', 'remote', 'state-machine'],
-  // Of the API it takes how options are checked, and how values stand in JSON.
+  // It uses the API's option validation and JSON encoding of values.
   export: [...BASE, 'page-stores', 'node', 'api'],
   embedded: [...BASE, 'export', 'config', 'telemetry', 'node', 'client'],
   observer: [...BASE, 'config', 'telemetry', 'node', 'client', 'remote'],
@@ -161,7 +161,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   entry: [...SHARED, 'engines', 'runtime', 'client-entry', 'adapters'],
 };
 
-/** Rooms of which a room may know the types, besides those that it uses. */
+/** The additional layers whose types each layer may import. */
 const SEES: { readonly [room: string]: readonly string[] } = {
   config: ['engine', 'storage', 'telemetry'],
   telemetry: ['node', 'config', 'client', 'platform'],
@@ -175,7 +175,7 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   'client-entry': ['node', 'import'],
 };
 
-/** Files of other rooms that adapters use. They bring nothing of a node with them. */
+/** Files of other layers that adapters may use. They pull in no node code. */
 const LENT =
   /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/(local-files|buffers))\.ts$/;
 
@@ -190,11 +190,11 @@ function roomOf(path: string): string {
 describe('imports point one way', () => {
   const files = listFiles(['src', 'wasm']).filter((path) => !path.endsWith('.test.ts'));
 
-  test('every file belongs to a room', () => {
+  test('every file belongs to a layer', () => {
     expect(files.filter((path) => USES[roomOf(path)] === undefined)).toEqual([]);
   });
 
-  test('no file sees a room that it must not', () => {
+  test('no file imports a forbidden layer', () => {
     const wrong: string[] = [];
     for (const path of files) {
       const room = roomOf(path);

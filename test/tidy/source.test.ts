@@ -1,4 +1,4 @@
-/** The scanner that the other tidy tests stand on. */
+/** Tests the scanner that the other tidy tests use. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are texts about templates
 import { describe, expect, test } from 'vitest';
 import { importsOf, parseSource } from './source.ts';
@@ -24,13 +24,13 @@ describe('the scanner', () => {
     expect(codeOf(text)).toBe(code);
   });
 
-  test('comments stand alone, at their places', () => {
+  test('comments are extracted at their original offsets', () => {
     const text = 'a // see\n`//no`';
     expect(parseSource('x.ts', text).comments).toBe('  // see\n      ');
   });
 });
 
-test('imports: values, types, side effects, re-exports, dynamic ones', () => {
+test('importsOf finds value, type, side-effect and dynamic imports, and re-exports', () => {
   const text = [
     "import { a, type B } from './a.ts';",
     "import type { C } from './c.ts';",

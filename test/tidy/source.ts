@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 /** The folder of the package. */
 export const ROOT: string = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
-/** One source file, taken apart. All three texts have the length of the source: offsets and lines agree. */
+/** A parsed source file. All three strings have the source's length, so offsets and lines agree. */
 export interface Source {
   /** Relative to the package, with slashes. */
   readonly path: string;
@@ -38,7 +38,7 @@ export function listFiles(
     try {
       entries = readEntries(folder);
     } catch {
-      return; // A room that does not exist yet.
+      return; // The directory does not exist.
     }
     for (const entry of entries) {
       if (SKIPPED.has(entry.name)) continue;
@@ -60,7 +60,7 @@ function readEntries(folder: string): Dirent[] {
 
 const taken = new Map<string, Source>();
 
-/** Reads and takes apart one file, once for all tests of a run. */
+/** Reads and parses a file, and caches it for the run. */
 export function readSource(path: string): Source {
   let source = taken.get(path);
   if (source === undefined) {
@@ -70,7 +70,6 @@ export function readSource(path: string): Source {
   return source;
 }
 
-/** Takes a text apart. */
 export function parseSource(path: string, text: string): Source {
   const code = text.split('');
   const comments = Array.from(text, (char) => (char === '\n' ? '\n' : ' '))
@@ -96,7 +95,7 @@ export function lineAt(text: string, offset: number): number {
 /** Imports and re-exports of a file, dynamic ones included. */
 export function importsOf(source: Source): ImportedModule[] {
   const found: ImportedModule[] = [];
-  // In `code` the quotes stand, what is between them is blank.
+  // In `code` the quotes remain, and their content is blank.
   const pattern =
     /\b(?:(import|export)\s+(type\s+)?((?:[\w$*\s{},]+?)\s*\bfrom\s*)?|import\s*\(\s*)(['"])( *)\4/g;
   for (const match of source.code.matchAll(pattern)) {

@@ -26,7 +26,7 @@ const NODE = serverRuntime('node');
 const tls = { fingerprint: FINGERPRINT };
 
 test(
-  'Node, Deno and Bun make one cluster of a secret, and every door is encrypted',
+  'Node, Deno and Bun form one cluster from a secret, and every endpoint is encrypted',
   LONG,
   async () => {
     const { all, urls, nodes } = await secureNodes(MIXED);
@@ -66,7 +66,7 @@ test(
     onTestFinished(() => observer.shutdown());
     expect(await observer.client.queryValue('SELECT count(*) FROM t')).toBe(6);
 
-    // Each runtime ends in good order, and dials the others anew.
+    // Each runtime shuts down cleanly and reconnects to the others.
     for (const node of all) {
       expect(await node.stop()).toBe(0);
       await db.execute('INSERT INTO t VALUES (1)');
@@ -79,7 +79,7 @@ test(
 );
 
 test(
-  'a certificate from a clock a year off is taken; of two years, and of another secret, logs tell',
+  'a certificate from a clock one year off is accepted; two years off or another secret is rejected and logged',
   LONG,
   async () => {
     const { all, urls, nodes } = await secureNodes([NODE, NODE, NODE]);
@@ -108,7 +108,7 @@ test(
   },
 );
 
-test('a cluster of the first release is encrypted in two rounds of restarts, and loses no write', {
+test('a cluster of the first release moves to TLS in two rolling restarts without losing a write', {
   timeout: 300_000,
 }, async () => {
   const { all, urls, nodes } = await secureNodes([NODE, NODE, NODE]);

@@ -1,4 +1,4 @@
-/** Which certificates are taken, kept and renewed, and whom a fingerprint lets through. */
+/** Tests certificate acceptance and renewal, and fingerprint pinning. */
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -48,7 +48,7 @@ function logInto(lines: string[]): Logger {
   });
 }
 
-/** A server that is none of the cluster, and counts the requests that reach it. */
+/** A server outside the cluster that counts its requests. */
 async function stranger(pair: Pair): Promise<{ url: string; requests: number }> {
   const server = createServer(pair, (_, response) => {
     seen.requests++;
@@ -60,7 +60,7 @@ async function stranger(pair: Pair): Promise<{ url: string; requests: number }> 
   return seen;
 }
 
-test("OpenSSL's strict check takes what the cluster issues, a year before and after", async () => {
+test("OpenSSL's strict check accepts the cluster's certificates a year before and after issue", async () => {
   const folder = scratch();
   const [ca, cert] = [join(folder, 'ca'), join(folder, 'cert')];
   const [one, other] = [await deriveAuthority(SECRET), await deriveAuthority(SECRET)];
@@ -91,7 +91,7 @@ test(
 );
 
 test(
-  'what cannot be used keeps a node from starting, and never replaces what works',
+  'an unusable certificate prevents startup, and never replaces a working one',
   LONG,
   async () => {
     const authority = new OwnAuthority('ours');
@@ -142,7 +142,7 @@ test(
 );
 
 test(
-  "a server that only shows the cluster's authority beside its own certificate gets no request",
+  "a server that merely appends the cluster's CA to its own certificate gets no request",
   LONG,
   async () => {
     ensureBuilt();
@@ -163,7 +163,7 @@ test(
   },
 );
 
-test('nor does one with a trusted certificate for another address', LONG, async () => {
+test('a server with a trusted certificate for another address gets no request', LONG, async () => {
   ensureBuilt();
   const authority = new OwnAuthority('ours');
   const other = await stranger(
@@ -179,7 +179,7 @@ test('nor does one with a trusted certificate for another address', LONG, async 
 });
 
 test(
-  'while an authority is replaced, nodes of both work together, and clients pin both',
+  'during a CA rotation, nodes of both CAs work together, and clients can pin both',
   LONG,
   async () => {
     const secrets = [SECRET, `${SECRET}, the next`];
@@ -201,7 +201,7 @@ test(
   },
 );
 
-test('a pin is never quietly left out', async () => {
+test('a pinned fingerprint is never silently ignored', async () => {
   const url = 'https://127.0.0.1:1';
   expect(() => connect('http://127.0.0.1:1', { tls })).toThrow('is not encrypted');
   expect(() => connect(url, { tls: { fingerprint: undefined } })).toThrow('is empty');

@@ -1,4 +1,4 @@
-/** The command line before an encrypted cluster. */
+/** Tests the CLI against an encrypted cluster. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

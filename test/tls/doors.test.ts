@@ -1,4 +1,4 @@
-/** No spelling of a path takes a client through the door of the peers. */
+/** Tests that no path lets a client bypass certificate checks through the peer endpoint. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { WebSocket } from 'ws';
 import { serverRuntime } from '../kit/runtimes.ts';
 import { OwnAuthority, secureNodes, tlsFlag } from './kit.ts';
 
-test('a WebSocket of Hrana needs the certificate of a client, also for a database named raft', async () => {
+test('a Hrana WebSocket needs a client certificate, even for a database named raft', async () => {
   const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
   const authority = new OwnAuthority('ours');
   const tls = { ...authority.issue('db1'), ca: authority.ca, clients: 'app' };

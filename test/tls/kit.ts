@@ -56,7 +56,7 @@ policy = any
 commonName = supplied
 `;
 
-/** An authority of somebody's own. */
+/** An operator's own certificate authority. */
 export class OwnAuthority {
   readonly #folder = scratch();
   readonly ca: string = join(this.#folder, 'ca.pem');
@@ -87,7 +87,7 @@ export class OwnAuthority {
   }
 }
 
-/** What the files hold. */
+/** Reads the certificate and key files. */
 export function pemOf({ cert, key }: Pair): Pair {
   return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
 }
@@ -154,7 +154,7 @@ export function addressOf(url: string): ConnectionOptions & { host: string; port
   return { host: '127.0.0.1', port: Number(new URL(url).port), rejectUnauthorized: false };
 }
 
-/** The status with which a WebSocket to the endpoint of peers is answered. */
+/** Returns the HTTP status of a WebSocket upgrade at the peer endpoint. */
 export function knockAsPeer(url: string, options: ClientOptions = {}): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket = new WebSocket(`${url}/raft`, { rejectUnauthorized: false, ...options });

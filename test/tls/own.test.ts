@@ -1,4 +1,6 @@
-/** Real processes on each runtime with certificates of their operator, and with callers that are slow. */
+/**
+ * Tests real processes on each runtime with operator-provided certificates, and with slow clients.
+ */
 import { X509Certificate } from 'node:crypto';
 import { copyFileSync } from 'node:fs';
 import { connect as connectTcp, type Socket } from 'node:net';
@@ -23,7 +25,7 @@ import {
 const LONG = { timeout: 100_000 };
 
 test(
-  'named peers and clients get in, nobody else, and files are replaced under them',
+  'only named peers and clients are admitted, and certificate files can be replaced at run time',
   LONG,
   async () => {
     const [authority, foreign] = [new OwnAuthority('ours'), new OwnAuthority('theirs')];
@@ -70,7 +72,7 @@ test(
     );
     expect(await db.counter('n').add()).toMatchObject({ value: 2 });
 
-    // A node that is not named gets in neither by calling nor by being called.
+    // An unlisted node is rejected in both directions.
     await all[0]!.stop();
     all[0]!.launch({ args: [...nodes, ...tlsFlag({ ...authority.issue('db9'), ...rules })] });
     for (const node of all.slice(1)) {
@@ -131,7 +133,7 @@ test('a plain port on Deno cuts slow headers once their limit is set', LONG, asy
 });
 
 test.each(MIXED)(
-  'more unfinished handshakes than $name takes connections keep no client out',
+  'unfinished handshakes beyond the connection limit on $name do not lock clients out',
   LONG,
   async (runtime) => {
     const { all, urls, nodes } = await secureNodes([runtime]);

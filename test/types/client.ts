@@ -1,4 +1,4 @@
-/** What the client's types promise: checked by the compiler, never run. */
+/** Type tests for the client. They are compiled, never run. */
 import type { Client, ExecuteResult, Row, Sql } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
 import { ref } from '../../src/client/ref.ts';

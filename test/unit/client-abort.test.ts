@@ -20,7 +20,7 @@ function openStreams(): number {
   return node.service.metrics().find(({ name }) => name === 'quorlite_streams_open')!.value;
 }
 
-test('a stream that waits for its next rows ends, and so does its read', async () => {
+test('aborting a stream that waits for rows also stops its read', async () => {
   const controller = new AbortController();
   const rows = node.client.stream(SLOW_ROWS, [], controller)[Symbol.asyncIterator]();
   const next = rows.next();
@@ -30,7 +30,7 @@ test('a stream that waits for its next rows ends, and so does its read', async (
   expect(openStreams()).toBe(0);
 });
 
-test('a query that runs in slices ends', async () => {
+test('aborting stops a query that runs in slices', async () => {
   const controller = new AbortController();
   const query = node.client.query(SLOW_ROWS, [], controller);
   for (let i = 0; i < 20; i++) await new Promise(setImmediate);

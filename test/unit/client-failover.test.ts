@@ -1,4 +1,7 @@
-/** What a remote client does when nodes die, fall silent, stop or refuse: every write exactly once, no outcome guessed. */
+/**
+ * Tests the remote client when nodes crash, go silent, stop or reject requests: writes take effect
+ * exactly once, and outcomes are correct.
+ */
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
@@ -14,7 +17,7 @@ function cluster(seed: string): ServedCluster {
   return nodes;
 }
 
-/** Starts writes of the numbers below `count`; how each ends. */
+/** Writes the numbers below `count` concurrently. Returns each error, or null. */
 function writeNumbers(client: Client, count: number): Promise<(QuorliteError | null)[]> {
   return Promise.all(
     Array.from({ length: count }, (_, n) =>
@@ -63,7 +66,7 @@ function expectExactlyOnce(nodes: ServedCluster, ends: readonly (QuorliteError |
 
 describe('failover', () => {
   test.each([1, 2, 3, 4, 5])(
-    'the leader is killed amid writes (seed %i): all succeed',
+    'all writes succeed when the leader is killed (seed %i)',
     async (seed) => {
       const nodes = cluster(`kill ${seed}`);
       const client = nodes.connect(ALL);
@@ -76,7 +79,7 @@ describe('failover', () => {
     },
   );
 
-  test.each([1, 2, 3])('the leader falls silent (seed %i): all succeed', async (seed) => {
+  test.each([1, 2, 3])('all writes succeed when the leader goes silent (seed %i)', async (seed) => {
     const nodes = cluster(`silence ${seed}`);
     const client = nodes.connect(ALL);
     await drive(nodes.world, client.execute('INSERT INTO t VALUES (-1)'));
@@ -92,7 +95,7 @@ describe('failover', () => {
     expectExactlyOnce(nodes, ends);
   });
 
-  test('connections that break again and again', async () => {
+  test('all writes succeed when connections are reset repeatedly', async () => {
     const nodes = cluster('resets');
     const client = nodes.connect(ALL);
     const name = nodes.world.processes.at(-1)!.name;
@@ -107,7 +110,7 @@ describe('failover', () => {
     expectExactlyOnce(nodes, ends);
   });
 
-  test('every node is killed and restarted in turn', async () => {
+  test('all writes succeed when each node is killed and restarted in turn', async () => {
     const nodes = cluster('rolling');
     const client = nodes.connect(ALL);
     ALL.forEach((id, i) => {
@@ -131,7 +134,7 @@ describe('failover', () => {
     expect((await drive(nodes.world, client.status())).node).toBe(leader);
   });
 
-  test('a leader that cannot be reached does not matter', async () => {
+  test('writes succeed even if the client cannot reach the leader', async () => {
     const nodes = cluster('unreachable leader');
     const leader = nodes.leader()!.id;
     const client = nodes.connect(ALL.filter((id) => id !== leader));
@@ -141,7 +144,7 @@ describe('failover', () => {
     expect(ends.filter((end) => end !== null)).toEqual([]);
   });
 
-  test('a node that stops answers what runs and sends its clients elsewhere', async () => {
+  test('a stopping node completes running requests and redirects its clients', async () => {
     const nodes = cluster('goodbye');
     const client = nodes.connect(ALL);
     await drive(nodes.world, client.ready());
@@ -162,8 +165,8 @@ describe('failover', () => {
   });
 });
 
-describe('honest outcomes', () => {
-  test('no node at all: NO_QUORUM, not applied, at the deadline', async () => {
+describe('outcomes', () => {
+  test('with no node up, a write fails at its deadline with NO_QUORUM and not-applied', async () => {
     const nodes = cluster('dead');
     for (const { process } of nodes.members) process.kill();
     const client = nodes.connect(ALL);
@@ -177,7 +180,7 @@ describe('honest outcomes', () => {
     expect(nodes.world.nowMs - before).toBeLessThan(1010);
   });
 
-  test('a minority: NO_QUORUM; a write that was sent is in doubt', async () => {
+  test('without a quorum, a sent write has an unknown outcome', async () => {
     const nodes = cluster('minority');
     const client = nodes.connect(ALL);
     await drive(nodes.world, client.execute('INSERT INTO t VALUES (-1)'));
@@ -199,7 +202,7 @@ describe('honest outcomes', () => {
   });
 
   test.each([400, 600, 777, 1000, 1500])(
-    'a minority, asked for %i ms: NO_QUORUM whatever is under way at the deadline',
+    'without a quorum and with a %i ms timeout, calls fail with NO_QUORUM at any stage',
     async (timeoutMs) => {
       const nodes = cluster(`no session ${timeoutMs}`);
       const [leader, ...others] = [
@@ -222,7 +225,7 @@ describe('honest outcomes', () => {
     },
   );
 
-  test('a session that expired: what was never in doubt is written in a new one', async () => {
+  test('after a session expires, writes that were never in doubt succeed in a new one', async () => {
     const nodes = cluster('expired session');
     const client = nodes.connect(ALL);
     await drive(nodes.world, client.settings.set({ sessionMs: 60_000 }));
@@ -233,7 +236,7 @@ describe('honest outcomes', () => {
     expect(nodes.rows(nodes.elect().id, 'SELECT count(*) FROM t')).toEqual([[21]]);
   });
 
-  test('closing ends what waits, honestly', async () => {
+  test('closing fails pending calls with the correct outcome', async () => {
     const nodes = cluster('closing');
     const client = nodes.connect(ALL);
     const early = failure(client.execute('INSERT INTO t VALUES (1)'));
@@ -246,7 +249,7 @@ describe('honest outcomes', () => {
     expect(await sent).toMatchObject({ code: 'SHUTTING_DOWN', outcome: 'unknown' });
   });
 
-  test('beyond its bound a client says OVERLOADED, and serves what it took', async () => {
+  test('a client rejects calls beyond its limit with OVERLOADED, and completes the rest', async () => {
     const nodes = cluster('overload');
     const client = nodes.connect(ALL, { limits: { calls: 50 } });
     const ends = await drive(nodes.world, writeNumbers(client, 80));
@@ -258,7 +261,7 @@ describe('honest outcomes', () => {
     expectExactlyOnce(nodes, ends);
   });
 
-  test('a client waits for room at a node that takes few requests at a time', async () => {
+  test('a client waits for capacity at a node with a low request limit', async () => {
     const nodes = new ServedCluster('few', { size: 1, streamLimits: { requests: 4 } });
     nodes.execute(nodes.elect().id, 'CREATE TABLE t (n INTEGER)');
     const client = nodes.connect([1]);
@@ -267,7 +270,7 @@ describe('honest outcomes', () => {
     expectExactlyOnce(nodes, ends);
   });
 
-  test('more writes at a time than the session’s window', async () => {
+  test('writes beyond the session window wait and succeed', async () => {
     const nodes = cluster('window');
     const client = nodes.connect(ALL, { limits: { sessionWindow: 8 } });
     const ends = await drive(nodes.world, writeNumbers(client, 200));
@@ -275,7 +278,7 @@ describe('honest outcomes', () => {
     expectExactlyOnce(nodes, ends);
   });
 
-  test('a stream that loses its node fails; one that had not begun goes on elsewhere', async () => {
+  test('a started stream fails when it loses its node, and an unstarted one fails over', async () => {
     const nodes = cluster('stream');
     const client = nodes.connect(ALL);
     await drive(nodes.world, client.ready());
@@ -299,7 +302,7 @@ describe('honest outcomes', () => {
 describe('tokens', () => {
   const token = 'a token of sixteen or more';
 
-  test('the right one is taken', async () => {
+  test('the right token is accepted', async () => {
     const nodes = new ServedCluster('token', { size: 1, token });
     nodes.elect();
     const client = nodes.connect([1], { token });
@@ -309,7 +312,7 @@ describe('tokens', () => {
   test.each([
     ['a wrong one', { token: 'another token, as long' }],
     ['none', {}],
-  ])('%s is refused at once', async (_name, options) => {
+  ])('%s is rejected immediately', async (_name, options) => {
     const nodes = new ServedCluster('token', { size: 1, token });
     nodes.elect();
     const client = nodes.connect([1], options);
@@ -319,7 +322,7 @@ describe('tokens', () => {
     expect(nodes.world.nowMs - before).toBeLessThan(100);
   });
 
-  test('a node that asks for none is refused: it cannot prove itself', async () => {
+  test('a client with a token rejects a node without one, which cannot authenticate itself', async () => {
     const nodes = new ServedCluster('token', { size: 1 });
     nodes.elect();
     const error = await drive(

@@ -1,4 +1,4 @@
-/** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
+/** Tests fair scheduling of many listeners, and how indefinite waits survive partitions. */
 import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { plainHashing } from '../../src/client/remote/hashing.ts';
@@ -16,7 +16,7 @@ function founded(seed: string) {
   return { nodes, leader, follower: (leader % 3) + 1, pass };
 }
 
-test('patience does not run out in a turn for which the own process stood still', async () => {
+test("a timeout does not fire just because the client's own process was blocked", async () => {
   const order: string[] = [];
   await new Promise<void>((resolve) => {
     setLenientTimeout(webClock().timers, 20, resolve);
@@ -26,7 +26,7 @@ test('patience does not run out in a turn for which the own process stood still'
   expect(order).toEqual(['answer']);
 });
 
-test('a client that takes long over its proof neither gives up its node nor dials others', async () => {
+test('a client with a slow authentication proof neither drops its node nor dials others', async () => {
   const token = 'the token of this test';
   const nodes = new ServedCluster('slow proof', { token });
   nodes.elect();
@@ -42,7 +42,7 @@ test('a client that takes long over its proof neither gives up its node nor dial
   expect([1, 2, 3].map((id) => nodes.servers.get(id)!.stats().accepted)).toEqual([1, 0, 0]);
 });
 
-test('listeners are served in their order, a few in a turn, but for those who left', () => {
+test('listeners are served in order, a few per event-loop tick, skipping those that left', () => {
   const next: (() => void)[] = [];
   const turns = new ListenerThrottle({ ...webClock().timers, soon: (run) => next.push(run) });
   const served: number[][] = [[]];
@@ -77,7 +77,7 @@ test('a listener leaves a node that is cut off from the others', async () => {
   expect((await drive(nodes.world, first)).value.value).toBe(7);
 });
 
-test('who leads and is cut off is told before another one leads, and stands again however long it is away', async () => {
+test('an isolated lock leader is notified before another leads, and campaigns again after any outage', async () => {
   const { nodes, pass } = founded('lead');
   const story: string[] = [];
   const stand = (name: string, signal?: AbortSignal) =>

@@ -1,8 +1,8 @@
-/** Calls as people know them from other systems: refused, not taken for something else. */
+/** Tests that call styles from other libraries are rejected, not misinterpreted. */
 import { expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 
-test('options that mean nothing here are named', async ({ onTestFinished }) => {
+test('unsupported options are rejected with the valid names', async ({ onTestFinished }) => {
   const node = await startNode({ storage: 'memory', log: 'silent' });
   onTestFinished(() => node.shutdown());
   const db = node.client;

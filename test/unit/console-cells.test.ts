@@ -1,4 +1,7 @@
-/** What is typed into the console's row form: every value comes back as it was, and any text is a value or has a fault. */
+/**
+ * Tests the console's row form: values round-trip, and any input is either a value or a validation
+ * error.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeBase64 } from '../../src/wire/base64.ts';
@@ -35,7 +38,7 @@ test('stored values come through the form unchanged', () => {
   );
 });
 
-test('a text without a fault is a literal of its type', () => {
+test('valid input becomes a literal of its type', () => {
   const literals = { integer: /^-?\d+$/, real: /^-?\d+[.e][\de+-]+$/, blob: /^x'([\da-f]{2})*'$/ };
   const typed = fc.string({ unit: fc.constantFrom(..."0019eF.+- x'\n"), maxLength: 5 });
   fc.assert(

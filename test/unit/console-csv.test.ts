@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { toCsv } from '../../ui/kit/values.ts';
 
-test('the console writes CSV in which NULL is no empty text', () => {
+test("the console's CSV distinguishes NULL from an empty string", () => {
   expect(
     toCsv(
       ['a', 'b,c'],

@@ -1,4 +1,6 @@
-/** The console's table browser: pages by key, asked of a real SQLite, show each row once and in order. */
+/**
+ * Tests that the console's keyset pagination shows each row once and in order, on a real SQLite.
+ */
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import {
@@ -39,7 +41,7 @@ function turned(table: PagedTable, order: Order): SqlValue[][] {
   }
 }
 
-/** What may stand in a column: equal ones, none, and texts that differ in case alone. */
+/** Column values that include duplicates, NULL, and strings that differ only in case. */
 const value = fc.constantFrom(null, 0, 1, 2.5, '', 'a', 'A', 'b');
 const rows = fc.array(fc.tuple(value, value), { maxLength: 12 });
 const order = fc.record({
@@ -70,7 +72,7 @@ const KINDS: readonly {
   },
 ];
 
-describe('pages of a table', () => {
+describe('table pagination', () => {
   test.each(KINDS)('$name: each row once, in order', ({ make, table }) => {
     fc.assert(
       fc.property(rows, order, (content, by) => {
@@ -90,7 +92,7 @@ describe('pages of a table', () => {
     );
   });
 
-  test('a view has no key and is counted through', () => {
+  test('a view has no key and is paged by offset', () => {
     run("CREATE VIEW seven AS SELECT value AS n FROM json_each('[1,2,3,4,5,6,7]')");
     const view = { name: 'seven', columns: ['n'], key: [], rowid: null };
     const found = turned(view, { column: 'n', descending: true });
@@ -107,7 +109,7 @@ describe('pages of a table', () => {
   });
 });
 
-test('the row id has a name that no column hides, or none', () => {
+test('the rowid alias is one that no column shadows, or null', () => {
   expect(rowidName(['a'])).toBe('rowid');
   expect(rowidName(['ROWID', 'oid'])).toBe('_rowid_');
   expect(rowidName(['rowid', '_rowid_', 'OID'])).toBeNull();

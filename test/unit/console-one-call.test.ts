@@ -1,4 +1,4 @@
-/** Which scripts the console runs as one transaction. */
+/** Tests which scripts the console runs as one transaction. */
 import { expect, test } from 'vitest';
 import { needsTransaction } from '../../ui/console/logic/needs-transaction.ts';
 
@@ -8,6 +8,6 @@ test.each([
   [true, ['INSERT INTO a VALUES (1)', 'INSERT INTO b VALUES (last_insert_rowid())']],
   [false, ['SELECT 1', 'SELECT changes()']],
   [false, ['DELETE FROM a', 'INSERT INTO changes (a) SELECT * FROM changes']],
-])('%s for %j', (expected, statements) => {
+])('needsOneCall is %s for %j', (expected, statements) => {
   expect(needsTransaction(statements)).toBe(expected);
 });

@@ -1,4 +1,4 @@
-/** What the console tells before a change is made, and what it reads out of plans and metrics. */
+/** Tests the console's warnings before membership changes, and its parsing of plans and metrics. */
 import { describe, expect, test } from 'vitest';
 import { metricsText } from '../../src/api/routes/metrics.ts';
 import type { MemberStatus } from '../../ui/console/logic/api-types.ts';
@@ -56,7 +56,7 @@ describe('quorum', () => {
     expect(ahead(text, change).phrase).toBe(phrase);
   });
 
-  test('what is bad about a change is said', () => {
+  test('a risky change produces warnings', () => {
     expect(ahead('VVV', { type: 'remove', id: 1 }).warnings).toEqual([
       'The node is the leader. It transfers leadership first.',
       'The node serves this console, which will show stale data.',
@@ -70,7 +70,7 @@ describe('quorum', () => {
 });
 
 describe('plans', () => {
-  test('steps stand below those that they belong to; a scan is told from a search', () => {
+  test('steps nest under their parents, and scans are distinguished from searches', () => {
     const tree = planTree([
       [3, 0, 0, 'SCAN p'],
       [7, 0, 0, 'CORRELATED SCALAR SUBQUERY 1'],
@@ -104,7 +104,7 @@ describe('metrics', () => {
     expect([sampleOf(reading, 'a'), sampleOf(reading, 'c')]).toEqual([3.5, null]);
   });
 
-  /** What a counter showed at some seconds. */
+  /** Samples of a counter over time, in seconds. */
   function moments(...counted: readonly (readonly [at: number, total: number])[]): Moment[] {
     return counted.map(([at, total]) => ({ at, values: new Map([['n', total]]) }));
   }
@@ -115,7 +115,7 @@ describe('metrics', () => {
     expect(pointsOf(line, seen)).toEqual([null, 10, 0, null, 0.5, null, 1]);
   });
 
-  test('values as they are; several make a sum, a missing one is no zero', () => {
+  test('gauges are summed, and a missing one is not treated as zero', () => {
     const line: Line = { label: 'n', metrics: ['n', 'other'], factor: 4 };
     expect(pointsOf(line, [...moments([0, 3]), { at: 1, values: new Map() }])).toEqual([12, null]);
   });

@@ -1,4 +1,4 @@
-/** What the demo's tabs keep of promises, and what they say of themselves. */
+/** Tests how the demo's tabs track acknowledged rows and describe their status. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { entryView } from '../../browser-demo/src/tabs/describe-entry.ts';
@@ -7,8 +7,8 @@ import type { MemberView, OtherTab, View } from '../../browser-demo/src/tabs/pro
 import { addTo } from '../../browser-demo/src/tabs/ranges.ts';
 import type { LogEntry } from '../../src/node/contract.ts';
 
-describe('ranges of promised rows', () => {
-  test('hold each number once, in whatever order they come, in as few ranges as can be', () => {
+describe('ranges of acknowledged rows', () => {
+  test('hold each number once in the fewest ranges, in any insertion order', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 40 })), (numbers) => {
         const ranges: [number, number][] = [];
@@ -72,8 +72,8 @@ function situation(change: Partial<Parameters<typeof explain>[0]>): ReturnType<t
   });
 }
 
-describe('what is going on', () => {
-  test('a founder asks for the tabs that are missing', () => {
+describe('the status summary', () => {
+  test('a bootstrapping tab asks for the missing tabs', () => {
     const view = { ...VIEW, members: [] };
     expect(situation({ view, missing: [2, 3], taken: [1] })).toMatchObject({
       title: 'Open 2 more tabs',
@@ -81,7 +81,7 @@ describe('what is going on', () => {
     });
   });
 
-  test('without a majority nothing is promised, and who is stopped is told from who has no tab', () => {
+  test('a lost majority is reported, distinguishing stopped nodes from those without a tab', () => {
     const stopped: OtherTab = { ...other(2, true, 9), phase: 'stopped' };
     const said = situation({
       view: { ...VIEW, leader: null, others: [stopped] },
@@ -117,13 +117,13 @@ describe('what is going on', () => {
     expect(equality([other(2, false, 8)], true).differs).toEqual([2]);
   });
 
-  test('numbers as people say them', () => {
+  test('node lists are formatted in English', () => {
     expect(list([2], 'Node')).toBe('Node 2');
     expect(list([1, 2, 3], 'Node')).toBe('Nodes 1, 2 and 3');
   });
 });
 
-test('an entry shows its values in their places', () => {
+test('a log entry shows its parameters inline', () => {
   const entry: LogEntry = {
     index: 7,
     term: 2,

@@ -1,4 +1,6 @@
-/** Reads without an end: `SQL_TIMEOUT` by every way to a node, in threads and without. */
+/**
+ * Tests that endless reads fail with `SQL_TIMEOUT` over every protocol, with and without threads.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/client/remote/connect.ts';
@@ -12,7 +14,7 @@ const ENDLESS: readonly (readonly [name: string, sql: string])[] = [
   ['rows', `${NUMBERS} SELECT 1 FROM c WHERE x % 100000 = 0`],
 ];
 const NODE_MS = 1500;
-/** The node gives less, so that clients hear of it from the node, however busy the machine is. */
+/** The node's timeout is shorter, so that the error comes from the node even on a busy machine. */
 const LIMITS = { timeoutMs: 30_000 };
 const REFUSED = {
   code: 'SQL_TIMEOUT',
@@ -36,7 +38,7 @@ describe.each([0, 1])('%i threads', (readerThreads) => {
     await node?.shutdown();
   });
 
-  test.each(ENDLESS)('%s', { timeout: 60_000 }, async (_name, sql) => {
+  test.each(ENDLESS)('an endless read times out: %s', { timeout: 60_000 }, async (_name, sql) => {
     const embedded = { timeoutMs: NODE_MS };
     await expect(node.client.query(sql, [], embedded)).rejects.toMatchObject(REFUSED);
     await expect(remote.query(sql, [], LIMITS)).rejects.toMatchObject(REFUSED);
@@ -50,7 +52,7 @@ describe.each([0, 1])('%i threads', (readerThreads) => {
     await expect(inside).rejects.toMatchObject(REFUSED);
   });
 
-  test('a stream that gives no row', { timeout: 60_000 }, async () => {
+  test('a stream that yields no row times out', { timeout: 60_000 }, async () => {
     for (const client of [node.client, remote]) {
       const rows = client.stream(ENDLESS[0]![1])[Symbol.asyncIterator]();
       await expect(rows.next()).rejects.toMatchObject(REFUSED);

@@ -1,4 +1,7 @@
-/** At feature level 1, through every door: a script that would lose the rows that refer to a table does nothing at all. */
+/**
+ * At feature level 1, a script that would lose child rows is rejected without any effect, over
+ * every protocol.
+ */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { type Client, connect, type RunningNode, startNode } from '../../src/exports/index.ts';
 
@@ -38,19 +41,19 @@ describe.each([
   ['a client in the node', () => node.client],
   ['a client elsewhere', () => remote],
 ])('%s', (_, client) => {
-  test.each([true, false])('batch, atomic: %s', async (atomic) => {
+  test.each([true, false])('a rebuild in a batch is rejected, atomic: %s', async (atomic) => {
     await expect(client().batch(REBUILD, { atomic })).rejects.toMatchObject(REFUSED);
     await expectWhole(['id']);
   });
 
-  test('txn', async () => {
+  test('a rebuild in a txn is rejected', async () => {
     const statements = REBUILD.split(';').map((sql) => ({ sql }));
     await expect(client().txn(statements)).rejects.toMatchObject(REFUSED);
     await expectWhole(['id']);
   });
 });
 
-test('HTTP', async () => {
+test('a rebuild over HTTP is rejected', async () => {
   const response = await fetch(`${node.url}/v1/batch`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -60,7 +63,7 @@ test('HTTP', async () => {
   await expectWhole(['id']);
 });
 
-test('a migration is the way', async () => {
+test('a rebuild in a migration succeeds', async () => {
   await node.client.migrate([{ id: 1, name: 'rebuild', sql: REBUILD }]);
   await expectWhole(['id', 'more']);
 });

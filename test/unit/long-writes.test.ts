@@ -1,4 +1,4 @@
-/** A node that applies a long text serves others meanwhile. */
+/** Tests that a node keeps serving while it applies a long script. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-test('reads see the state before it, and a checkpoint waits for its end', async () => {
+test('reads see the state before a long write, and a checkpoint waits for it', async () => {
   const { client } = node;
   let written = false;
   const write = client.batch(rows(5000), { slow: true }).then(() => {
@@ -44,7 +44,7 @@ test('reads see the state before it, and a checkpoint waits for its end', async 
   expect(await client.queryOne('SELECT count(*) AS n FROM t')).toEqual({ n: 5000 });
 }, 60_000);
 
-test('a node that stops in the middle says what is known, and goes on with it at its next start', async () => {
+test('a node that stops during a long write reports a correct outcome, and the write is atomic after a restart', async () => {
   const write = node.client.batch(rows(20_000), { slow: true }).then(
     () => 'applied',
     ({ outcome }: QuorliteError) => outcome,

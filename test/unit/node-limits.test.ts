@@ -1,4 +1,4 @@
-/** Limits of a node's connections that an operator sets reach what they bound. */
+/** Tests that configured connection limits take effect. */
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { NODE_LIMITS } from '../../src/config/limits.ts';
@@ -25,7 +25,7 @@ afterEach(async () => {
 
 const NUMBERS = 'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x FROM c';
 
-test('row streams of one connection', async () => {
+test('maxClientStreams limits the row streams of a connection', async () => {
   const client = await start({ maxClientStreams: 1 });
   const first = client.stream(NUMBERS)[Symbol.asyncIterator]();
   await first.next();
@@ -37,7 +37,7 @@ test('row streams of one connection', async () => {
   await third.return?.();
 });
 
-test('messages of a client are bounded like bodies', async () => {
+test('maxBodyBytes also limits client messages', async () => {
   const client = await start({ maxBodyBytes: 4096 });
   const sql = 'SELECT length(?) AS n';
   expect(await client.queryOne(sql, ['x'.repeat(2000)])).toEqual({ n: 2000 });

@@ -1,4 +1,7 @@
-/** Many long reads sent at once over one connection: they run a few at a time, and others are served meanwhile. */
+/**
+ * Tests that many long reads on one connection run with limited concurrency, while other clients
+ * are served.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect as connectSocket } from 'node:net';
@@ -53,7 +56,7 @@ function expectFair({
   expect([metric('reads_running'), metric('reads_queued')]).toEqual([0, 0]);
 }
 
-test('whoever awaits reads one after the other lets timers and sockets in', async () => {
+test('a loop of awaited reads does not starve timers and sockets', async () => {
   let turns = 0;
   const timer = setInterval(() => turns++, 1);
   const until = performance.now() + 300;
@@ -64,7 +67,7 @@ test('whoever awaits reads one after the other lets timers and sockets in', asyn
   expect(turns).toBeGreaterThan(3);
 });
 
-test('over the client protocol', async () => {
+test('long reads over the client protocol do not starve other clients', async () => {
   const greedy = connect(node.url, { timeoutMs: 60_000 });
   await greedy.ready();
   let done = false;
@@ -97,9 +100,13 @@ async function pipelineTo(url: string): Promise<void> {
   expectFair(beside);
 }
 
-test('pipelined over HTTP', () => pipelineTo(node.url), 60_000);
+test(
+  'long reads pipelined over HTTP do not starve other clients',
+  () => pipelineTo(node.url),
+  60_000,
+);
 
-test('pipelined to a server that mounts the node', async () => {
+test('long reads pipelined to a mounted node do not starve other clients', async () => {
   const server = createServer(getRequestListener(node.fetch, { overrideGlobalObjects: false }));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
@@ -110,7 +117,7 @@ test.each<[string, (port: number) => unknown]>([
   ['Deno', (port) => ({ remoteAddr: { hostname: '127.0.0.1', port } })],
   ['Bun', (port) => ({ requestIP: () => ({ address: '127.0.0.1', port }) })],
 ])(
-  'as %s tells connections, one has no more than its share',
+  'each connection that %s identifies is limited to its share',
   async (_, besideOf) => {
     const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };

@@ -1,4 +1,4 @@
-/** What bounds reads in threads, and what happens when a thread fails: nodes of this process with real threads. */
+/** Tests the limits on threaded reads and the handling of thread failures, with real threads. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -49,7 +49,7 @@ function endless(): Promise<unknown> {
   return reading;
 }
 
-test('a thread that crashes fails its read only, which may be sent again', async () => {
+test('a thread crash fails only its read, which can be retried', async () => {
   await start();
   const lost = endless();
   await until(() => inThreads() === 1);
@@ -73,7 +73,7 @@ test('a thread that crashes fails its read only, which may be sent again', async
   expect(await other).toMatchObject({ code: 'SHUTTING_DOWN' });
 });
 
-test('a thread that hangs is ended with its read', async () => {
+test('a hung thread is terminated with its read', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-hangs-'));
   const entry = join(folder, 'hangs.mjs');
   writeFileSync(
@@ -99,7 +99,7 @@ test('a thread that hangs is ended with its read', async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('pages that the cache has no room for, while they change and a checkpoint is taken', async () => {
+test('a threaded read sees uncached pages consistently during writes and a checkpoint', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-threads-data-'));
   await start({ pageCacheBytes: 512 * 1024 }, { dataDir, storage: 'file' });
   const { client } = node;
@@ -127,7 +127,7 @@ test('pages that the cache has no room for, while they change and a checkpoint i
   rmSync(dataDir, { recursive: true });
 });
 
-test('only so many run at once; the next ones wait, and beyond maxPendingReads are refused', async () => {
+test('reads beyond maxRunningReads wait, and beyond maxPendingReads are rejected', async () => {
   await start({ maxRunningReads: 2, maxClientReads: 2, maxPendingReads: 1, readerThreads: 1 });
   const first = endless();
   await until(() => inThreads() === 1);
@@ -145,7 +145,7 @@ test('only so many run at once; the next ones wait, and beyond maxPendingReads a
   }
 });
 
-test('a read that has no thread in time is told so; one that runs ends at its timeout', async () => {
+test('a read times out both while waiting for a thread and while running', async () => {
   await start({ readerThreads: 1 });
   // Starts the thread, which may take longer than the reads below have.
   await node.client.queryRaw(ROWS, [], STALE);
@@ -160,7 +160,7 @@ test('a read that has no thread in time is told so; one that runs ends at its ti
   expect((await node.client.queryRaw(short)).rows).toEqual([[1]]);
 });
 
-test('streams that nobody reads do not keep others from threads', async () => {
+test('unconsumed streams do not keep other reads from getting a thread', async () => {
   await start({ readerThreads: 1 });
   const stream = node.client.stream<{ x: number }>(LATE_ROWS, [], STALE);
   const rows = stream[Symbol.asyncIterator]();
@@ -174,7 +174,7 @@ test('streams that nobody reads do not keep others from threads', async () => {
   expect(await other).toMatchObject({ code: 'SHUTTING_DOWN' });
 });
 
-test('the oldest ends when snapshots hold too many pages', async () => {
+test('the oldest read fails when snapshots pin too many pages', async () => {
   await start({ maxPinBytes: 1024 * 1024 });
   const { client } = node;
   await client.batch('CREATE TABLE t (n INTEGER PRIMARY KEY, b BLOB)');
@@ -230,7 +230,7 @@ test('without threads, or where they do not start, long reads run in slices', as
   expect(asked).toBe(1);
 });
 
-/** Asks sixteen at a time, each for a sum of its own that fits into a slice, until `isEnough`. */
+/** Runs sixteen concurrent loops of distinct sums that each fit into a slice, until `isEnough`. */
 async function crowd(isEnough: () => boolean): Promise<void> {
   const sum =
     'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ?) SELECT sum(x) FROM c';
@@ -243,7 +243,7 @@ async function crowd(isEnough: () => boolean): Promise<void> {
   );
 }
 
-test('costly reads that wait for the loop are shared with the threads', async () => {
+test('costly reads that queue for the event loop are offloaded to threads', async () => {
   await start();
   let [answers, besideThreads] = [0, 0];
   await crowd(() => {

@@ -1,4 +1,4 @@
-/** `cluster recover` that is cut off half way, and one that cuts the log. */
+/** Tests `cluster recover`: interruptions, log truncation and corrupt files. */
 import {
   mkdtempSync,
   readdirSync,
@@ -115,7 +115,7 @@ async function recoverAndRead(
 
 // What fails after one step is what fails before the next.
 test.each(['save', 'append', 'write', 'reset'])(
-  'a crash after %s: done again, it works',
+  'recovery succeeds when it is repeated after a crash following %s',
   async (step) => {
     const survivor = await failing(step);
     await expect(survivor.restart()).rejects.toThrow(DOWN);
@@ -126,7 +126,7 @@ test.each(['save', 'append', 'write', 'reset'])(
   },
 );
 
-test('reading changes nothing: the node goes on as it was', async () => {
+test('inspecting the data directory changes nothing', async () => {
   const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   expect(survivor.report).toMatchObject({
     node: 1,
@@ -140,7 +140,7 @@ test('reading changes nothing: the node goes on as it was', async () => {
   await node.shutdown();
 });
 
-test('--before cuts the log; the checkpoint cannot be cut', async () => {
+test('--before truncates the log, but not below the checkpoint', async () => {
   const config = resolveNodeConfig({ dataDir });
   await expect(openFolderForRecovery(config, 2)).rejects.toThrow(
     'the checkpoint already includes index',
@@ -152,10 +152,10 @@ test('--before cuts the log; the checkpoint cannot be cut', async () => {
   expect(rows).toEqual([1, 2, 3, 4, 100]);
 });
 
-test('a damaged log: goes on from the checkpoint as far as the log is good, names what is lost, deletes nothing', async () => {
+test('a corrupt log is recovered up to the damage, with the lost range reported and nothing deleted', async () => {
   const file = join(dataDir, 'log-1.seg');
   const log = readFileSync(file);
-  // Into the third of the five rows behind the checkpoint: whatever is in its entry, its checksum fails.
+  // Corrupt the third of the five rows after the checkpoint, so that its entry's checksum fails.
   const at = entryOffsets(log).at(-3)! + 40;
   log[at]! ^= 0xff;
   writeFileSync(file, log);
@@ -181,7 +181,7 @@ test('a damaged log: goes on from the checkpoint as far as the log is good, name
   await node.shutdown();
 });
 
-test('a file of the log that was cut: nobody can tell how much is lost', async () => {
+test('a truncated log file is reported with an unknown amount of loss', async () => {
   const file = join(dataDir, 'log-1.seg');
   truncateSync(file, entryOffsets(readFileSync(file)).at(-2)!);
   const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
@@ -202,7 +202,7 @@ function entryOffsets(log: Uint8Array): number[] {
   return found;
 }
 
-test.each(['identity', 'log'])('what is left without its %s', async (lost) => {
+test.each(['identity', 'log'])('a data directory without its %s can be recovered', async (lost) => {
   for (const name of readdirSync(dataDir)) if (name.startsWith(lost)) rmSync(join(dataDir, name));
   const survivor = await openFolderForRecovery(resolveNodeConfig({ dataDir }), null);
   const whole = lost === 'identity';

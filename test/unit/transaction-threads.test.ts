@@ -22,7 +22,7 @@ afterAll(async () => {
   expect(threads.running).toEqual([]);
 });
 
-test('it moves there with its savepoints, goes beyond hardSteps, and outlives the thread', async () => {
+test('a transaction moves to a thread with its savepoints, may exceed hardSteps, and outlives the thread', async () => {
   const tx = await node.client.begin();
   expect(await tx.queryValue(`${rows(300_000)} SELECT count(*) FROM n`)).toBe(300_000);
   const chance = await tx.queryValue('INSERT INTO t VALUES (random()) RETURNING v');
@@ -37,7 +37,7 @@ test('it moves there with its savepoints, goes beyond hardSteps, and outlives th
   expect(await node.client.queryColumn('SELECT v FROM t')).toEqual([chance]);
 }, 120_000);
 
-test('beside an endless statement others are served, and its timeout frees the lock', async () => {
+test('an endless statement does not block others, and its timeout releases the lock', async () => {
   const db = node.client;
   for (const mode of ['immediate', 'readonly'] as const) {
     const [tx, reader] = [await db.begin({ mode }), await db.begin({ mode: 'readonly' })];
@@ -48,7 +48,7 @@ test('beside an endless statement others are served, and its timeout frees the l
   }
 }, 120_000);
 
-test('a client in the same process that never waits leaves the loop its turns', async () => {
+test('an embedded client in a tight loop does not starve the event loop', async () => {
   const tx = await node.client.begin({ mode: 'immediate' });
   let hasTurned = false;
   setImmediate(() => {

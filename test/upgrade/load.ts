@@ -1,4 +1,4 @@
-/** A load of unique rows, of which is known what became of each. */
+/** A write load of unique rows that tracks the outcome of each. */
 import type { Client } from '../../src/client/contract.ts';
 
 /** One client that inserts row after row; `name` is in each of them. */

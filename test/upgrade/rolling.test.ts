@@ -1,6 +1,6 @@
 /**
- * The nodes of a loaded cluster are exchanged one by one, from each release that there was to this one, with clients of
- * both. One goes back before the feature level rises, as an operator would who has second thoughts.
+ * Upgrades the nodes of a loaded cluster one by one, from each earlier release to this one, with
+ * clients of both. One node is downgraded again before the feature level rises.
  */
 import { createHash } from 'node:crypto';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -88,7 +88,7 @@ describe.each(RELEASES)('from %s', (release) => {
     releasedBuild(release);
   }, 600_000);
 
-  test('no write fails, is lost or doubled; all nodes hold equal data; the level rises at the end', {
+  test('no write fails, is lost or is duplicated, all nodes hold equal data, and the level rises at the end', {
     timeout: 240_000,
   }, async () => {
     const old = releasedCommand(release);
@@ -161,7 +161,7 @@ describe.each(RELEASES)('from %s', (release) => {
     const upgraded = "SELECT name FROM sqlite_schema WHERE name = 'upgraded'";
     expect(await oldObserver.client.query(upgraded, [], { consistency: 'stale' })).toEqual([]);
 
-    // The way back is closed now: the older release stops where it would have come to another state.
+    // A downgrade is no longer possible: the older release stops before its state would diverge.
     await first.stop();
     first.launch({ command: old });
     await first.says(/^error /m);

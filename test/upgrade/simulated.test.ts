@@ -22,20 +22,24 @@ describe.each(RELEASES)('from %s', (commit) => {
     earlierRelease = await releasedNode(commit);
   }, 600_000);
 
-  test.each(SEEDS)('seed %i', { timeout: 300_000 }, async (seed) => {
-    let starts = 0;
-    const { failure, counts } = await simulate(seed, {
-      engine: loadSqliteEngine(),
-      kind: 'node',
-      workloads: WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret),
-      swarm: { upgrade: true, upgradeFrom, ...(!hasTokens && { access: 'open' }) },
-      earlierRelease(...given) {
-        starts++;
-        return earlierRelease(...given);
-      },
-    });
-    expect(failure).toBeNull();
-    expect(starts).toBeGreaterThan(0);
-    expect(counts['cluster nodes upgraded']).toBeGreaterThan(0);
-  });
+  test.each(SEEDS)(
+    'a rolling upgrade survives faults, seed %i',
+    { timeout: 300_000 },
+    async (seed) => {
+      let starts = 0;
+      const { failure, counts } = await simulate(seed, {
+        engine: loadSqliteEngine(),
+        kind: 'node',
+        workloads: WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret),
+        swarm: { upgrade: true, upgradeFrom, ...(!hasTokens && { access: 'open' }) },
+        earlierRelease(...given) {
+          starts++;
+          return earlierRelease(...given);
+        },
+      });
+      expect(failure).toBeNull();
+      expect(starts).toBeGreaterThan(0);
+      expect(counts['cluster nodes upgraded']).toBeGreaterThan(0);
+    },
+  );
 });

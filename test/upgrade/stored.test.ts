@@ -100,7 +100,7 @@ async function startOn(directories: readonly string[]): Promise<[Client, string[
   return [client, cluster.urls];
 }
 
-describe.each(RELEASES)('what %s stored', (release) => {
+describe.each(RELEASES)('data stored by %s', (release) => {
   const isFirst = RELEASED_LEVELS[release] === 1;
   let folder: string;
 
