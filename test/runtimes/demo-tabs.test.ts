@@ -18,7 +18,7 @@ import {
 const WAIT_MS = 90_000;
 const PATIENCE = { timeout: 30_000 };
 
-/** What the page shows, read all at once. */
+/** A snapshot of the page's displayed state. */
 interface Shown {
   readonly number: number | null;
   readonly role: string;

@@ -8,7 +8,7 @@ import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 const SECONDS = 1000;
 const MIB = 1024 * 1024;
-/** What the object's page cache has by default, and a database several times as large. */
+/** The object's default page cache size, and a database several times as large. */
 const CACHE_BYTES = 16 * MIB;
 const DATABASE_BYTES = 4 * CACHE_BYTES;
 const VALUE_BYTES = 16 * 1024;

@@ -128,7 +128,7 @@ function checkpoint(cluster: VirtualCluster, { service }: VirtualMember): void {
 describe('a command that keeps the leader busy (rule T6)', () => {
   const BUSY_MS = 6000;
 
-  /** A cluster whose leader takes long over the next command, while nobody else does. */
+  /** A cluster in which only the leader is slow to apply the next command. */
   function withBusyLeader(seed: number): { cluster: VirtualCluster; arm: (id: number) => void } {
     let armed = 0;
     const engine = (real: Engine, id: number, runtime: { work(ms: number): void }): Engine =>

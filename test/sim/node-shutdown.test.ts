@@ -7,7 +7,7 @@ import { whenBegun } from '../kit/busy-engine.ts';
 import { founded, others, startWrite } from '../kit/founded.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
-/** What commands take, and took, node by node. */
+/** The duration of each command, and the time spent so far per node. */
 interface Cost {
   ms: number;
   readonly spent: number[];

@@ -16,7 +16,7 @@ import { CallRecord } from './call-record.ts';
 /** The clients of one round. */
 export class Load {
   readonly record = new CallRecord();
-  /** What the workloads have counted, by `workload what`. */
+  /** The workloads' counters, keyed by workload and counter name. */
   readonly counts = new Map<string, number>();
   /** Actors run while this is true. */
   running = true;

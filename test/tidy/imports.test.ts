@@ -142,7 +142,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   adapters: ['wire', 'client'],
   'import-options': [],
   import: ['import-options', 'wire', 'client', 'state-machine'],
-  // The parts of the client's room see `wire` alone too.
+  // The rest of the client layer also imports only `wire`.
   remote: ['wire', 'client'],
   // It uses the state machine's statement splitter.
   rqlite: ['wire', 'client', 'remote', 'state-machine'],

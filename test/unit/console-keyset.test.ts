@@ -49,7 +49,7 @@ const order = fc.record({
   descending: fc.boolean(),
 });
 
-/** Tables of the same columns, told apart in different ways. */
+/** Tables with the same columns and different kinds of key. */
 const KINDS: readonly {
   readonly name: string;
   readonly make: string;

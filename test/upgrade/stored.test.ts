@@ -17,7 +17,7 @@ interface Queries {
   readonly [sql: string]: readonly { readonly [column: string]: unknown }[];
 }
 
-/** What one data directory holds. Release 0.1 has only `sql`. */
+/** The expected content of one data directory. Release 0.1 has only `sql`. */
 interface Expected {
   readonly sql: Queries;
   readonly kept?: { readonly token: string; readonly feedAfter: number };
