@@ -3,16 +3,18 @@
  * the log in case they take over. Also reports backup status and serves backup requests.
  */
 import type { BackupPart, BackupRequest, BackupStatus } from '../node/backup-contract.ts';
+import type { ClusterStatus } from '../node/contract.ts';
+import type { NodeInside } from '../node/inside.ts';
 import type { NodeParts } from '../node/parts.ts';
+import type { PeerRequest } from '../node/peers/frames.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import { must } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../wire/error.ts';
 import { within } from './async-helpers.ts';
 import { Downloads } from './downloads.ts';
 import { describeChain, listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
-import { checkRequest, forward, leaderBackups } from './leader-requests.ts';
 import { NodeRestores } from './restore/node-restores.ts';
 import type { BackupSetup } from './setup.ts';
 import { BackupLag } from './shipping/lag.ts';
@@ -20,6 +22,25 @@ import { Shipper } from './shipping/shipper.ts';
 import { Spool } from './shipping/spool.ts';
 import { Standby } from './shipping/standby.ts';
 import type { BackupStore } from './stores/contract.ts';
+
+const STATUS_MS = 5000;
+const OPTIONAL_STRING = 'string or undefined';
+const POINT = {
+  at: OPTIONAL_STRING,
+  index: 'number or undefined',
+  cluster: OPTIONAL_STRING,
+  key: OPTIONAL_STRING,
+};
+
+const FIELDS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]: string } } = {
+  create: {},
+  flush: {},
+  list: {},
+  read: { name: 'string', cursor: OPTIONAL_STRING },
+  restore: { ...POINT, dryRun: 'boolean or undefined' },
+  verify: POINT,
+  close: { cursor: 'string' },
+};
 
 /** Intervals of the check for due work, and of a follower's status request to the leader. */
 const STEP_MS = 100;
@@ -45,7 +66,6 @@ export class NodeBackups implements BackupPart {
   #timer: TimerHandle;
   #codec: Codec | null = null;
   #leading: { term: number; shipper: Shipper; stop: AbortController } | null = null;
-  /** The last status received from the leader. */
   #leaderStatus: BackupStatus | null = null;
   #pollAt = 0;
   /** A problem that prevents all backups; '' if there is none. */
@@ -60,14 +80,12 @@ export class NodeBackups implements BackupPart {
     this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: STORE_RETRY_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
     this.#standby = new Standby(this.#store, node.options.platform.clock);
-    const ask = this.ask.bind(this);
-    const writing = this.#fetchLeaderStatus.bind(this);
     this.#restores = new NodeRestores({
       node,
       setup,
       signal: this.#stop.signal,
-      ask,
-      leaderStatus: writing,
+      ask: this.ask.bind(this),
+      leaderStatus: this.#fetchLeaderStatus.bind(this),
     });
     this.#timer = this.#scheduleStep();
     node.watchers.watch(() => (node.replica.stopped ? this.#close() : this.#record()));
@@ -228,14 +246,14 @@ export class NodeBackups implements BackupPart {
   numbers(): { readonly [name: string]: number } {
     const { index, lagMs, copiedAt, problem } = this.status();
     const wallMs = this.#node.options.platform.clock.wallMs();
-    const { verifiedAgeMs: provenAgeMs } = this.#restores;
+    const { verifiedAgeMs } = this.#restores;
     return {
       backup_ok: problem === '' ? 1 : 0,
       backup_index: index,
       backup_lag_ms: lagMs,
       backup_copy_age_ms: copiedAt === null ? -1 : Math.max(0, wallMs - Date.parse(copiedAt)),
       // Verifying an outdated backup again must not lower the age.
-      backup_verified_age_ms: provenAgeMs < 0 ? -1 : Math.max(provenAgeMs, lagMs),
+      backup_verified_age_ms: verifiedAgeMs < 0 ? -1 : Math.max(verifiedAgeMs, lagMs),
       backup_spool_bytes: this.#spool.bytes,
       backup_failures_total: this.#failures,
     };
@@ -337,4 +355,46 @@ export class NodeBackups implements BackupPart {
 
 function timeOf(wallMs: number | undefined): string | null {
   return Number.isFinite(wallMs) ? new Date(wallMs!).toISOString() : null;
+}
+
+/** Throws `BAD_REQUEST`. */
+function checkRequest({ op, ...rest }: BackupRequest): void {
+  if (!Object.hasOwn(FIELDS, op)) throw badRequest(`unknown backup operation '${op}'`);
+  const types = new Map(Object.entries(FIELDS[op]));
+  const given = new Map(Object.entries(rest));
+  for (const name of [...given.keys(), ...types.keys()]) {
+    const type = types.get(name);
+    if (type === undefined) throw badRequest(`unknown field '${name}'`);
+    if (!type.includes(typeof given.get(name))) throw badRequest(`${name} must be a ${type}`);
+  }
+}
+
+/** Throws `NOT_SUPPORTED` if the leader has no backups configured. */
+async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
+  const status = (await askLeader(node, { op: 'status' }, STATUS_MS)) as ClusterStatus;
+  if (status.backup !== undefined) return status.backup;
+  const problem = `node ${status.node} is the leader but has no backup configured: configure backup on every voter`;
+  throw new QuorliteError('NOT_SUPPORTED', problem);
+}
+
+async function forward(
+  node: NodeInside,
+  request: BackupRequest,
+  timeoutMs: number,
+): Promise<unknown> {
+  // A leader without backups would never respond.
+  await leaderBackups(node);
+  return askLeader(node, { op: 'backup', request, timeoutMs }, timeoutMs);
+}
+
+function askLeader(
+  { requests, replica }: NodeInside,
+  request: PeerRequest,
+  timeoutMs: number,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    requests.ask(replica.raft.leader, request, timeoutMs, (error, response) =>
+      error ? reject(error) : resolve(response),
+    );
+  });
 }

@@ -10,7 +10,6 @@ export interface BackupSetup {
   readonly schedule: Schedule;
   /** Uses the configured keys. A promise, because a Durable Object starts synchronously. */
   readonly codec: Promise<Codec>;
-  /** Creates a codec with other keys. */
   createCodec(keys: CodecKeys): Promise<Codec>;
   /** Part size of a full backup. Several parts are in memory at the same time. */
   readonly partBytes?: number;

@@ -14,7 +14,6 @@ import { UsageError } from './usage.ts';
 
 const MAX_WORDS = 100;
 
-/** Retry delay after `MEMBERSHIP_BUSY`. */
 const BUSY_PAUSE_MS = 100;
 
 const COMMANDS: readonly Command[] = [
@@ -200,7 +199,6 @@ function printStatus(clusterStatus: ClusterStatus, output: Output): void {
   });
 }
 
-/** Describes the current feature level, and what blocks the newest one. */
 function featureLine({ features }: ClusterStatus): string {
   if (features === undefined) return '';
   const { level, newest, waiting } = features;

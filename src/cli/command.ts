@@ -3,7 +3,6 @@ import type { Output } from './output.ts';
 
 export interface FlagSpec {
   readonly type: 'text' | 'boolean' | 'integer';
-  /** One letter. */
   readonly short?: string;
   /** A second long name, without dashes. Help shows it first; commands read the flag by its key. */
   readonly alias?: string | undefined;
@@ -20,14 +19,12 @@ export interface FlagSpec {
 /** Flags by name, without dashes. */
 export type FlagSpecs = { readonly [name: string]: FlagSpec };
 
-/** Flags that every command has. */
 export const COMMON_FLAGS: FlagSpecs = {
   json: { type: 'boolean', help: 'Print results and errors as JSON' },
   debug: { type: 'boolean', help: 'Print stack traces with errors' },
   help: { type: 'boolean', short: 'h', help: 'Show help' },
 };
 
-/** The parsed flags. */
 export interface Flags {
   text(name: string): string | undefined;
   integer(name: string): number | undefined;
@@ -45,14 +42,12 @@ export interface Invocation {
 /** A command, or a group of them. */
 export interface Command {
   readonly name: string;
-  /** One line for the list of commands. */
   readonly summary: string;
   /** Syntax of the positional arguments, such as `[URL…]`. */
   readonly words?: string;
   /** Maximum number of positional arguments; default 0. */
   readonly maxWords?: number;
   readonly flags?: FlagSpecs;
-  /** Further paragraphs of the help text. */
   readonly details?: string;
   /** Command lines that work verbatim. */
   readonly examples?: readonly string[];
@@ -68,7 +63,6 @@ export interface CommandEntry {
   load(): Promise<Command>;
 }
 
-/** Wraps a command that is already loaded. */
 export function entryOf(command: Command): CommandEntry {
   return {
     name: command.name,

@@ -23,7 +23,6 @@ export const CONNECTION_FLAGS: FlagSpecs = {
   timeout: { type: 'integer', shape: 'MS', help: 'Timeout of each request', fallback: '10000' },
 };
 
-/** Help text for the URL arguments. */
 export const URL_DETAILS = `URL… is one or more nodes of the cluster. It defaults to QUORLITE_URL (comma-separated), then to
 http://127.0.0.1:4001.`;
 
@@ -70,7 +69,6 @@ export async function trustOf(tls: Target['tls']): Promise<Tls | undefined> {
   return tls && (await import('../runtime/tls/tls.ts')).openTls(resolveTls(tls));
 }
 
-/** Returns a `fetch` that uses the target's TLS configuration. */
 export async function fetchOf(tls: Target['tls']): Promise<typeof fetch> {
   return (await trustOf(tls))?.fetch ?? fetch;
 }
@@ -85,7 +83,6 @@ export async function openClient(target: Target): Promise<Client> {
   });
 }
 
-/** Runs `body` with a client that is closed afterwards. */
 export async function withClient<T>(
   target: Target,
   body: (client: Client) => Promise<T>,

@@ -9,7 +9,6 @@ interface DenoPermissions {
   querySync(what: { readonly name: 'env'; readonly variable?: string }): { readonly state: string };
 }
 
-/** Variables that control colours. */
 const COLOUR_VARIABLES = ['NO_COLOR', 'FORCE_COLOR', 'TERM'];
 
 /** Returns all variables, or the relevant ones that are permitted. Never prompts. */

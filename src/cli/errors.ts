@@ -4,7 +4,6 @@ import { ExitCode } from './command.ts';
 import type { Output } from './output.ts';
 import { UsageError } from './usage.ts';
 
-/** Fallback hints for errors that have none. */
 const HINTS: { readonly [code in ErrorCode]?: string } = {
   NO_QUORUM:
     'a majority of the voters must be running and connected: check with quorlite cluster status',
@@ -62,7 +61,6 @@ export function printError(
   }
 }
 
-/** Converts an error to its JSON form. */
 export function describe(error: unknown): { readonly [name: string]: unknown } {
   if (error instanceof QuorliteError) {
     const { code, message, outcome, retryable, statement, offset, leader } = error;

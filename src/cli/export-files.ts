@@ -112,7 +112,6 @@ async function writeFolder(chunks: Chunks, path: string, files: Files): Promise<
   await syncFolder(path);
 }
 
-/** Writes a sequence of new files. */
 class Files {
   count = 0;
   bytes = 0;

@@ -3,7 +3,6 @@ import { COMMON_FLAGS, type Command, type FlagSpec, type FlagSpecs } from './com
 import type { Output } from './output.ts';
 import { shapeOf } from './parse-flags.ts';
 
-/** `path` is the full command name, such as `quorlite cluster`. */
 export function printHelp(command: Command, path: string, output: Output): void {
   const heading = (text: string): void => output.line(`\n${output.paint('strong', text)}`);
   output.line(`${output.paint('strong', path)}: ${command.summary}`);
@@ -74,7 +73,6 @@ function printFlags(specs: FlagSpecs, output: Output): void {
   }
 }
 
-/** Returns a flag's help text with its default and its other name. */
 export function flagDescription(name: string, spec: FlagSpec): string {
   const fallback = spec.fallback === undefined ? '' : ` (default: ${spec.fallback})`;
   const otherName = spec.alias === undefined ? '' : ` (same as --${name})`;

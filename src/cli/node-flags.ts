@@ -12,7 +12,6 @@ import { QuorliteError } from '../wire/error.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { quoted, UsageError } from './usage.ts';
 
-/** A configuration as given and as resolved. */
 export interface LoadedConfig {
   readonly config: NodeConfig;
   readonly resolved: ResolvedConfig;
@@ -25,7 +24,6 @@ export interface LoadedConfig {
   readonly blank: string | null;
 }
 
-/** One flag per configuration key, and `--config`. */
 export const NODE_FLAGS: FlagSpecs = {
   config: {
     type: 'text',
@@ -61,7 +59,6 @@ export function loadConfig(
   };
 }
 
-/** The `--tls` flag of the commands that set up a cluster. */
 export const AUTO_TLS_FLAG: FlagSpec = {
   type: 'text',
   shape: 'auto',

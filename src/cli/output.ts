@@ -1,14 +1,10 @@
 /** Command output: results go to stdout and everything else to stderr, with optional colours. */
 
-/** Text styles by meaning. */
 export type Tone = 'strong' | 'dim' | 'good' | 'warn' | 'bad' | 'accent';
 
 export interface Output {
-  /** Whether results are JSON. */
   readonly json: boolean;
-  /** Whether to print stack traces. */
   readonly debug: boolean;
-  /** Whether stdout is a terminal. */
   readonly terminal: boolean;
   /** Columns of the terminal; 0 when unknown. */
   readonly columns: number;
@@ -35,7 +31,6 @@ const CODES: { readonly [T in Tone]: string } = {
   accent: '36',
 };
 
-/** The subset of a writable stream that commands use. */
 export interface TextStream {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;

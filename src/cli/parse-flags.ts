@@ -43,7 +43,6 @@ export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArg
   return { words, flags: accessors(values, specs) };
 }
 
-/** Returns the placeholder for a flag's value. */
 export function shapeOf(spec: FlagSpec): string {
   return spec.choices?.join('|') ?? spec.shape ?? (spec.type === 'integer' ? 'N' : 'TEXT');
 }

@@ -10,7 +10,6 @@ import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connectio
 import { renderTable } from './table.ts';
 import { UsageError } from './usage.ts';
 
-/** Tokens per list request. */
 const PAGE = 100;
 
 const GRANT_FLAGS: FlagSpecs = {

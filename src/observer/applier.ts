@@ -66,7 +66,6 @@ export class Applier {
     this.schedule();
   }
 
-  /** Schedules a slice if there are entries to apply. */
   schedule(): void {
     if (this.#scheduled || !this.#mayApply) return;
     this.#scheduled = true;

@@ -6,7 +6,6 @@ import type { Consistency } from '../node/contract.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import { ASK_AGAIN_MS, ASK_MS, POSITION_MS } from './limits.ts';
 
-/** The catch-up state of one observer. */
 export class CatchUp {
   /** It has applied everything that was acknowledged before it started. */
   isDone = false;

@@ -200,7 +200,6 @@ function finite(limit: number | undefined): number {
   return limit !== undefined && Number.isSafeInteger(limit) ? limit : 0;
 }
 
-/** Adapts a remote row stream to `QueryStream`. */
 function rowsOf(call: RowsCall, stop: () => void): QueryStream {
   let rows: SqlValue[][] = [];
   return {

@@ -20,11 +20,9 @@ import { readError } from '../wire/result.ts';
 import * as StreamFrame from '../wire/stream-frames.ts';
 import type { LeaderHint, StreamWelcome } from '../wire/stream-handshake.ts';
 
-/** The observer's callbacks. */
 export interface FeedersEvents {
   /** The cluster id of the local data; '' if there is none. */
   history(): string;
-  /** Builds the request for a new feed. */
   request(): ObserveRequest;
   /** Handles a feed frame other than a position. If it throws, the feeder is dropped. */
   feed(part: FeedPart, input: ByteReader, end: number): void;
@@ -92,7 +90,6 @@ export class Feeders implements ConnectionEvents {
     return this.#connection?.isOpen === true ? this.#connection.url : null;
   }
 
-  /** Whether the latest attempt to connect has failed for every known node. */
   get isOffline(): boolean {
     return (
       this.current === null && [...this.#feeders.values()].every(({ failures }) => failures > 0)
@@ -182,7 +179,6 @@ export class Feeders implements ConnectionEvents {
     this.#connection.sendCredit(this.#request, 0);
   }
 
-  /** Grants flow control credit. */
   grant(bytes: number): void {
     if (bytes > 0) this.#connection?.sendCredit(this.#request, bytes);
   }
@@ -231,7 +227,6 @@ export class Feeders implements ConnectionEvents {
     this.leave(error);
   }
 
-  /** Drops the current feeder and connects to another one. */
   leave(error: QuorliteError): void {
     const connection = this.#connection;
     if (connection === null) return;

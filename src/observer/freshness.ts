@@ -155,7 +155,6 @@ export class Freshness {
     for (const onPosition of [...this.#asked]) onPosition(position);
   }
 
-  /** Releases the reads that need not wait any longer. */
   changed(): void {
     if (!this.#options.observer.catchUp.isUsable) return;
     for (const [release, request] of this.#held) if (this.#heldMs(request) <= 0) release();

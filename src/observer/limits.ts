@@ -7,7 +7,6 @@ export const FEED_CREDIT_BYTES: number = 2 * 1024 * 1024;
 export const ASK_MS: number = 1_000;
 /** Milliseconds before a source node whose position did not suffice is asked again. */
 export const ASK_AGAIN_MS: number = 50;
-/** Duration of an apply slice. */
 export const APPLY_SLICE_MS: number = 10;
 /** A feeder that knows no leader for this long is replaced. */
 export const CUT_OFF_MS: number = 5_000;

@@ -95,13 +95,11 @@ export class ObserverStore {
     this.#options.storage.identity.save(this.identity);
   }
 
-  /** Index of the newest usable checkpoint. */
   get index(): LogIndex {
     if (this.identity.cluster === 0) return 0;
     return this.#options.storage.snapshots.newest?.index ?? 0;
   }
 
-  /** Whether a checkpoint is being written. */
   get running(): boolean {
     return this.#running !== null;
   }
@@ -151,13 +149,11 @@ export class ObserverStore {
     );
   }
 
-  /** Calls `run` as soon as no checkpoint is being written. */
   whenIdle(run: () => void): void {
     if (this.#running === null) run();
     else this.#running.push(run);
   }
 
-  /** Prevents further checkpoints. */
   stop(): void {
     this.#stopped = true;
   }

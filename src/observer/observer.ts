@@ -41,7 +41,6 @@ export interface ObserverDeps {
   changed(): void;
   /** The state machine is about to be closed and replaced. */
   replacing(): void;
-  /** The observer now follows a different cluster. */
   clusterChanged(): void;
   position(position: FeedPosition): void;
   failed(error: Error): void;
@@ -268,7 +267,6 @@ export class Observer implements FeedersEvents, ApplierDeps {
     return false;
   }
 
-  /** Notifies all waiters of the applied index. */
   #advanced(): void {
     const { index } = this.machine.applied;
     this.lag.applied(index);
@@ -426,7 +424,6 @@ export class Observer implements FeedersEvents, ApplierDeps {
     });
   }
 
-  /** Stops the observer after a fatal error. */
   failed(error: Error): void {
     if (this.#stopped) return;
     this.logger.error('observer has stopped', { error: error.message });

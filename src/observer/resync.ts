@@ -49,7 +49,6 @@ export class Resync {
     return this.#wants === 'whole';
   }
 
-  /** The snapshot being received, or null. */
   get incoming(): FeedSnapshot | null {
     return this.#intake?.snapshot ?? null;
   }
@@ -91,7 +90,6 @@ export class Resync {
     });
   }
 
-  /** Makes the next request ask for a full snapshot. */
   requireFullSnapshot(): void {
     this.#wants = 'whole';
     this.fail(new QuorliteError('CLUSTER_MISMATCH', 'resynchronizing from another cluster'));
@@ -134,7 +132,6 @@ export class Resync {
     this.#receiving.pages(pages);
   }
 
-  /** Aborts the incoming snapshot, if there is one. */
   fail(error: QuorliteError): void {
     this.#intake?.fail(error);
   }

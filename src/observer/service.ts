@@ -51,7 +51,6 @@ import { Observer, type ObserverDeps } from './observer.ts';
 
 /** An observer has no elections, but the read gate derives its intervals from this value. */
 const ELECTION_MS = 1_000;
-/** Interval between deadline checks. */
 const TICK_MS = 100;
 
 /**

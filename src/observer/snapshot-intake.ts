@@ -116,7 +116,6 @@ export class SnapshotIntake {
     return all || this.#pages.length >= SNAPSHOT_PAGES_AHEAD || this.#error !== null;
   }
 
-  /** Continues writing if there are enough pages for a slice. */
   #resume(): void {
     if (!this.#isEnough && this.#error === null) return;
     if (!this.#writing) {

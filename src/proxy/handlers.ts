@@ -3,19 +3,22 @@
  * forward the Raft endpoint.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { type Duplex, pipeline } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { MESSAGE_EXTRA_BYTES } from '../api/stream/limits.ts';
 import { RAFT_SOCKET_OPTIONS } from '../runtime/node/links.ts';
-import type { UpgradeHandler } from '../runtime/node/upgrade.ts';
+import { refuseSocket, type UpgradeHandler } from '../runtime/node/upgrade.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { STREAM_PATH } from '../wire/stream.ts';
 import { clusterUnreachable, type ProxyContext } from './context.ts';
 import { forward } from './http/forward.ts';
+import { forwardedHeaders } from './http/headers.ts';
 import { refuse } from './http/response.ts';
 import { pathOf } from './http/routing.ts';
-import { tunnel } from './http/tunnel.ts';
 import { Relay } from './stream/relay.ts';
+import { headOf } from './upstream/connection.ts';
+import type { Upstream } from './upstream/upstream.ts';
 
 /** Paths of Hrana's WebSocket. An allowlist cannot be bypassed by another spelling of `/raft`. */
 const TUNNELLED: ReadonlySet<string> = new Set(['', '/']);
@@ -83,4 +86,50 @@ function sendHealth(response: ServerResponse, ok: boolean): void {
 function failed({ socket }: IncomingMessage, error: Error, logger: Logger): void {
   logger.error('request failed', { stack: error.stack });
   socket.destroy();
+}
+
+/**
+ * Tunnels a Hrana WebSocket unchanged, offering the upgrade to each node until one responds, the
+ * leader first. Bytes that the client sent after the request wait in `client`.
+ */
+async function tunnel(
+  { pool, onShutdown }: ProxyContext,
+  request: IncomingMessage,
+  client: Duplex,
+): Promise<void> {
+  const cut = (): void => void client.destroy();
+  onShutdown.add(cut);
+  client.once('close', () => onShutdown.delete(cut));
+  const tried = new Set<Upstream>();
+  while (!client.destroyed) {
+    const node = pool.choose('leader', tried);
+    if (node === null) break;
+    tried.add(node);
+    if (await offer(node, request, client)) return;
+  }
+  refuseSocket(client, clusterUnreachable());
+}
+
+function offer(node: Upstream, request: IncomingMessage, client: Duplex): Promise<boolean> {
+  const headers = { ...forwardedHeaders(request), connection: 'Upgrade', upgrade: 'websocket' };
+  const head = headOf({ method: 'GET', target: node.basePath + request.url, headers });
+  const socket = node.connect(() => socket.write(head, 'latin1'));
+  const cut = (): void => void socket.destroy();
+  node.inFlight.add(cut);
+  client.once('close', cut);
+  return new Promise((resolve) => {
+    socket.on('error', cut).once('close', () => {
+      node.inFlight.delete(cut);
+      resolve(false);
+    });
+    socket.once('data', (first: Buffer) => {
+      client.write(first);
+      pipeline(socket, client, () => client.destroy());
+      // After a refused upgrade, the node would read the client's bytes as requests that the proxy
+      // has not checked.
+      if (first.toString('latin1', 0, 13) === 'HTTP/1.1 101 ') client.pipe(socket);
+      else socket.end();
+      resolve(true);
+    });
+  });
 }

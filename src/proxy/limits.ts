@@ -2,11 +2,9 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Interval between probes of a node. */
 export const PROBE_MS = 200;
 /** Probe timeout. A node that exceeds it gets no new requests. */
 export const PROBE_TIMEOUT_MS = 1_500;
-/** Interval between requests for the member list. */
 export const MEMBERS_MS = 10_000;
 /** The proxy closes idle connections before a node would. */
 export const IDLE_MS = 5_000;

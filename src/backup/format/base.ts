@@ -18,7 +18,6 @@ const READ_BYTES = 128 * 1024;
 /** Parts fetched and decoded concurrently. */
 const PARTS_AHEAD = 3;
 
-/** A complete base in a store. */
 export interface Base extends BaseHeader {
   readonly chain: string;
   readonly name: string;

@@ -48,7 +48,6 @@ export async function listChains(
   return readChains(store, await chainNames(store, cluster), problems);
 }
 
-/** Like `listChains`, for the given chain names. */
 export async function readChains(
   store: BackupStore,
   names: readonly string[],
@@ -128,7 +127,6 @@ async function lastPiece(
   }
 }
 
-/** Converts a chain to its entry in the public backup list. */
 export function describeChain({ name, cluster, bases, end, writtenAt }: Chain): BackupEntry {
   const { index, takenAt, keys } = bases[0]!;
   const copies = bases.map((base) => ({

@@ -29,7 +29,6 @@ export interface CodecKeys {
   readonly identities?: readonly string[] | undefined;
 }
 
-/** Compresses and encrypts object bodies, and the reverse. */
 export interface Codec {
   /** Fingerprints of the public keys (sorted) and of the private keys. */
   readonly sealsFor: readonly string[];

@@ -22,7 +22,6 @@ import {
 } from './object.ts';
 import { headKey, pieceKey } from './object-keys.ts';
 
-/** Pieces fetched concurrently. */
 const PIECES_AHEAD = 8;
 
 /** An applied entry. */
@@ -34,7 +33,6 @@ export interface LogRecord {
   readonly hash: string;
 }
 
-/** Encoded records. */
 export interface Piece {
   readonly header: PieceHeader;
   readonly bytes: Bytes;
@@ -52,7 +50,6 @@ export function skipRecord(input: ByteReader): void {
   input.blob();
 }
 
-/** Reads the checksum from an entry's header, for `Position.crc`. */
 export function crcOf(entry: Uint8Array): number {
   return new ByteReader(entry, 4).u32();
 }

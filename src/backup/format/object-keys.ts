@@ -13,7 +13,6 @@ import type { Entropy } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { hexOf } from '../../wire/hex.ts';
 
-/** Key of the pointer to the newest chain. */
 export const NEWEST = 'newest';
 
 const CHAIN = /^([0-9a-f]{14})-(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\dZ)-[0-9a-f]{6}$/;

@@ -12,7 +12,6 @@ import { QuorliteError } from '../../wire/error.ts';
 import { join, sha256 } from '../bytes.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
 
-/** The format version that this release writes and reads. */
 export const BACKUP_FORMAT = 1;
 const MAX_LINE_BYTES = 2048;
 
@@ -41,7 +40,6 @@ const FIELDS: readonly (readonly [RegExp, Fields])[] = [
   [/^newest$/, { chain: isString }],
 ];
 
-/** A position in the log. */
 export interface Position {
   readonly index: LogIndex;
   /** The log's clock at the entry, in milliseconds since 1970. */
@@ -70,7 +68,6 @@ export interface BaseHeader extends Position {
   readonly keys: readonly string[];
 }
 
-/** Header of a chain's head object. */
 export interface HeadHeader {
   readonly base: string;
   /** First index of a piece that is known to exist; 0 if there is none. */

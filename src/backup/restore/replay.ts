@@ -35,9 +35,7 @@ import {
 
 /** Page cache limit of a replay. Other pages stay on disk. */
 const CACHE_BYTES = 64 * 1024 * 1024;
-/** Bytes per disk write. */
 const WRITE_BYTES = 1024 * 1024;
-/** Bytes freed per truncation. */
 const FREE_BYTES = 8 * 1024 * 1024;
 /** Time slice after which a replay yields to the event loop. */
 const SLICE_MS = 5;
@@ -83,7 +81,6 @@ export async function replay(
   return new Replay(options, chain, bound, warnings).run();
 }
 
-/** Removes the files of a replay. */
 export function clearReplay({ folder, prefix }: Pick<ReplayOptions, 'folder' | 'prefix'>): void {
   for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
 }

@@ -145,7 +145,6 @@ function ambiguousCluster(problem: string, chains: readonly Chain[]): QuorliteEr
   });
 }
 
-/** The error for a restore point that no backup covers. */
 export function notCovered(instead: string): QuorliteError {
   return new QuorliteError('NOT_FOUND', `no backup covers that point in time: ${instead}`, {
     hint: 'select an available point with --index; quorlite backup list shows the ranges',

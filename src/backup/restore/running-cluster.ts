@@ -98,7 +98,6 @@ function tooLarge(pages: number, limit: string): QuorliteError {
   });
 }
 
-/** The steps from pausing writes to the switch. */
 class Replacement {
   readonly #options: Options;
   readonly #node: RestoringNode;

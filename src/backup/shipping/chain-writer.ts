@@ -34,7 +34,6 @@ export interface ChainWriterDeps {
 /** Calls must not overlap. */
 export class ChainWriter {
   readonly name: string;
-  /** The last stored entry. */
   end: Position;
   /** The newest base; null until the first is complete. */
   base: Base | null;

@@ -11,7 +11,6 @@ import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 
-/** Concurrent deletes. */
 const CONCURRENCY = 4;
 /** A chain that has no base after this long is considered abandoned. */
 const ABANDONED_MS = 86_400_000;

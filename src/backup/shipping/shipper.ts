@@ -25,7 +25,6 @@ const LONG_LOG_BYTES = 256 * 1024 * 1024;
 const PRUNE_MS = 3_600_000;
 /** Interval for checking that the newest base is still in the store. A flush always checks. */
 const CHECK_MS = 60_000;
-/** Maximum backoff after failures. */
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
 
@@ -36,7 +35,6 @@ export interface ShipperDeps extends ChainWriterDeps, FullBackupDeps {
   failed(job: string, error: QuorliteError, isFirst: boolean): void;
 }
 
-/** Writes the backups during one term of leadership. */
 export class Shipper {
   readonly log: Job;
   readonly copy: Job;
@@ -78,7 +76,6 @@ export class Shipper {
     return this.log.failure ?? this.copy.failure ?? this.#pruning.failure;
   }
 
-  /** Starts the jobs that are due. */
   step(): void {
     const { node, config, spool } = this.#deps;
     const now = node.now();

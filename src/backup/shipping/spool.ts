@@ -32,7 +32,6 @@ export class Spool {
   readonly #maxBytes: number;
   readonly #log: OwnLog;
   readonly #chunks: Chunk[] = [];
-  /** The last applied entry. */
   last: LogIndex;
   /** Allocated memory. */
   bytes = 0;
@@ -43,7 +42,6 @@ export class Spool {
     this.last = applied;
   }
 
-  /** Appends the entry that follows `last`. */
   add(record: LogRecord): void {
     const { entry, wall, hash } = record;
     const end = { index: entry.index, wall, crc: crcOf(entry.bytes) };
@@ -60,7 +58,6 @@ export class Spool {
     this.last = entry.index;
   }
 
-  /** Empties the spool and continues from `index`. */
   skipTo(index: LogIndex): void {
     this.discardBefore(Number.POSITIVE_INFINITY);
     this.last = index;

@@ -7,7 +7,6 @@ import { parseS3Address, type Variables } from './s3-address.ts';
 export interface StoreOptions {
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
-  /** Aborts requests in progress. */
   readonly signal?: AbortSignal | undefined;
   /** How long a failing request is retried. */
   readonly patienceMs?: number | undefined;

@@ -15,7 +15,6 @@ export interface S3Address {
   readonly storageClass: string | null;
 }
 
-/** Looks up an environment variable. */
 export type Variables = (name: string) => string | undefined;
 
 const OPTIONS = ['endpoint', 'region', 'style', 'storageClass'];

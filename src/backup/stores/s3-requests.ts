@@ -31,7 +31,6 @@ export interface S3Credentials {
 export interface S3Options {
   readonly address: S3Address;
   readonly credentials: S3Credentials;
-  /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined;
   readonly patienceMs?: number | undefined;
   readonly silenceMs?: number | undefined;
@@ -61,7 +60,6 @@ interface Download {
   etag: string | null;
 }
 
-/** Sends requests to one bucket. */
 export class S3Requests {
   readonly #options: S3Options;
   readonly #signingKeys = new Map<string, ArrayBuffer>();

@@ -4,23 +4,42 @@ import { KEY_SYNTAX } from '../../config/key-syntax.ts';
 import { KEY_CHECKS } from '../../config/keys.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { didYouMean } from '../../wire/did-you-mean.ts';
+import { QuorliteError } from '../../wire/error.ts';
 import { type Command, ExitCode, type Flags, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
 import { printError } from '../errors.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
-import type { Traffic } from './connection.ts';
 import {
   type BenchConnection,
   openEmbeddedConnection,
   openHttpConnection,
   openSocketConnection,
+  type Traffic,
   type Transport,
 } from './connection.ts';
 import { startEmbedded } from './embedded.ts';
 import { closedLoop, type LoopResult } from './loop.ts';
-import { BENCH_TABLE, rows, SEED_ROWS, type Workload, workloads } from './workload.ts';
+
+interface Workload {
+  readonly name: string;
+  readonly help: string;
+  /** Rows that one operation writes or reads. */
+  readonly rows: number;
+  /** Always runs with concurrency 1. */
+  readonly alone: boolean;
+  /** Runs one operation. `n` is its sequence number. */
+  run(connection: BenchConnection, n: number): Promise<void>;
+}
+
+const BENCH_TABLE =
+  'CREATE TABLE _bench(id INTEGER PRIMARY KEY, ts INTEGER NOT NULL, name TEXT NOT NULL)';
+
+const SEED_ROWS = 10_000;
+
+const INSERT = 'INSERT INTO _bench (ts, name) VALUES (?, ?)';
+const SELECT = 'SELECT id, ts, name FROM _bench WHERE id = ?';
 
 export const benchCommand: Command = {
   name: 'bench',
@@ -150,7 +169,6 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
   return openEmbeddedConnection(cluster, target.timeoutMs);
 }
 
-/** Warms up the JIT compilers and caches of the client and the cluster. */
 async function warmUp(
   connection: BenchConnection,
   workload: Workload,
@@ -266,4 +284,48 @@ function legend(transport: Transport): string {
       ? ['the leader (this process)', 'to and from its peers']
       : ['this client', 'to and from the cluster'];
   return `\nPer operation: CPU time of ${process}; bytes ${peers}.`;
+}
+
+/** Returns all workloads in run order. `txnRows` is the size of the large transaction. */
+function workloads(txnRows: number): readonly Workload[] {
+  return [
+    {
+      name: 'insert',
+      help: 'one INSERT each',
+      rows: 1,
+      alone: false,
+      run: (connection, n) => connection.execute(INSERT, row(n)),
+    },
+    {
+      name: 'txn',
+      help: `one transaction of ${txnRows} INSERTs each`,
+      rows: txnRows,
+      alone: true,
+      run: (connection, n) => connection.many(INSERT, rows(n, txnRows)),
+    },
+    select('select-stale', 'stale'),
+    select('select-linearizable', 'linearizable'),
+  ];
+}
+
+function rows(n: number, count: number): (readonly (number | string)[])[] {
+  return Array.from({ length: count }, (_, i) => row(n * count + i));
+}
+
+function row(n: number): readonly (number | string)[] {
+  return [n, `name ${n}`];
+}
+
+function select(name: string, consistency: 'stale' | 'linearizable'): Workload {
+  return {
+    name,
+    help: `one SELECT by primary key each, ${consistency}`,
+    rows: 1,
+    alone: false,
+    run: async (connection, n) => {
+      // A stride that is coprime to the row count visits every row, out of order.
+      const found = await connection.query(SELECT, [1 + ((n * 7919) % SEED_ROWS)], consistency);
+      if (found !== 1) throw new QuorliteError('CORRUPT', `${name} found ${found} rows, not 1`);
+    },
+  };
 }

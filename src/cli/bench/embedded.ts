@@ -10,7 +10,6 @@ import { freePorts } from '../dev/ports.ts';
 import type { Output } from '../output.ts';
 import { loadStartNode } from '../runtime.ts';
 
-/** Id of the node whose client is measured. */
 const EMBEDDED_ID = 1;
 const NODES = 3;
 

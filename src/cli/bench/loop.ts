@@ -5,7 +5,6 @@ export interface LoopResult {
   readonly errors: number;
   /** Elapsed time of the run. */
   readonly seconds: number;
-  /** Successful operations per second. */
   readonly rate: number;
   readonly p50Ms: number;
   readonly p99Ms: number;

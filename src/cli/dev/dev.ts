@@ -199,7 +199,6 @@ function bounded(flag: string, value: number, min: number, max: number): number 
   return value;
 }
 
-/** Prints the cluster's URLs and example commands. */
 async function printWelcome(
   plan: DevPlan,
   nodes: readonly ReadyNode[],

@@ -6,7 +6,6 @@ import { readSecret } from '../../runtime/servers/config.ts';
 import { deriveAuthority } from '../../runtime/tls/authority.ts';
 
 export interface DevTls {
-  /** Arguments for `quorlite serve`. */
   readonly args: readonly string[];
   readonly fingerprint: string;
   readonly caFile: string;

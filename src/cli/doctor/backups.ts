@@ -15,7 +15,6 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { type Finding, finding, reasonOf } from './finding.ts';
 
 const STORE_RETRY_MS = 2000;
-/** Upper bound on the size of a key file. */
 const KEY_FILE_BYTES = 4096;
 
 export async function checkBackups({ backup, dataDir }: ResolvedConfig): Promise<Finding[]> {

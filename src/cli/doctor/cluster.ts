@@ -7,7 +7,6 @@ import { checkMember } from './member.ts';
 /** Share of `maxPageCount` at which the database counts as nearly full. */
 const FULL_SHARE = 0.8;
 
-/** Returns the cluster's findings, followed by those of each member. */
 export function checkCluster(cluster: Survey): Finding[] {
   const { best, members, foreignNodes: strangers } = cluster;
   if (members.length === 0) {

@@ -16,8 +16,14 @@ import { checkBackups } from './backups.ts';
 import { checkCluster } from './cluster.ts';
 import { checkDisk } from './disk.ts';
 import { type CheckStatus, type Finding, finding } from './finding.ts';
-import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
-import { checkPeers, checkPorts } from './network.ts';
+import {
+  checkClock,
+  checkEngine,
+  checkMemory,
+  checkPeers,
+  checkPorts,
+  checkRuntime,
+} from './machine.ts';
 
 export const doctorCommand: Command = {
   name: 'doctor',
@@ -49,8 +55,8 @@ async function doctor(invocation: Invocation): Promise<number> {
   const { flags, words, output } = invocation;
   const isOfCluster = words.length > 0 || flags.on('cluster');
   const findings = await (isOfCluster ? examineCluster : examineMachine)(invocation);
-  const worst = findings.some(({ status }) => status === 'fail') ? 'fail' : 'ok';
-  output.result({ ok: worst === 'ok', checks: findings }, () => {
+  const ok = findings.every(({ status }) => status !== 'fail');
+  output.result({ ok, checks: findings }, () => {
     const width = Math.max(...findings.map(({ name }) => name.length));
     for (const { name, status, detail, fix } of findings) {
       output.line(
@@ -59,7 +65,7 @@ async function doctor(invocation: Invocation): Promise<number> {
       if (fix !== undefined) output.line(`      ${' '.repeat(width)}  → ${escapeControls(fix)}`);
     }
   });
-  return worst === 'ok' ? ExitCode.ok : ExitCode.failed;
+  return ok ? ExitCode.ok : ExitCode.failed;
 }
 
 async function examineCluster(invocation: Invocation): Promise<Finding[]> {
@@ -80,7 +86,6 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
   }
 }
 
-/** Suggests a fix when none of the given nodes can be examined. */
 function connectionFix({ code, message }: QuorliteError): string {
   if (code === 'NOT_READY')
     return 'start the other voters. To see which are unreachable, use secretApi: --token file:PATH';

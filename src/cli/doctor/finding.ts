@@ -7,7 +7,6 @@ export interface Finding {
   readonly name: string;
   readonly status: CheckStatus;
   readonly detail: string;
-  /** The suggested remedy. */
   readonly fix?: string | undefined;
 }
 

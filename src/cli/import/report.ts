@@ -11,6 +11,7 @@ import { FORMAT_NAMES } from '../../import/option-specs.ts';
 import { doesNotFit } from '../../import/plan/required-settings.ts';
 import type { Output } from '../output.ts';
 import { escapeControls } from '../shell/format.ts';
+import { counted } from '../shell/tally.ts';
 import { renderTable, type TableColumn } from '../table.ts';
 import { withFlags } from './flags.ts';
 
@@ -72,7 +73,6 @@ export class Report {
     else this.#note(line);
   }
 
-  /** Erases the progress line. */
   clear(): void {
     if (this.#inPlace) process.stderr.write(ERASE_LINE);
   }
@@ -120,10 +120,6 @@ function previewLines({ columns, rows }: ImportPreview): string[] {
 
 function rowsOf({ tables }: ImportPlan): number {
   return tables.reduce((sum, { rows, loaded = rows }) => sum + loaded, 0);
-}
-
-function counted(count: number, what: string): string {
-  return `${grouped(count)} ${what}${count === 1 ? '' : 's'}`;
 }
 
 function grouped(count: number): string {

@@ -5,7 +5,6 @@ import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migra
 import { Pace, runToCompletion } from '../../state-machine/time-slicing.ts';
 import { upSectionOf } from '../../wire/migration-sections.ts';
 
-/** Messages for the states that block a migration. */
 const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   changed:
     'was changed after it was applied: restore the original, and put the change in a new migration',

@@ -1,21 +1,24 @@
 /** `quorlite migrate`: creates, checks and applies schema migrations from a directory. */
 
+import { mkdtempSync, rmSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { SETTINGS } from '../../state-machine/settings.ts';
+import { amendError, badRequest, QuorliteError } from '../../wire/error.ts';
 import { BASELINE } from '../../wire/migration-sections.ts';
 import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
+import { loadStartNode } from '../runtime.ts';
 import { escapeControls } from '../shell/format.ts';
 import { renderTable } from '../table.ts';
 import { UsageError } from '../usage.ts';
 import { type Compared, compare, problemsOf, readApplied } from './compare.ts';
-import { dryRun } from './dry-run.ts';
 
 const DEFAULT_FOLDER = 'migrations';
 /** Long, because migrations may rebuild tables. */
@@ -117,7 +120,6 @@ interface Job extends Invocation {
   readonly compared: readonly Compared[];
 }
 
-/** Reads the migrations up to number `to`, or all if it is null. */
 async function filesOf(
   { flags }: Invocation,
   to: number | null = flags.integer('to') ?? null,
@@ -240,4 +242,52 @@ async function newMigration(folder: string, title: string): Promise<string> {
     { flag: 'wx' },
   ).catch(unwritable);
   return path;
+}
+
+/**
+ * Runs the migrations on a temporary node with a copy of the cluster's data and settings, or an
+ * empty database without `cluster`. Resolves to the duration in milliseconds.
+ */
+async function dryRun(
+  files: readonly MigrationFile[],
+  cluster: Client | null,
+  options: CallOptions,
+): Promise<number> {
+  const folder = temporaryFolder();
+  const startNode = await loadStartNode();
+  const node = await startNode({ dataDir: join(folder, 'node'), sync: 'os', log: 'silent' });
+  try {
+    await node.client.ready(options);
+    if (cluster) await copy(cluster, node.client, options);
+    const begun = performance.now();
+    await migrateFiles(node.client, files, options);
+    return Math.round(performance.now() - begun);
+  } catch (error) {
+    if (!(error instanceof QuorliteError)) throw error;
+    throw amendError(error, {
+      outcome: 'not-applied',
+      hint: 'this was a dry run: no cluster was changed',
+    });
+  } finally {
+    await node.shutdown();
+  }
+}
+
+/** The directory holds a copy of all data, so it is removed on exit, including on a signal. */
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-migrate-'));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143));
+  return folder;
+}
+
+async function copy(from: Client, to: Client, options: CallOptions): Promise<void> {
+  // dateForm cannot be set, and a newer cluster has settings that this release does not know.
+  const settings = Object.entries(await from.settings.get(options)).filter(
+    ([name]) => name !== 'dateForm' && Object.hasOwn(SETTINGS, name),
+  );
+  await to.settings.set(Object.fromEntries(settings), options);
+  const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
+  if (schema.length === 0) return;
+  await to.import(from.export(options));
 }

@@ -23,7 +23,6 @@ import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import { UsageError } from '../usage.ts';
 
 const PROGRESS_MS = 2000;
-/** The node flags that these commands show in their help. */
 const SHOWN = ['config', 'data-dir', 'engine'];
 
 export const SOURCE_FLAGS: FlagSpecs = {

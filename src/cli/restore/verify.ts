@@ -32,7 +32,6 @@ async function verify(invocation: Invocation): Promise<undefined> {
   output.result(report, () => printVerification(report, output));
 }
 
-/** Prints the replayed position and the result of the hash comparison. */
 export function printVerification(report: Verification, output: Output): void {
   const { cluster, index, at, hash, verifiedIndex, bytes, entries, warnings } = report;
   const verdict =

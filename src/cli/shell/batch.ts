@@ -19,7 +19,6 @@ import { Tally } from './tally.ts';
 /** A batch gets one additional timeout per this many characters. */
 const CHARS_PER_TIMEOUT = 1024 * 1024;
 
-/** Runs a SQL part and prints its results. */
 export async function runSql(
   shell: Shell,
   part: ScriptPart,

@@ -5,7 +5,6 @@ import { UsageError } from '../usage.ts';
 
 const LEVELS = ['linearizable', 'session', 'stale'] as const;
 
-/** For help text. */
 export const CONSISTENCY_SHAPE = 'linearizable|session|stale|maxLagMs=N';
 
 /** Throws `UsageError`. */

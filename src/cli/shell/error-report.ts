@@ -8,7 +8,6 @@ import type { Output } from '../output.ts';
 import { STANDARD_INPUT } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
 
-/** The error that aborted a script. */
 export class ScriptError extends Error {
   override readonly cause: unknown;
   /** The part that failed; '' if the error concerns the script as a whole. */
@@ -26,7 +25,6 @@ export class ScriptError extends Error {
   }
 }
 
-/** Wraps the error of a part with its line in the script. */
 export function errorInScript(
   cause: unknown,
   script: string | null,

@@ -15,13 +15,11 @@ export interface ResultRows {
   readonly rows: readonly (readonly SqlValue[])[];
 }
 
-/** Text styles that a table may use. */
 export interface RowPainter {
   heading(text: string): string;
   nullValue(text: string): string;
 }
 
-/** Bytes of a blob shown in a table. */
 const TABLE_BLOB_BYTES = 32;
 
 const PLAIN: RowPainter = { heading: (text) => text, nullValue: (text) => text };

@@ -25,7 +25,6 @@ const PROMPT = 'quorlite> ';
 const IN_TRANSACTION = 'quorlite*> ';
 const CONTINUATION = '     ...> ';
 
-/** Statements that can change the names for completion. */
 const CHANGES_NAMES = /^\s*(create|drop|alter|commit)\b/i;
 
 /** Runs until the user exits, and resolves to the exit code. */

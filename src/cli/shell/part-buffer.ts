@@ -12,7 +12,6 @@ import type { ScriptPart } from './script-splitter.ts';
 /** No cluster accepts longer SQL, whatever its settings. */
 const MAX_LENGTH = SETTINGS.entryBytes.max;
 
-/** A saved position in the buffer. */
 export interface Mark {
   readonly count: number;
   readonly length: number;

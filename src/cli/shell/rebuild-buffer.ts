@@ -33,7 +33,6 @@ export class RebuildBuffer {
     return waits ? [] : this.flush();
   }
 
-  /** Returns all held parts. */
   flush(): ScriptPart[] {
     const ready: ScriptPart[] = [];
     for (let at = 0; at < this.#parts.length; ) {

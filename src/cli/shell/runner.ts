@@ -11,7 +11,6 @@ import type { Output } from '../output.ts';
 import { formatRows, type ResultRows, type RowFormat } from './format.ts';
 import type { Tally } from './tally.ts';
 
-/** Settings that the user can change while the shell runs. */
 export interface ShellSettings {
   format: RowFormat;
   consistency: Consistency;
@@ -54,7 +53,6 @@ export async function runStatement(
   }
 }
 
-/** Runs a read at the shell's consistency level. */
 export function readRows(
   shell: Shell,
   sql: string,

@@ -19,7 +19,6 @@ export interface Script {
 const PIECE_BYTES = 65_536;
 const readAt = promisify(read);
 
-/** The name of standard input when it is not a file. */
 export const STANDARD_INPUT = 'standard input';
 
 export function scriptOfText(text: string): Script {

@@ -29,7 +29,6 @@ export interface ScriptPart {
  * splitter.next(); // null
  */
 export class ScriptSplitter {
-  /** Number of parts returned so far. */
   parts = 0;
   #text = '';
   /** The start of the next part, or of the blanks before it. */

@@ -11,7 +11,6 @@ import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
 
 const DEFAULT_SEEDS = 100;
-/** A campaign stops after this many failed seeds. */
 const MAX_FAILURES = 10;
 const PROGRESS_MS = 30_000;
 /** Flags that change what a seed does. */
@@ -161,13 +160,11 @@ function chosen<T extends { readonly name: string }>(
   );
 }
 
-/** Returns the command that reproduces this run of `seed`. */
 function reproCommand(seed: number, flags: Flags): string {
   const given = NARROWING.filter((name) => flags.text(name) !== undefined);
   return `quorlite sim --seed ${seed}${given.map((name) => ` --${name} ${flags.text(name)}`).join('')}`;
 }
 
-/** Prints a run's options, counters and verdict. */
 function printRun(run: RunResult, repeat: string, output: Output): void {
   output.line(output.paint('strong', `seed ${run.seed}: ${KINDS[run.kind]}`));
   for (const [name, value] of Object.entries(run.options)) {
@@ -190,7 +187,6 @@ function printFailure({ seed, failure }: RunResult, repeat: string, output: Outp
   output.line(`reproduce with: ${repeat}`);
 }
 
-/** Prints the totals of all runs and the verdict. */
 function printCampaign(result: CampaignResult, seconds: number, output: Output): void {
   const { from, seeds, tallies, failures } = result;
   for (const kind of ['node', 'core'] as const) {

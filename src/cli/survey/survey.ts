@@ -5,7 +5,6 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { NodeRequest } from './node-request.ts';
 import { parseScrape, type Sample, total } from './scrape.ts';
 
-/** A node's own status and metrics. */
 export interface NodeView {
   readonly url: string;
   readonly status: ClusterStatus;
@@ -80,7 +79,6 @@ export function isView(view: SurveyedMember['view']): view is NodeView {
   return !(view instanceof QuorliteError);
 }
 
-/** Returns the views of the members that responded. */
 export function viewsOf(members: readonly SurveyedMember[]): NodeView[] {
   return members.map(({ view }) => view).filter(isView);
 }

@@ -14,7 +14,6 @@ import type { FollowOptions, LiveRows } from './contract.ts';
 import { LAG_MS, pollingConsistency, WAIT_MS } from './polling.ts';
 import { type Difference, Differences } from './row-diff.ts';
 
-/** Minimum and maximum backoff after a failure. */
 const MIN_BACKOFF_MS = 250;
 const MAX_BACKOFF_MS = 4000;
 /** Comparing rows yields to the event loop after this long. */
@@ -26,7 +25,6 @@ const CONFIRM_MS = 1000;
 
 export interface LiveRequest extends FollowOptions, DecodeOptions {
   readonly query: DriverQuery;
-  /** The encoded parameters. */
   readonly encoded: Uint8Array;
   readonly limits: CallLimits;
   readonly integers: IntegerMode;
@@ -215,7 +213,6 @@ class Staleness {
     if (!signal.aborted) this.report(reason);
   }
 
-  /** Calls `onStale` if the query has become stale or current. */
   report(reason: QuorliteError | null): void {
     if (this.#isStale === (reason !== null)) return;
     this.#isStale = reason !== null;

@@ -102,7 +102,6 @@ export class CachedReads {
     }
   }
 
-  /** Wraps the callback of a write to update `lastWriteIndex`. */
   afterWrite(done: Parameters<Driver['write']>[2]): Parameters<Driver['write']>[2] {
     return (outcome) => {
       this.lastWriteIndex = Math.max(this.lastWriteIndex, outcome.index);

@@ -3,7 +3,6 @@ import { type LiveHead, type Rows, type Run, splitHead, type Table } from '../..
 import type { Steps } from '../../wire/long-result.ts';
 import { haveSameColumns, isUnchanged, matchRows, valuesText } from '../../wire/row-diff.ts';
 
-/** A result, and its difference from the previous one. */
 export interface Difference extends Table {
   /** Whether this is the first result or has different columns. No previous row is reused then. */
   readonly isNew: boolean;
@@ -17,12 +16,10 @@ export interface Difference extends Table {
   readonly removed: readonly number[];
 }
 
-/** The current rows of one live query. */
 export class Differences {
   /** The node's identifier of the current rows. */
   version = '';
   #table: Table | null = null;
-  /** The keys of all rows. */
   readonly #keys = new Set<string>();
   readonly #key: readonly string[];
   readonly #refuse: (what: string) => Error;

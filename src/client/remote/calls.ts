@@ -37,7 +37,6 @@ export interface SendContext {
 /** Records a log index that the client has seen. */
 export type SawIndex = (index: number) => void;
 
-/** The state of a call after a response frame. */
 export type CallProgress =
   | { readonly type: 'done' }
   /** More frames follow. */
@@ -69,7 +68,6 @@ export abstract class Call implements RetryState {
    * for its lock could fill.
    */
   isStep = false;
-  /** Removes the listener from the caller's signal. */
   stopListening: (() => void) | null = null;
 
   abstract readonly frame: FrameType;
@@ -93,7 +91,6 @@ export abstract class Call implements RetryState {
     return true;
   }
 
-  /** The outcome if the call fails now, without a response. */
   get outcome(): Outcome {
     return 'not-applied';
   }
@@ -237,7 +234,6 @@ export class ReadCall extends Call {
   }
 }
 
-/** A call of a named method, with a JSON argument and result. */
 export class JsonCall extends Call {
   readonly frame: FrameType = StreamFrame.call;
   readonly repeatable: boolean;

@@ -27,7 +27,6 @@ import { setLenientTimeout } from './lenient-timeout.ts';
 import type { RemoteLimits } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 
-/** The properties of a call that affect liveness checks of its connection. */
 export interface PendingCall {
   readonly id: number;
   readonly repeatable: boolean;
@@ -41,7 +40,6 @@ export interface ConnectionEvents {
   /** The handshake succeeded. May throw to reject the node. */
   ready(connection: ClientConnection, welcome: StreamWelcome): void;
   leader(connection: ClientConnection, hint: LeaderHint): void;
-  /** A response frame arrived. */
   answer(
     connection: ClientConnection,
     type: number,
@@ -80,14 +78,12 @@ export interface ConnectionOptions {
 
 export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor {
   readonly url: string;
-  /** Calls that await a response on this connection. */
   readonly calls: Set<PendingCall> = new Set();
   readonly frames: FrameWriter = new FrameWriter();
   /** Accepts no new calls, because the node is shutting down or a better one was found. */
   draining = false;
   /** The client is computing its proof. That time does not count against the node. */
   isProving = false;
-  /** Whether the node accepts spans. */
   traces = false;
   maxRequests = 0;
   maxCallBytes = 0;
@@ -142,7 +138,6 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     return this.#state === 'open';
   }
 
-  /** Whether another call may be sent now. */
   hasCapacity(isStep?: boolean): boolean {
     const most = this.maxRequests * (isStep ? 2 : 1);
     if (this.#state !== 'open' || this.draining || this.calls.size >= most) return false;
@@ -287,7 +282,6 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     return false;
   }
 
-  /** Sends a frame without a body. */
   sendEmpty(type: FrameType, request: number): void {
     if (this.#state !== 'open') return;
     this.frames.begin(type, request);

@@ -5,7 +5,6 @@ import type { CallLimits } from '../driver.ts';
 import type { Call } from './calls.ts';
 import type { Dispatching } from './dispatcher.ts';
 
-/** Queues calls in order until the real dispatcher exists. */
 export class DeferredDispatcher implements Dispatching {
   readonly #load: () => Promise<Dispatching>;
   readonly #waiting: { readonly call: Call; readonly limits: CallLimits }[] = [];

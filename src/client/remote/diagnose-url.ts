@@ -97,7 +97,6 @@ async function problemIn(response: Response): Promise<NodeProblem | null> {
   return String(problem?.type).startsWith('urn:quorlite:error:') ? problem : null;
 }
 
-/** The node's URL as it is passed to `connect`. */
 function baseOf(url: string): string {
   return url.replace(/^ws/, 'http').replace(/\/(v1\/stream|raft)?\/?$/, '');
 }

@@ -34,7 +34,6 @@ export type DispatcherOptions = Omit<RouterOptions, 'events'>;
 
 /** The driver's view of a dispatcher. */
 export interface Dispatching {
-  /** The call's own callback reports its result. */
   submit(call: Call, limits: CallLimits): void;
   /** Cancels a stream that its consumer has left. */
   abandon(call: Call): void;
@@ -146,7 +145,6 @@ export class Dispatcher implements Dispatching {
     return this.#waitingWrites.size + this.#waitingOthers.size > 0;
   }
 
-  /** Sends as many queued calls as possible. */
   #pump(): void {
     if (!this.isWanted()) return;
     const connection = this.#router.active;
@@ -287,7 +285,6 @@ export class Dispatcher implements Dispatching {
     this.#cancel(call, timedOut(outcome, reason ?? undefined));
   }
 
-  /** Fails a call, and cancels it on the node. */
   #cancel(call: Call, error: QuorliteError): void {
     const { connection } = call;
     connection?.sendEmpty(StreamFrame.cancel, call.id);

@@ -19,7 +19,6 @@ import {
 
 type JsonObject = { readonly [name: string]: unknown };
 
-/** Bytes per call of `String.fromCharCode`. */
 const CHUNK = 8192;
 
 /** Matches a number that may exceed 2^53, in JSON without whitespace. */

@@ -39,7 +39,6 @@ interface Outgoing {
   readonly bytes: Uint8Array;
 }
 
-/** An HTTP request in flight. */
 interface Post {
   readonly controller: AbortController;
   /** Ids of the protocol requests that still await their last frame. */
@@ -260,7 +259,6 @@ class HttpLink implements ClientLink {
   }
 }
 
-/** Whether the response is flow-controlled. */
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
   // A query starts with its flags, and a call with the length and name of its method.
   if (type === StreamFrame.query) return (message[body]! & 1) !== 0;
@@ -275,7 +273,6 @@ function startsWith(bytes: Uint8Array, at: number, text: string): boolean {
   return true;
 }
 
-/** Whether this is the last frame of its request. */
 function isLast(message: Uint8Array, { type, body, end }: FrameBounds): boolean {
   switch (type) {
     case StreamFrame.outcome:

@@ -14,7 +14,6 @@ import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
 /** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */
 const MARGIN_MS = 250;
 
-/** The properties of a call that the policy depends on. */
 export interface RetryState {
   /** A write that the cluster deduplicates, or that is harmless to repeat. */
   readonly isWrite: boolean;
@@ -37,7 +36,6 @@ export interface FailedAttempt {
 }
 
 export interface Verdict {
-  /** Retry if there is time left. */
   readonly again: boolean;
   /** Prefer another node for the retry. */
   readonly avoid: boolean;
@@ -113,7 +111,6 @@ export function withOutcome(error: QuorliteError, outcome: Outcome): QuorliteErr
   return error.outcome === outcome ? error : amendError(error, { outcome, cause: error });
 }
 
-/** The error of a call that lost its connection and cannot be retried. */
 export function connectionLost(cause: QuorliteError, outcome: Outcome): QuorliteError {
   if (cause.code === 'UNAUTHENTICATED') return withOutcome(cause, outcome);
   return new QuorliteError(
@@ -126,7 +123,6 @@ export function connectionLost(cause: QuorliteError, outcome: Outcome): Quorlite
   );
 }
 
-/** The error of a call that no node accepted before its deadline. */
 export function notServed(cause: QuorliteError | null, outcome: Outcome): QuorliteError {
   if (cause === null) {
     return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });

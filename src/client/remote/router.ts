@@ -18,7 +18,6 @@ export interface RouterEvents extends Pick<ConnectionEvents, 'answer'> {
    * No node will accept this client, for example because of a wrong token or an unknown protocol.
    */
   refused(error: QuorliteError): void;
-  /** Whether calls are waiting for a connection. */
   isWanted(): boolean;
 }
 
@@ -53,7 +52,6 @@ const UNUSABLE: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND', 'CO
 export class Router implements ConnectionEvents {
   /** The connection for new calls. */
   active: ClientConnection | null = null;
-  /** Why the last attempt to connect failed. */
   lastError: QuorliteError | null = null;
   /** The cluster's id, or '' until it is known. A client never works with two clusters. */
   history = '';
@@ -66,7 +64,6 @@ export class Router implements ConnectionEvents {
   readonly #urlsById: Map<number, string> = new Map();
   readonly #open: Set<ClientConnection> = new Set();
   readonly #dialling: Set<ClientConnection> = new Set();
-  /** Cancels the next connection attempt. */
   #redial: (() => void) | null = null;
   /** Whether all calls so far were long polls; undefined before the first. */
   #onlyListens: boolean | undefined;

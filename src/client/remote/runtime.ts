@@ -26,7 +26,6 @@ export interface ClientLinkEvents extends LinkEvents {
   refused?(problem: NodeProblem): void;
 }
 
-/** Clock, timers and randomness. */
 export interface ClientClock {
   /** Monotonic time in milliseconds. */
   monotonicMs(): number;

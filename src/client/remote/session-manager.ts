@@ -12,7 +12,6 @@ import { backoff, type RemoteLimits } from './limits.ts';
 import { type ClientRuntime, randomFraction, randomId } from './runtime.ts';
 import { WriteSession } from './session.ts';
 
-/** Timeout of one attempt to open a session. */
 const OPEN_TIMEOUT_MS = 10_000;
 
 export interface SessionManagerOptions {
@@ -40,7 +39,6 @@ export class SessionManager {
     this.#options = options;
   }
 
-  /** Id of the open session, or null. */
   get id(): number | null {
     return this.#current?.id ?? null;
   }

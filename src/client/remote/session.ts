@@ -21,7 +21,6 @@ export class WriteSession {
     this.#completed = new Uint8Array(widest);
   }
 
-  /** Whether another write may be sent. */
   hasCapacity(isCommit?: boolean): boolean {
     return this.#next - this.#floor < (isCommit ? this.#completed.length : this.#window);
   }
@@ -31,7 +30,6 @@ export class WriteSession {
     return this.#floor;
   }
 
-  /** Allocates the next sequence. */
   take(): number {
     return this.#next++;
   }

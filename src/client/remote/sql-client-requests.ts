@@ -29,7 +29,6 @@ export interface HttpCall {
   readonly key: string | null;
 }
 
-/** A parsed response body. */
 export interface ResponseBody {
   readonly [name: string]: unknown;
   readonly index: number;
@@ -53,7 +52,6 @@ export class HttpExchange {
     this.#options = options;
   }
 
-  /** Sends a request, and converts the parsed response with `read`. */
   async json<T>(call: HttpCall, read: (parsed: ResponseBody) => T): Promise<T> {
     const parsed = await this.#send(call);
     const outcome = call.key ? 'applied' : 'not-applied';

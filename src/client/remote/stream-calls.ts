@@ -124,7 +124,6 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
   index = 0;
   #opened: (() => void) | null = null;
   #refused: ((error: QuorliteError) => void) | null = null;
-  /** Resolves when the columns are known. */
   readonly opening: Promise<void>;
 
   constructor(body: ReadBody, maxWindow: number) {

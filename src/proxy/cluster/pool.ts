@@ -58,7 +58,6 @@ export class Pool {
     return this.#leastBusy(this.nodes.filter(isFree));
   }
 
-  /** Returns the node with this id, unless it is down. */
   byId(id: number): Upstream | null {
     return this.nodes.find((node) => node.id === id && node.health !== 'down') ?? null;
   }

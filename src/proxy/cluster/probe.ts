@@ -11,7 +11,6 @@ import { jsonOf } from '../upstream/connection.ts';
 import type { HeaderFields, ResponseHead } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** The response of `/readyz`. */
 export interface Readiness extends Health {
   readonly id: number;
   readonly leader: number;

@@ -18,7 +18,6 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
-/** Removes the hop-by-hop headers. */
 export function endToEnd(headers: HeaderFields): HeaderFields {
   const passed: HeaderFields = {};
   for (const name in headers) if (!HOP_BY_HOP.has(name)) passed[name] = headers[name];

@@ -16,13 +16,11 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { endToEnd } from './headers.ts';
 import { pathOf } from './routing.ts';
 
-/** An error response with its parsed body. */
 export interface Refusal {
   readonly answer: NodeResponse;
   readonly problem: Problem;
 }
 
-/** Streams the response with backpressure. */
 export function relayResponse(
   context: ProxyContext,
   node: Upstream,

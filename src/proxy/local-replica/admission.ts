@@ -8,7 +8,6 @@ import type { Pool } from '../cluster/pool.ts';
 import type { Prober } from '../cluster/probe.ts';
 import { ADMITTED_CALLERS, ADMITTED_MS } from '../limits.ts';
 
-/** The relevant fields of `/v1/whoami`. */
 export interface WhoAmI {
   readonly rights?: readonly string[];
   readonly narrowed?: boolean;

@@ -13,7 +13,6 @@ import type { Pool } from '../cluster/pool.ts';
 import { COPY_LAG_MS, PROBE_MS } from '../limits.ts';
 import { Upstream } from '../upstream/upstream.ts';
 
-/** Starts an observer of the cluster with this additional configuration. */
 export type StartObserver = (config: NodeConfig) => Promise<RunningNode>;
 
 /** Starts the replica and adds it to the pool. Resolves to a function that stops it. */

@@ -27,7 +27,6 @@ export function readBody<T>(
   return read(new ByteReader(message.subarray(body, end)), end - body);
 }
 
-/** Builds a message with a single frame. */
 export function frameOf(
   type: FrameType,
   request = 0,

@@ -18,7 +18,6 @@ export interface PeerEvents {
   ended(error?: QuorliteError): void;
 }
 
-/** The relay's connection to a client or a node. */
 export class Peer {
   readonly #socket: WebSocket;
   #events: PeerEvents | null;

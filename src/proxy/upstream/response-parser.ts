@@ -27,7 +27,6 @@ const lastFields: Field[] = [];
 
 type State = 'head' | 'body' | 'until close' | 'size' | 'chunk' | 'chunk end' | 'trailers' | 'done';
 
-/** Parses a single response. */
 export class ResponseParser {
   head: ResponseHead | null = null;
   state: State = 'head';

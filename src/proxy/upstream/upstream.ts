@@ -79,7 +79,6 @@ export class Upstream {
     return socket.setNoDelay(true);
   }
 
-  /** Sends a request, on an idle connection if there is one. */
   send(request: NodeRequest): PendingRequest {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
@@ -108,7 +107,6 @@ export class Upstream {
     return { response: answer, abort, isSent: () => connection !== undefined };
   }
 
-  /** Opens a WebSocket of the client protocol. */
   dial(headers: HeaderFields): WebSocket {
     return new WebSocket(this.url.replace(/^http/, 'ws') + STREAM_PATH, {
       ...RAFT_SOCKET_OPTIONS,
@@ -119,7 +117,6 @@ export class Upstream {
     });
   }
 
-  /** Aborts all requests and closes all connections. */
   disconnect(): void {
     for (const end of [...this.inFlight]) end();
     for (const connection of this.#idle.splice(0)) connection.destroy();
