@@ -12,8 +12,7 @@ import { Monitor, type ProtocolName } from '../telemetry/monitor.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Gate } from './access/contract.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
-import type { OriginPolicy } from './access/origins.ts';
-import { createOriginPolicy } from './access/origins.ts';
+import { createOriginPolicy, type OriginPolicy } from './access/origins.ts';
 import type { About, ApiContext, ConsoleSource, RequestEnvironment } from './context.ts';
 import { withoutDatabase } from './database-name.ts';
 import { HranaEndpoint } from './hrana/endpoint.ts';
@@ -23,7 +22,7 @@ import { createBodyReader } from './json/body.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
 import { loaderOf, type Protocol, protocolAt } from './protocols.ts';
-import { createRequestCounter } from './request-counter.ts';
+import { RequestCounter } from './request-counter.ts';
 import { setNodeHeaders } from './responses.ts';
 import type { AnyRoute } from './route.ts';
 import { RouteTable } from './route-table.ts';
@@ -118,7 +117,7 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaEnd
     loadedProtocols.add(protocol);
   }
 
-  function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<ApiResponse> {
+  function handle(request: ApiRequest, environment?: RequestEnvironment): Promise<ApiResponse> {
     try {
       const path = withoutDatabase(pathOf(request));
       const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
@@ -127,7 +126,7 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaEnd
         if (!protocol || loadedProtocols.has(protocol))
           return Promise.resolve(unmatched(request, path));
         return loadProtocol(protocol).then(
-          () => answer(request, environment),
+          () => handle(request, environment),
           (error) => unrouted(request, error),
         );
       }
@@ -184,9 +183,9 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaEnd
 
   return {
     hrana: new HranaEndpoint(api),
-    handle: answer,
+    handle,
     async fetch(request, environment) {
-      const response = toResponse(await answer(request, environment));
+      const response = toResponse(await handle(request, environment));
       return request.method === 'HEAD' ? new Response(null, response) : response;
     },
   };
@@ -261,7 +260,7 @@ function createContext(options: ApiOptions): ApiContext {
     logger: options.logger ?? silentLogger,
     resources: new Set(),
     bodies: createBodyReader(limits, { monotonicMs }),
-    counter: createRequestCounter(),
+    counter: new RequestCounter(),
     monitor: options.monitor ?? new Monitor(monotonicMs),
     operations: options.operations,
     routes: ROUTES,

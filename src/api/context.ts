@@ -19,7 +19,6 @@ import type { StreamServer } from './stream/contract.ts';
 
 /** The response of `GET /v1/version`. */
 export interface About {
-  /** Package version. */
   readonly version: string;
   /** Engine id: name/version/hash. */
   readonly engine?: string | undefined;
@@ -71,7 +70,6 @@ export interface ApiContext {
   readonly counter: RequestCounter;
   readonly monitor: Monitor;
   readonly operations: Operations | undefined;
-  /** All native routes. */
   readonly routes: readonly RouteDescription[];
   monotonicMs(): number;
   /** Request count, which also numbers requests in the log. */
@@ -80,13 +78,11 @@ export interface ApiContext {
   readonly exports: { open: number };
 }
 
-/** One request to a route. */
 export interface Call<B = undefined> {
   readonly api: ApiContext;
   readonly request: ApiRequest;
   readonly caller: Caller;
   readonly body: B;
-  /** Path parameters by name. */
   readonly path: { readonly [name: string]: string };
   /** Null if the URL has no query string. */
   readonly query: URLSearchParams | null;

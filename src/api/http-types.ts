@@ -40,9 +40,9 @@ export class BufferedResponse {
 
 export type ApiResponse = Response | BufferedResponse;
 
-export function toResponse(answer: ApiResponse): Response {
-  if (!(answer instanceof BufferedResponse)) return answer;
-  return new Response(answer.body, { status: answer.status, headers: answer.headers });
+export function toResponse(response: ApiResponse): Response {
+  if (!(response instanceof BufferedResponse)) return response;
+  return new Response(response.body, { status: response.status, headers: response.headers });
 }
 
 /**

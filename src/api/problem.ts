@@ -41,7 +41,6 @@ export interface Problem {
   readonly cause?: { readonly code: ErrorCode; readonly detail: string } | undefined;
 }
 
-/** Overrides of an error's default status and headers. */
 export interface ProblemInit {
   readonly status?: number | undefined;
   readonly headers?: { readonly [name: string]: string } | undefined;

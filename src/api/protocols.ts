@@ -20,14 +20,12 @@ export interface Protocol {
   readonly enabledBy: string;
 }
 
-/** rqlite's HTTP API. */
 export const RQLITE: Protocol = {
   name: 'rqlite',
   paths: /^\/(db\/(execute|query|request|backup|load)|boot|status|nodes|leader|remove|snapshot)$/,
   enabledBy: "enableRqlite() of 'quorlite/rqlite'",
 };
 
-/** libSQL's protocol. */
 export const HRANA: Protocol = {
   name: 'hrana',
   paths:

@@ -2,24 +2,21 @@
 import type { Metric } from '../node/contract.ts';
 import type { RouteDescription } from './route-description.ts';
 
-export interface RequestCounter {
-  count(route: Pick<RouteDescription, 'method' | 'path'>, status: number): void;
-  metrics(): Metric[];
-}
+type RouteLabels = Pick<RouteDescription, 'method' | 'path'>;
 
 /** Bounded by the number of routes times the number of statuses. */
-export function createRequestCounter(): RequestCounter {
-  const counts = new Map<Pick<RouteDescription, 'method' | 'path'>, Map<number, number>>();
+export class RequestCounter {
+  readonly #counts = new Map<RouteLabels, Map<number, number>>();
 
-  function count(route: Pick<RouteDescription, 'method' | 'path'>, status: number): void {
-    let byStatus = counts.get(route);
-    if (byStatus === undefined) counts.set(route, (byStatus = new Map()));
+  count(route: RouteLabels, status: number): void {
+    let byStatus = this.#counts.get(route);
+    if (byStatus === undefined) this.#counts.set(route, (byStatus = new Map()));
     byStatus.set(status, (byStatus.get(status) ?? 0) + 1);
   }
 
-  function metrics(): Metric[] {
+  metrics(): Metric[] {
     const samples: Metric[] = [];
-    for (const [{ method, path }, byStatus] of counts) {
+    for (const [{ method, path }, byStatus] of this.#counts) {
       for (const [status, value] of byStatus) {
         samples.push({
           name: 'quorlite_http_requests_total',
@@ -32,5 +29,4 @@ export function createRequestCounter(): RequestCounter {
     }
     return samples;
   }
-  return { count, metrics };
 }

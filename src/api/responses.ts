@@ -8,7 +8,7 @@ import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext, Call } from './context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
 import { bodyOf, type JsonText, joined } from './json/streaming.ts';
-import { integer, type JsonSchema, type Shape } from './shape.ts';
+import { described, integer, type JsonSchema, type Shape } from './shape.ts';
 
 /** The cluster id and leader, as currently known to this node. */
 export function summaryOf({ service }: ApiContext): ClusterSummary {
@@ -33,16 +33,16 @@ export function indexedResponse(
   const text = joined('{', json, `,"index":${index},"history":"${clusterId}"}`);
   const headers = responseHeaders(api, leader);
   if (etag !== undefined) headers['etag'] = etag;
-  if (typeof text === 'string') return new BufferedResponse(text, headers);
-  return streamedResponse(text, api, headers);
+  return textResponse(text, api, headers);
 }
 
-/** A response whose body is generated while it is sent. */
-export function streamedResponse(
-  text: Iterable<string>,
+/** Buffers a string, and streams pieces as they are generated. */
+export function textResponse(
+  text: JsonText,
   api: ApiContext,
-  headers: Record<string, string>,
-): Response {
+  headers: Record<string, string> = responseHeaders(api),
+): ApiResponse {
+  if (typeof text === 'string') return new BufferedResponse(text, headers);
   const response = new Response(bodyOf(text, api), { headers });
   streamed.add(response);
   return response;
@@ -70,7 +70,6 @@ export function isBuffered(response: Response): boolean {
   return /^application\/(\w+\+)?json/.test(type) && !streamed.has(response);
 }
 
-/** Sets `quorlite-served-by` and `quorlite-leader`. */
 export function setNodeHeaders(api: ApiContext, headers: Headers): void {
   headers.set('quorlite-served-by', String(api.service.id));
   let leader: number | null = null;
@@ -103,7 +102,6 @@ export function timeoutOf(
   throw new QuorliteError('BAD_REQUEST', `timeoutMs must be at most ${maxRequestTimeoutMs}`);
 }
 
-/** The `timeoutMs` query parameter. */
 export function timeoutQuery(call: Call<unknown>): number | undefined {
   const requested = call.query?.get('timeoutMs') ?? null;
   return requested === null ? undefined : timeoutShape.read(digits(requested), ['timeoutMs']);
@@ -117,11 +115,23 @@ export function digits(value: string | undefined): number | string {
   return value !== undefined && /^\d{1,16}$/.test(value) ? Number(value) : String(value);
 }
 
-/** The response schema of `index` and `history`. */
 export const POSITION_SCHEMA: JsonSchema = {
   index: { type: 'integer', description: 'Log index that the response reflects' },
   history: { type: 'string', description: 'ID of the cluster that the index belongs to' },
 };
+
+/** The schema of an `indexedResponse`. */
+export function indexedSchema(
+  name: string,
+  required: readonly string[],
+  properties: JsonSchema,
+): Shape<unknown> {
+  return described(name, {
+    type: 'object',
+    required: [...required, 'index', 'history'],
+    properties: { ...properties, ...POSITION_SCHEMA },
+  });
+}
 
 /**
  * Waits for a callback from the node. If the client disconnects first, cancels the operation and

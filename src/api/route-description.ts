@@ -6,7 +6,6 @@ import type { Shape } from './shape.ts';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
-/** A request of Hrana 1 over HTTP. */
 export type Hrana1Type = 'execute' | 'batch';
 
 export interface RouteDescription<B = unknown> {

@@ -3,7 +3,6 @@
  * startup.
  */
 
-/** Handlers by method. */
 type Methods<T> = Map<string, T>;
 
 export interface FoundRoute<T> {

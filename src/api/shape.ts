@@ -8,7 +8,6 @@ import { QuorliteError } from '../wire/error.ts';
 import type { Steps } from '../wire/long-result.ts';
 import { WholeReal } from './json/exact-numbers.ts';
 
-/** A JSON Schema (2020-12, as in OpenAPI 3.1). */
 export type JsonSchema = { readonly [keyword: string]: unknown };
 
 /** The location of a value in the body: field names and array indexes. */
@@ -65,7 +64,6 @@ export function kindOf(value: unknown): string {
   return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
 
-/** Whether a parsed JSON value is an object, not an array and not null. */
 export function isObject(value: unknown): value is { [name: string]: unknown } {
   if (typeof value !== 'object' || value === null) return false;
   return !Array.isArray(value) && !(value instanceof WholeReal);

@@ -7,7 +7,6 @@ export interface Clock {
 
 const SLICE_MS = 10;
 
-/** Resolves in a later event-loop tick. */
 export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 0));
 }

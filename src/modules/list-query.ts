@@ -3,8 +3,8 @@
 import type { Call } from '../api/context.ts';
 import { readOnce } from '../api/read.ts';
 import { freshnessQuery } from '../api/read-consistency.ts';
-import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/responses.ts';
-import { described, type JsonSchema, type Shape } from '../api/shape.ts';
+import { digits, indexedSchema, timeoutOf, timeoutQuery } from '../api/responses.ts';
+import type { JsonSchema, Shape } from '../api/shape.ts';
 import type { QueryResult } from '../node/contract.ts';
 import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { SqlInput } from '../wire/value.ts';
@@ -24,7 +24,6 @@ export function listQuery({ query }: Call<unknown>): SqlInput[] {
   ];
 }
 
-/** Reads the requested result page. */
 export function readList(call: Call<unknown>, { name }: ModuleOperation): Promise<QueryResult> {
   return readOnce(call, {
     ...freshnessQuery(call),
@@ -41,15 +40,10 @@ export function listSchema(
   list: string,
   properties: { readonly [name: string]: JsonSchema },
 ): Shape<unknown> {
-  return described(name, {
-    type: 'object',
-    required: [list, 'index', 'history'],
-    properties: {
-      [list]: {
-        type: 'array',
-        items: { type: 'object', required: Object.keys(properties), properties },
-      },
-      ...POSITION_SCHEMA,
+  return indexedSchema(name, [list], {
+    [list]: {
+      type: 'array',
+      items: { type: 'object', required: Object.keys(properties), properties },
     },
   });
 }

@@ -14,7 +14,7 @@ import { EPOCH_OPERATIONS } from './volatile/operations.ts';
 import { WEBHOOK_OPERATIONS } from './webhooks/operations.ts';
 
 /** A code is never reused. */
-export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
+const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...COUNTER_OPERATIONS,
   ...CACHE_OPERATIONS,
   ...EPOCH_OPERATIONS,
@@ -41,7 +41,6 @@ export function holdsSecrets(code: number): boolean {
   return SECRET_CODES.has(code);
 }
 
-/** The display name of an operation. */
 export function callName(code: number): string {
   return moduleOperation(code)?.name ?? `operation ${code}`;
 }

@@ -1,7 +1,11 @@
-/** The retry policy of calls that wait indefinitely, such as listeners. */
+/** The limits and retry policy of calls that wait indefinitely, such as listeners. */
 import type { Driver } from '../client/driver.ts';
 import type { QuorliteError } from '../wire/error.ts';
 
+/** Maximum replication lag of the serving node, which excludes partitioned nodes. */
+export const LAG_MS = 5000;
+/** Added to the duration of a long poll to get its timeout. */
+export const POLL_MARGIN_MS = 10_000;
 const RETRY_MS = 250;
 
 /**

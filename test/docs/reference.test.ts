@@ -127,7 +127,7 @@ describe('names', () => {
     // Some metrics exist only with a configuration that this node lacks.
     const source = [
       'node/reports/metric-help',
-      'modules/metric-texts',
+      'modules/metric-help',
       'api/request-counter',
       'api/routes/metrics',
       'telemetry/monitor',

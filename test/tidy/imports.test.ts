@@ -88,7 +88,7 @@ const FACES: { readonly [file: string]: string } = {
   'shell-arguments': 'cli',
   format: 'wire',
   segments: 'state-machine',
-  'metric-texts': 'wire',
+  'metric-help': 'wire',
   'metric-names': 'wire',
   staging: 'state-machine',
   fences: 'state-machine',

@@ -9,7 +9,6 @@ const EXPOSED_HEADERS =
   'Quorlite-Served-By, Quorlite-Leader, Quorlite-Index, Quorlite-History, ETag, Retry-After, Allow';
 const PREFLIGHT_SECONDS = '600';
 
-/** Adds the CORS response headers for an allowed origin. */
 export function corsHeaders(headers: Headers, origin: string): void {
   headers.set('access-control-allow-origin', origin);
   headers.set('access-control-expose-headers', EXPOSED_HEADERS);

@@ -271,7 +271,6 @@ function verifierOf({ verifier }: StoredToken): TokenVerifier {
   };
 }
 
-/** Inserts into a bounded cache, evicting the oldest entry. */
 function putCached<T>(map: Map<string, T>, key: string, value: T): T {
   map.delete(key);
   if (map.size >= CACHE_SIZE) map.delete(map.keys().next().value!);

@@ -10,7 +10,6 @@ import { QuorliteError } from '../../wire/error.ts';
 export interface CallerHeaders {
   readonly host: string | null;
   readonly origin: string | null;
-  /** `sec-fetch-site` and `sec-fetch-mode`, which only browsers send. */
   readonly site: string | null;
   readonly mode: string | null;
 }

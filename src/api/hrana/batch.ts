@@ -39,7 +39,6 @@ export class Batch {
     this.#steps = steps;
   }
 
-  /** Runs all remaining steps. */
   async finish(): Promise<StepOutcome[]> {
     for (let stmt = this.next(); stmt !== null; stmt = this.next()) await this.run(stmt);
     return this.outcomes;

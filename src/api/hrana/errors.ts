@@ -8,7 +8,6 @@ const CODES: { readonly [code in ErrorCode]?: string } = {
   RESULT_TOO_LARGE: 'RESPONSE_TOO_LARGE',
 };
 
-/** An error with a Hrana or SQLite code. Nothing was applied. */
 export function hranaError(code: string, message: string, hint?: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', message, { sqliteCode: code, hint });
 }

@@ -40,7 +40,6 @@ export interface Step<Sql = string> {
   readonly stmt: Stmt<Sql>;
 }
 
-/** A request to a stream, over HTTP or WebSocket. */
 export type StreamRequest<Sql = string> =
   | { readonly type: 'execute'; readonly stmt: Stmt<Sql> }
   | { readonly type: 'batch'; readonly steps: readonly Step<Sql>[] }
@@ -90,7 +89,6 @@ export function has(fields: Fields, name: string): boolean {
   return (fields[name] ?? null) !== null;
 }
 
-/** Reads a request that is common to HTTP and WebSocket. */
 export function* readRequest(fields: Fields): Steps<StreamRequest<SqlSource> | StoreRequest> {
   const type = textIn(fields, 'type');
   switch (type) {

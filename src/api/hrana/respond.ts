@@ -54,7 +54,6 @@ export async function respond(
   }
 }
 
-/** A response without a result. */
 export function done({ type }: { readonly type: string }): string {
   return `{"type":"${type}"}`;
 }

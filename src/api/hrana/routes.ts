@@ -4,10 +4,9 @@ import type { Call } from '../context.ts';
 import { MAIN, requireMain } from '../database-name.ts';
 import { type AnyRoute, type Route, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
-import { hranaRefusal } from './error-response.ts';
+import { hranaRefusal, withHint } from './error-response.ts';
 import { cursor } from './http/cursor.ts';
 import { pipeline } from './http/pipeline.ts';
-import { refuseGrpcSync, refuseSync, syncInfo } from './http/sync.ts';
 
 export { serveVersion1 } from './http/version-1.ts';
 export { accept } from './socket/connection.ts';
@@ -43,6 +42,37 @@ function health({ api }: Call): Response {
 function dump({ request }: Call): Response {
   requireMain(request.headers.get('x-namespace') ?? MAIN);
   return new Response(null, { status: 307, headers: { location: 'v1/export?format=sql' } });
+}
+
+/** Embedded replicas are refused in the forms that their clients show to the user. */
+function syncUnsupported(): QuorliteError {
+  // Not NOT_SUPPORTED: clients retry a status of 5xx.
+  return new QuorliteError('NOT_FOUND', 'Quorlite does not support embedded replicas (syncUrl)', {
+    hint: "connect to the node's URL directly, without a local file",
+  });
+}
+
+/**
+ * `GET /info`. After any error here, a client falls back to the gRPC protocol, retries, and reports only a timeout. After a
+ * success it requests `/export`, and reports the body of that refusal.
+ */
+function syncInfo(): Response {
+  return Response.json({ current_generation: 1 });
+}
+
+function refuseSync(): never {
+  throw syncUnsupported();
+}
+
+/** Any call of the older protocol, which is gRPC-Web. */
+function refuseGrpcSync(): Response {
+  return new Response(null, {
+    headers: {
+      'content-type': 'application/grpc-web+proto',
+      'grpc-status': '12', // UNIMPLEMENTED
+      'grpc-message': withHint(syncUnsupported()),
+    },
+  });
 }
 
 /** Rights beyond `read` are checked per statement. */

@@ -118,7 +118,6 @@ export class Stream {
     return kind.on === null ? KEYS_ARE_OFF : NO_OP;
   }
 
-  /** Rolls back an open transaction. */
   close(): void {
     this.#isClosed = true;
     void this.#detachTransaction()?.rollback();

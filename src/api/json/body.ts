@@ -18,7 +18,6 @@ export const LONG_BYTES: number = 128 * 1024;
 
 export type BodyLimits = Pick<NodeLimits, 'maxBodyBytes' | 'maxNesting' | 'maxPendingBytes'>;
 
-/** Reads the bodies of one API and limits their combined memory. */
 export interface BodyReader {
   /**
    * The parsed body; undefined when it is empty. Throws `BAD_REQUEST` (media type, UTF-8, JSON, depth),

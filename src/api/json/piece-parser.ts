@@ -28,14 +28,12 @@ const POSITION = /position (\d+)( \(line.*\))?/;
 
 type Fields = { [name: string]: unknown };
 
-/** An open array or object. */
 interface Container {
   readonly value: unknown[] | Fields;
   readonly open: string;
   readonly close: string;
   /** A placeholder element, used to make a fragment parseable. */
   readonly element: string;
-  /** Number of object fields so far. */
   count: number;
   /**
    * The expected token: an element or the end (`any`), an element after a comma, or a comma or the
@@ -70,7 +68,6 @@ export class PieceParser {
     if (BYTE_ORDER_MARK.every((byte, i) => bytes[i] === byte)) this.at = BYTE_ORDER_MARK.length;
   }
 
-  /** Number of open arrays and objects. */
   get depth(): number {
     return this.#parts.length - 1;
   }
@@ -117,7 +114,6 @@ export class PieceParser {
     part.next = 'comma';
   }
 
-  /** Parses the remainder and returns the body's value. */
   *end(): Steps<unknown> {
     const { length } = this.#bytes;
     if (this.depth > 0) yield* this.#parse(length, '');
@@ -167,7 +163,6 @@ export class PieceParser {
     return this.#bytes[before] === COLON;
   }
 
-  /** Opens the array or object at `bracket`. */
   #begin(bracket: number): void {
     const part = this.#parts.at(-1)!;
     const named = this.#upTo(bracket, '[]');
@@ -191,7 +186,6 @@ export class PieceParser {
     return named;
   }
 
-  /** Skips a one-byte character. */
   #step(): void {
     this.at++;
     this.#units++;

@@ -4,7 +4,6 @@ import { type RouteDescription, roleFor, TICKET, takesTicket } from '../route-de
 import type { JsonSchema, Shape } from '../shape.ts';
 import { problemShape } from './schemas.ts';
 
-/** Error responses, shared by all routes. */
 const FAILURES: { readonly [status: string]: string } = {
   400: 'Invalid request: BAD_REQUEST, or an SQL_… code',
   401: 'UNAUTHENTICATED: the token is missing, invalid, revoked or expired',

@@ -2,7 +2,7 @@
 
 import { CONSTRAINT_KINDS } from '../../wire/constraint.ts';
 import { valueShape } from '../json/values.ts';
-import { POSITION_SCHEMA } from '../responses.ts';
+import { indexedSchema } from '../responses.ts';
 import { described, type JsonSchema, type Shape } from '../shape.ts';
 
 export const problemShape: Shape<unknown> = described('Problem', {
@@ -81,58 +81,44 @@ const statementFields: JsonSchema = {
 };
 
 const STATEMENT_REQUIRED = ['rowsAffected', 'lastInsertRowid'];
-const POSITION_REQUIRED = ['index', 'history'];
 
-/** One statement of a transaction or batch. */
-export const statementSchema: Shape<unknown> = described('StatementResult', {
+const statementSchema = described('StatementResult', {
   type: 'object',
   required: STATEMENT_REQUIRED,
   properties: statementFields,
 });
 
-/** `POST /v1/execute`. */
-export const executeSchema: Shape<unknown> = described('ExecuteAnswer', {
-  type: 'object',
-  required: [...STATEMENT_REQUIRED, ...POSITION_REQUIRED],
-  properties: { ...statementFields, ...POSITION_SCHEMA },
-});
+export const executeSchema: Shape<unknown> = indexedSchema(
+  'ExecuteAnswer',
+  STATEMENT_REQUIRED,
+  statementFields,
+);
 
-/** `POST /v1/query`. */
-export const querySchema: Shape<unknown> = described('QueryAnswer', {
-  type: 'object',
-  required: ['columns', 'rows', 'lagMs', ...POSITION_REQUIRED],
-  properties: {
+export const querySchema: Shape<unknown> = indexedSchema(
+  'QueryAnswer',
+  ['columns', 'rows', 'lagMs'],
+  {
     columns,
     rows,
     lagMs: {
       type: ['number', 'null'],
       description: 'Upper bound on the replication lag in milliseconds; null if unknown',
     },
-    ...POSITION_SCHEMA,
   },
+);
+
+export const txnSchema: Shape<unknown> = indexedSchema('TxnAnswer', ['results'], {
+  results: { type: 'array', items: statementSchema },
 });
 
-/** `POST /v1/txn`. */
-export const txnSchema: Shape<unknown> = described('TxnAnswer', {
-  type: 'object',
-  required: ['results', ...POSITION_REQUIRED],
-  properties: { results: { type: 'array', items: statementSchema }, ...POSITION_SCHEMA },
-});
-
-/** `POST /v1/batch`. */
-export const batchSchema: Shape<unknown> = described('BatchAnswer', {
-  type: 'object',
-  required: ['results', ...POSITION_REQUIRED],
-  properties: {
-    results: {
-      type: 'array',
-      items: {
-        oneOf: [
-          statementSchema,
-          { type: 'object', required: ['error'], properties: { error: problemShape } },
-        ],
-      },
+export const batchSchema: Shape<unknown> = indexedSchema('BatchAnswer', ['results'], {
+  results: {
+    type: 'array',
+    items: {
+      oneOf: [
+        statementSchema,
+        { type: 'object', required: ['error'], properties: { error: problemShape } },
+      ],
     },
-    ...POSITION_SCHEMA,
   },
 });

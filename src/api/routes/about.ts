@@ -24,7 +24,6 @@ const versionSchema = described('Version', {
 
 const documents = new WeakMap<ApiContext, string>();
 
-/** Built on the first request. */
 function document({ api }: Call): Response {
   let text = documents.get(api);
   if (text === undefined) {

@@ -8,7 +8,6 @@ import { jsonResponse, timeoutOf, timeoutQuery } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object } from '../shape.ts';
 
-/** Timeout multiplier for operations on a full backup. */
 const TIMEOUT_FACTOR = 60;
 
 const POINT = { index: { type: 'integer' }, time: { type: 'string' } } as const;
@@ -83,7 +82,6 @@ export async function runSlowRequest(
   );
 }
 
-/** Properties common to all backup routes. */
 export const BACKUP_ROUTE = {
   access: 'admin',
   query: { timeoutMs: 'Request timeout in milliseconds' },

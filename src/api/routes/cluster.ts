@@ -149,7 +149,6 @@ function memberOf(call: Call<unknown>): number {
   return nodeId.read(digits(call.path['id']), ['id']);
 }
 
-/** Timeout for fetching the leader's view. */
 const VIEW_MS = 1000;
 
 const viewShape = oneOf('Node whose view to return', ['own', 'leader'] as const);

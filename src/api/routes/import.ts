@@ -13,7 +13,6 @@ const LINES = 'application/x-ndjson';
 const JSON_TYPE = 'application/json';
 const PROGRESS_MS = 250;
 
-/** APIs with an import in progress. */
 const importing = new WeakSet<ApiContext>();
 
 async function importBody(call: Call): Promise<Response> {

@@ -130,7 +130,6 @@ function orderOf({ from, before, added, changed }: Difference): number[] {
   return order;
 }
 
-/** Converts query parameters to a request body. Throws `BAD_REQUEST`. */
 function bodyInQuery(call: Call<unknown>): LiveBody {
   const { sql, params, key, format } = Object.fromEntries(call.query ?? []);
   const fields = {

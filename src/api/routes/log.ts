@@ -4,9 +4,9 @@ import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { inputShape } from '../json/values.ts';
 import { entriesJson } from '../log-json.ts';
-import { digits, indexedResponse, POSITION_SCHEMA } from '../responses.ts';
+import { digits, indexedResponse, indexedSchema } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, integer, type JsonSchema, oneOf } from '../shape.ts';
+import { integer, type JsonSchema, oneOf } from '../shape.ts';
 
 const MAX_ENTRIES = 500;
 const DEFAULT_ENTRIES = 50;
@@ -45,66 +45,59 @@ const statement: JsonSchema = {
   params,
 };
 
-const logSchema = described('LogAnswer', {
-  type: 'object',
-  required: ['entries', 'first', 'last', 'commit', 'applied', 'index', 'history'],
-  properties: {
-    entries: {
-      type: 'array',
-      description:
-        'Entries in ascending order. Fewer than requested are returned if they are large',
-      items: {
-        type: 'object',
-        required: ['index', 'term', 'kind', 'bytes', 'slow'],
-        properties: {
-          index: { type: 'integer' },
-          term: { type: 'integer' },
-          kind: { type: 'string', enum: ['empty', 'commands', 'membership', 'level'] },
-          bytes: { type: 'integer', description: 'Size of the log record' },
-          slow: { type: 'boolean' },
-          wallMs: {
-            type: 'number',
-            description:
-              'Timestamp used by SQL date functions, in milliseconds since the Unix epoch',
-          },
-          commandCount: { type: 'integer' },
-          commands: {
-            type: 'array',
-            description: 'The first commands of the entry',
-            items: {
-              type: 'object',
-              required: ['from', 'op'],
-              properties: {
-                from: { type: 'string', enum: ['session', 'key', 'node'] },
-                op: { type: ['string', 'null'] },
-                ...statement,
-                atomic: { type: 'boolean' },
-                statementCount: { type: 'integer' },
-                statements: {
-                  type: 'array',
-                  items: {
-                    type: 'object',
-                    properties: {
-                      ...statement,
-                      runs: { type: 'integer', description: 'Number of parameter lists' },
-                    },
+const logSchema = indexedSchema('LogAnswer', ['entries', 'first', 'last', 'commit', 'applied'], {
+  entries: {
+    type: 'array',
+    description: 'Entries in ascending order. Fewer than requested are returned if they are large',
+    items: {
+      type: 'object',
+      required: ['index', 'term', 'kind', 'bytes', 'slow'],
+      properties: {
+        index: { type: 'integer' },
+        term: { type: 'integer' },
+        kind: { type: 'string', enum: ['empty', 'commands', 'membership', 'level'] },
+        bytes: { type: 'integer', description: 'Size of the log record' },
+        slow: { type: 'boolean' },
+        wallMs: {
+          type: 'number',
+          description: 'Timestamp used by SQL date functions, in milliseconds since the Unix epoch',
+        },
+        commandCount: { type: 'integer' },
+        commands: {
+          type: 'array',
+          description: 'The first commands of the entry',
+          items: {
+            type: 'object',
+            required: ['from', 'op'],
+            properties: {
+              from: { type: 'string', enum: ['session', 'key', 'node'] },
+              op: { type: ['string', 'null'] },
+              ...statement,
+              atomic: { type: 'boolean' },
+              statementCount: { type: 'integer' },
+              statements: {
+                type: 'array',
+                items: {
+                  type: 'object',
+                  properties: {
+                    ...statement,
+                    runs: { type: 'integer', description: 'Number of parameter lists' },
                   },
                 },
-                migrations: { type: 'array', items: { type: 'object' } },
-                patch: { type: 'object', additionalProperties: { type: 'number' } },
               },
+              migrations: { type: 'array', items: { type: 'object' } },
+              patch: { type: 'object', additionalProperties: { type: 'number' } },
             },
           },
-          membership: { type: 'object' },
         },
+        membership: { type: 'object' },
       },
     },
-    first: { type: 'integer', description: 'Oldest index that is still in the log' },
-    last: { type: 'integer' },
-    commit: { type: 'integer' },
-    applied: { type: 'integer', description: 'Last index applied on this node' },
-    ...POSITION_SCHEMA,
   },
+  first: { type: 'integer', description: 'Oldest index that is still in the log' },
+  last: { type: 'integer' },
+  commit: { type: 'integer' },
+  applied: { type: 'integer', description: 'Last index applied on this node' },
 });
 
 function readLog(call: Call): ApiResponse {

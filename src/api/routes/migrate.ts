@@ -5,13 +5,13 @@ import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import {
   indexedResponse,
-  POSITION_SCHEMA,
+  indexedSchema,
   timeoutOf,
   timeoutShape,
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, integer, list, object, type Shape, text } from '../shape.ts';
+import { integer, list, object, type Shape, text } from '../shape.ts';
 import { write } from '../write.ts';
 
 interface MigrateBody {
@@ -39,22 +39,17 @@ const migrateBody: Shape<MigrateBody> = object<MigrateBody>(
   ['migrations'],
 );
 
-const migrateSchema = described('MigrateAnswer', {
-  type: 'object',
-  required: ['applied', 'current', 'index', 'history'],
-  properties: {
-    applied: {
-      type: 'array',
-      items: {
-        type: 'object',
-        properties: { id: { type: 'integer' }, name: { type: 'string' } },
-      },
+const migrateSchema = indexedSchema('MigrateAnswer', ['applied', 'current'], {
+  applied: {
+    type: 'array',
+    items: {
+      type: 'object',
+      properties: { id: { type: 'integer' }, name: { type: 'string' } },
     },
-    current: {
-      type: 'integer',
-      description: 'ID of the latest applied migration; 0 if there is none',
-    },
-    ...POSITION_SCHEMA,
+  },
+  current: {
+    type: 'integer',
+    description: 'ID of the latest applied migration; 0 if there is none',
   },
 });
 

@@ -2,9 +2,9 @@
 import { SETTINGS, type SettingName } from '../../state-machine/settings.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
-import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../responses.ts';
+import { indexedResponse, indexedSchema, timeoutOf } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
+import { integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
 import { write } from '../write.ts';
 
 type Patch = { readonly [N in SettingName]?: number };
@@ -30,10 +30,8 @@ const properties: JsonSchema = Object.fromEntries(
   ]),
 );
 
-const settingsSchema = described('SettingsAnswer', {
-  type: 'object',
-  required: ['settings', 'index', 'history'],
-  properties: { settings: { type: 'object', properties }, ...POSITION_SCHEMA },
+const settingsSchema = indexedSchema('SettingsAnswer', ['settings'], {
+  settings: { type: 'object', properties },
 });
 
 async function patchSettings(call: Call<Patch>): Promise<ApiResponse> {

@@ -4,25 +4,20 @@ import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import {
   indexedResponse,
-  POSITION_SCHEMA,
+  indexedSchema,
   timeoutOf,
   timeoutQuery,
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, object, type Shape } from '../shape.ts';
+import { object, type Shape } from '../shape.ts';
 import { exportRoute } from './export.ts';
 
 type Nothing = { readonly [name: string]: never };
 const emptyBody: Shape<Nothing> = object<Nothing>({}, []);
 
-const snapshotSchema = described('SnapshotAnswer', {
-  type: 'object',
-  required: ['bytes', 'index', 'history'],
-  properties: {
-    bytes: { type: 'integer', description: 'Size of the checkpoint on disk' },
-    ...POSITION_SCHEMA,
-  },
+const snapshotSchema = indexedSchema('SnapshotAnswer', ['bytes'], {
+  bytes: { type: 'integer', description: 'Size of the checkpoint on disk' },
 });
 
 /** Timeout multiplier, because a checkpoint of a large database is slow. */

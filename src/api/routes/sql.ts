@@ -124,7 +124,6 @@ interface TxnBody {
   readonly format?: RowFormat;
 }
 
-/** Module conditions, by body field. */
 type Conditions = { readonly [field: string]: CallStatement | undefined };
 
 const statementShape: Shape<Statement> = object<Statement>(
@@ -149,7 +148,6 @@ function moduleField(value: unknown): string | undefined {
   return fields.find((name) => Object.hasOwn(value as object, name));
 }
 
-/** A SQL statement or a module operation. */
 const partShape: Shape<Statement> = {
   schema: { oneOf: [statementShape, ...Object.values(MODULE_PARTS)] },
   *steps(value, path) {
@@ -239,7 +237,6 @@ async function batch(call: Call<BatchBody>): Promise<ApiResponse> {
   return indexedResponse(call, resultsText(result.results, format), index);
 }
 
-/** The JSON field `results`. */
 export function resultsText(results: readonly Result[], format: RowFormat | undefined): JsonText {
   if (format === 'objects') {
     for (const one of results) if ('columns' in one) refuseRepeated(one.columns ?? [], 'applied');

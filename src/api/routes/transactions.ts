@@ -24,14 +24,14 @@ import { paramsShape, sqlShape } from '../json/values.ts';
 import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import {
   indexedResponse,
-  POSITION_SCHEMA,
+  indexedSchema,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, flag, integer, object, oneOf, text } from '../shape.ts';
+import { flag, integer, object, oneOf, text } from '../shape.ts';
 import { keyOf } from '../write.ts';
 import { formatShape, resultsText, statementFields } from './sql.ts';
 
@@ -155,10 +155,8 @@ function randomHex(bytes: number): string {
   return hexOf(crypto.getRandomValues(new Uint8Array(bytes)));
 }
 
-const transactionSchema = described('TransactionAnswer', {
-  type: 'object',
-  required: ['id', 'index', 'history'],
-  properties: { id: { type: 'string', description: 'Transaction ID' }, ...POSITION_SCHEMA },
+const transactionSchema = indexedSchema('TransactionAnswer', ['id'], {
+  id: { type: 'string', description: 'Transaction ID' },
 });
 
 const STATEMENT_FIELDS = {

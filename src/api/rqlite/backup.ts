@@ -17,7 +17,6 @@ const MAX_SCRIPT_BYTES = 1024 * 1024;
 const SCRIPT = /^\s*(?:CREATE|INSERT|REPLACE|UPDATE|DELETE|ALTER|DROP|WITH)\b/i;
 const HEAD_BYTES = 64;
 
-/** `GET /db/backup`. */
 export async function backup(call: Call, options: Options): Promise<ApiResponse> {
   const { given } = options;
   const format = given.get('fmt') || 'binary';

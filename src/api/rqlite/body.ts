@@ -108,7 +108,6 @@ export function* readItem(element: unknown, position: number): Steps<Item> {
   return { sql: element[0], values, named };
 }
 
-/** Whether a JSON value binds without conversion. */
 export function isScalar(value: unknown): value is SqlInput {
   if (typeof value === 'string') return value[1] !== "'" || !mayBeBlob(value);
   if (typeof value === 'number') return Number.isFinite(value);

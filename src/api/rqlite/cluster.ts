@@ -71,7 +71,6 @@ export function nodes(call: Call, options: Options): ApiResponse {
   return rqliteResponse(call, options, JSON.stringify(shown));
 }
 
-/** `GET /leader`. */
 export function leader(call: Call, options: Options): ApiResponse {
   const cluster = call.api.service.status();
   const member = cluster.members.find(({ id }) => id === cluster.leader);
@@ -109,7 +108,6 @@ export async function stepDown(call: Call): Promise<ApiResponse> {
   return new Response(null);
 }
 
-/** `DELETE /remove`. */
 export async function remove(call: Call, options: Options): Promise<ApiResponse> {
   const id = String(memberIn(call, await readJson(call)));
   const redirect = redirection(call, options);
@@ -118,7 +116,6 @@ export async function remove(call: Call, options: Options): Promise<ApiResponse>
   return new Response(null);
 }
 
-/** `POST /snapshot`. */
 export async function snapshot(call: Call): Promise<ApiResponse> {
   await callNativeRoute(call, 'POST', '/v1/snapshot');
   return new Response(null);

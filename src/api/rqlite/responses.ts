@@ -2,7 +2,7 @@
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import { type ApiRequest, type ApiResponse, BufferedResponse } from '../http-types.ts';
-import { streamedResponse, summaryOf } from '../responses.ts';
+import { summaryOf, textResponse } from '../responses.ts';
 import type { Options } from './options.ts';
 
 /** The rqlite release that this API emulates. */
@@ -27,7 +27,7 @@ export function rqliteResponse(
   if (typeof json === 'string') return new BufferedResponse(format(json), headers);
   const first = json.next();
   if (first.done) return new BufferedResponse(format(first.value), headers);
-  return streamedResponse(formatted(first, json, format), api, headers);
+  return textResponse(formatted(first, json, format), api, headers);
 }
 
 function* formatted(

@@ -5,13 +5,11 @@ import { isWholeReal } from '../../wire/whole-reals.ts';
 import type { Options } from './options.ts';
 import { typeOf, valueJson } from './values.ts';
 
-/** The result of one request element. */
 export interface Result extends Partial<StatementResult> {
   readonly error?: string | undefined;
   readonly sqliteErrno?: number | undefined;
 }
 
-/** The results of a request. */
 export interface Report {
   readonly results: readonly Result[];
   /** Set if the request was interrupted. */

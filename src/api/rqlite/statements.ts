@@ -12,7 +12,6 @@ import { MAX_PARAMS } from '../json/values.ts';
 import { type Item, isScalar, readItem } from './body.ts';
 import { hasQuotesInValues, requoteValues } from './double-quotes.ts';
 
-/** One statement of a request. */
 export interface Part {
   /** Mutated when a double-quoted literal is rewritten. */
   sql: string;

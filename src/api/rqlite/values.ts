@@ -56,7 +56,6 @@ function* blobPieces(bytes: Uint8Array, asArray: boolean): Generator<string> {
   yield asArray ? ']' : '"';
 }
 
-/** Formats a time as RFC 3339. Returns null if the value is not a time. */
 function timeOf(value: string | number | bigint): string | null {
   if (typeof value !== 'string') {
     if (typeof value === 'bigint' || !Number.isInteger(value)) return null;

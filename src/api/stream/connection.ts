@@ -27,7 +27,6 @@ import { Requests } from './requests.ts';
 import type { Proved } from './token-proofs.ts';
 
 export interface ConnectionContext extends RequestContext, HandshakeContext {
-  /** Body of the current leader frame. */
   leaderBody(): Uint8Array;
   authenticated(connection: StreamConnection): void;
   closed(connection: StreamConnection): void;
@@ -87,7 +86,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     return this.#handshake.level;
   }
 
-  /** Number of requests in flight. */
   get running(): number {
     return this.#requests.size;
   }
@@ -276,7 +274,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#close('the client is not reading its responses');
   }
 
-  /** Sends the error, then closes. */
   refuse(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     const { logger, proofs, platform, endpoint } = this.context;

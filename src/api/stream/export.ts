@@ -18,7 +18,6 @@ class ExportStream implements StartedRequest {
   readonly #options: ExportRequest;
   readonly #form: ExportForm;
   #credit: number;
-  /** Cancels the wait for the export to open. */
   #cancelOpening: () => void = () => {};
   #source: Export | null = null;
   #scheduled = false;

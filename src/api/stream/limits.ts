@@ -7,17 +7,13 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export interface StreamLimits {
-  /** Open client connections. */
   readonly connections: number;
-  /** Connections that have not authenticated yet. */
   readonly unauthenticatedConnections: number;
-  /** Time allowed for the handshake. */
   readonly handshakeMs: number;
   /** Size of a message during the handshake. */
   readonly handshakeBytes: number;
   /** Size of a request. Its message may also carry small ones (`MESSAGE_EXTRA_BYTES`). */
   readonly messageBytes: number;
-  /** Concurrent requests per connection. */
   readonly requests: number;
   /** Total size of the concurrent requests of a connection. */
   readonly requestBytes: number;
@@ -31,20 +27,16 @@ export interface StreamLimits {
   readonly streamCreditBytes: number;
   /** Target size of a frame of rows. */
   readonly rowsFrameBytes: number;
-  /** Size of an export chunk. */
   readonly chunkBytes: number;
-  /** Concurrent observers. */
   readonly observers: number;
   /** Target size of a frame of entries for an observer. */
   readonly feedFrameBytes: number;
   /** Idle timeout and total timeout of a snapshot for an observer. */
   readonly snapshotIdleMs: number;
   readonly snapshotMs: number;
-  /** Maximum timeout that a client may request. */
   readonly timeoutMs: number;
   /** Output of this size is sent without waiting for the end of the tick. */
   readonly flushBytes: number;
-  /** Interval between checks for a new leader. */
   readonly leaderPollMs: number;
   /** Time that requests get to finish at shutdown. */
   readonly drainMs: number;
@@ -53,7 +45,6 @@ export interface StreamLimits {
 /** Clients batch up to 256 KiB of small requests into the message of a large one. */
 export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 
-/** Limits that are not configurable. */
 const FIXED = {
   handshakeMs: 5_000,
   handshakeBytes: 4 * KIB,

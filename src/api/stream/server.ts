@@ -31,7 +31,6 @@ export interface StreamServerOptions {
   readonly endpoint?: MeteredEndpoint | undefined;
 }
 
-/** Creates the server side of `GET /v1/stream`. */
 export function createStreamServer(options: StreamServerOptions): StreamServer {
   const { service, platform, logger, limits } = options;
   const connections = new Set<StreamConnection>();

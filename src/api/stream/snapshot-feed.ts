@@ -73,7 +73,6 @@ export class SnapshotFeed {
     return this.#hashes.getInt32(at, true) !== lo || this.#hashes.getInt32(at + 4, true) !== hi;
   }
 
-  /** Writes the body of the next frame, of about `bytes`. */
   write(out: ByteWriter, bytes: number): void {
     const { sections } = this.#state;
     this.#movedAt = this.#context.platform.clock.monotonicMs();

@@ -7,7 +7,6 @@ export class Lookups {
   hits = 0;
   misses = 0;
 
-  /** Runs `GET`. */
   get(store: CacheStore, args: readonly BoundValue[], at: CacheContext): StatementResult {
     const result = get(args)(store, at);
     for (const row of result.rows!) this.#count(row[0]);

@@ -8,13 +8,13 @@ import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import {
   digits,
   indexedResponse,
-  POSITION_SCHEMA,
+  indexedSchema,
   responseHeaders,
   timeoutOf,
   timeoutQuery,
 } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { described, flag, integer, object, refuse, type Shape, text } from '../../api/shape.ts';
+import { flag, integer, object, refuse, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import type { QueryResult } from '../../node/contract.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
@@ -67,7 +67,6 @@ const conditionShape: Shape<CacheCondition> = {
   read: (value) => value as CacheCondition,
 };
 
-/** A cache operation in a transaction. */
 export const cachePart: Shape<CacheChange> = object<Omit<CacheChange, 'encoding'>>(
   {
     cache: text('Cache name', 1, 1024),
@@ -82,43 +81,32 @@ export const cachePart: Shape<CacheChange> = object<Omit<CacheChange, 'encoding'
   ['cache'],
 );
 
-const CHANGE = {
+const changeSchema = indexedSchema('CacheChangeAnswer', ['version', 'changed'], {
   version: { type: 'integer', description: 'Current version; 0 if the entry does not exist' },
   changed: { type: 'boolean', description: 'False if there was nothing to delete' },
-  ...POSITION_SCHEMA,
-};
-const changeSchema = described('CacheChangeAnswer', {
-  type: 'object',
-  required: ['version', 'changed', 'index', 'history'],
-  properties: CHANGE,
 });
-const entriesSchema = described('CacheEntriesAnswer', {
-  type: 'object',
-  required: ['index', 'history'],
-  properties: {
-    keys: {
-      type: 'array',
-      description: 'Key listing; present if the request has no key parameter',
-      items: {
-        type: 'object',
-        required: ['key', 'version'],
-        properties: { key: { type: 'string' }, version: { type: 'integer' } },
+const entriesSchema = indexedSchema('CacheEntriesAnswer', [], {
+  keys: {
+    type: 'array',
+    description: 'Key listing; present if the request has no key parameter',
+    items: {
+      type: 'object',
+      required: ['key', 'version'],
+      properties: { key: { type: 'string' }, version: { type: 'integer' } },
+    },
+  },
+  entries: {
+    type: 'array',
+    description: 'Entries in the order of the requested keys; null for a missing key',
+    items: {
+      type: ['object', 'null'],
+      required: ['version'],
+      properties: {
+        version: { type: 'integer' },
+        value: { description: 'The value, if it is JSON' },
+        bytes: { type: 'string', contentEncoding: 'base64' },
       },
     },
-    entries: {
-      type: 'array',
-      description: 'Entries in the order of the requested keys; null for a missing key',
-      items: {
-        type: ['object', 'null'],
-        required: ['version'],
-        properties: {
-          version: { type: 'integer' },
-          value: { description: 'The value, if it is JSON' },
-          bytes: { type: 'string', contentEncoding: 'base64' },
-        },
-      },
-    },
-    ...POSITION_SCHEMA,
   },
 });
 

@@ -18,7 +18,6 @@ const MAX_KEYS = 1000;
 /** The TTL of a reservation in milliseconds. It removes those of crashed clients, and bounds how long a value may take to compute. */
 const RESERVATION_MS = 3_600_000;
 
-/** A cache entry. */
 export interface Stored {
   /**
    * A JSON string or a copy of the bytes. Null for a reservation (see `RESERVE_KEY`), which callers
@@ -97,7 +96,6 @@ export function maxValueBytes({ settings }: CacheContext): number {
   return Math.min(settings.valueBytes, settings.cacheBytes / 2);
 }
 
-/** The result of a successful `set` without `previous`. */
 export function setResult(version: number): StatementResult {
   return result(undefined, version, true);
 }

@@ -3,16 +3,12 @@ import { checkOptions } from '../../client/call-options.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { IntegerMode } from '../../client/statements.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
 import type { ChangeFeed, ReadPage } from './contract.ts';
 import { follow } from './listen.ts';
 import { CHANGES } from './operations.ts';
 
 export type * from './contract.ts';
-
-/** Maximum replication lag of the serving node, which excludes partitioned nodes. */
-export const LAG_MS = 5000;
-/** Added to the duration of a long poll to get its timeout. */
-export const POLL_MARGIN_MS = 10_000;
 
 export function createChanges(
   { read }: ModuleCalls,

@@ -24,7 +24,6 @@ interface DecodeOptions {
   readonly integers: IntegerMode;
 }
 
-/** Decodes a result of `CHANGES`. */
 export function decodePage(
   rows: readonly (readonly SqlValue[])[],
   tables: readonly string[] | null | undefined,
@@ -66,7 +65,6 @@ function eventsOf(
   return events;
 }
 
-/** Reads the header of a block. */
 export function readLayouts(input: ByteReader): TableLayout[] {
   return readCounted(input, () => {
     const layout = readJsonText<TableLayout>(input);

@@ -14,7 +14,8 @@ import {
   serveEvents,
 } from '../../api/server-sent-events.ts';
 import { yieldToEventLoop } from '../../api/time-slice.ts';
-import { LAG_MS, POLL_MARGIN_MS, type ReadPage } from './client.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
+import type { ReadPage } from './client.ts';
 import { decodePage } from './decode.ts';
 import { changeJson } from './json.ts';
 import { confirmed } from './listen.ts';

@@ -43,7 +43,6 @@ export interface StoredBlock extends Pick<Block, 'events' | 'more'>, Position {
   readonly time: number;
 }
 
-/** Key of a finished segment. Keys sort by number. */
 export function segmentKey(number: number): string {
   return String(number).padStart(16, '0');
 }
@@ -107,7 +106,6 @@ export function* blocksOf({ bytes, length }: Segment, from: Position): Generator
   }
 }
 
-/** The checkpoint encoding of a segment. */
 export function writeSegment(out: ByteWriter, segment: Segment): void {
   const { index, part, number, floor, before, endsAt, bytes, length, checksum } = segment;
   out.u8(FEED_VERSION);

@@ -88,7 +88,6 @@ function result(blocks: readonly BlockRow[], reached: string): ModuleResult {
  * evicted.
  */
 class FeedOrder implements RecordOrder<Segment> {
-  /** Numbers of the finished segments. */
   readonly #finished = new Set<number>();
   #first = 0;
   #floor = 0;

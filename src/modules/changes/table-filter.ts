@@ -10,7 +10,6 @@ import type { BlockRow } from './operations.ts';
 
 type IsVisible = (table: string) => boolean;
 
-/** Filters a result of `CHANGES`. */
 export function filterPage(rows: Rows, isVisible: IsVisible): Rows {
   const blocks = rows.slice(0, -1) as unknown as BlockRow[];
   return [...blocks.flatMap((block) => narrowBlock(block, isVisible)), ...rows.slice(-1)];

@@ -7,6 +7,7 @@ import { readOnce } from '../../api/read.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../../api/read-consistency.ts';
 import {
   indexedResponse,
+  indexedSchema,
   POSITION_SCHEMA,
   timeoutOf,
   timeoutQuery,
@@ -14,8 +15,8 @@ import {
 } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
-import { write } from '../../api/write.ts';
 import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
+import { change } from '../route-write.ts';
 import { type CounterChange, counterCall, GET, LIST } from './operations.ts';
 
 const CHANGE = {
@@ -26,7 +27,6 @@ const CHANGE = {
   max: int64Shape('Add nothing if the result would be greater than this'),
 };
 
-/** A counter operation in a transaction. */
 export const counterPart: Shape<CounterChange> = object<CounterChange>(
   { counter: text('Counter name', 1, 512), delete: flag('Delete the counter'), ...CHANGE },
   ['counter'],
@@ -41,18 +41,13 @@ const changeBody: Shape<ChangeBody> = object<ChangeBody>(
   [],
 );
 
-const VALUE = { value: valueShape, ...POSITION_SCHEMA };
-const REQUIRED = ['value', 'index', 'history'];
-const counterSchema = described('CounterAnswer', {
-  type: 'object',
-  required: REQUIRED,
-  properties: VALUE,
-});
+const counterSchema = indexedSchema('CounterAnswer', ['value'], { value: valueShape });
 const changeSchema = described('CounterChangeAnswer', {
   type: 'object',
-  required: [...REQUIRED, 'changed'],
+  required: ['value', 'index', 'history', 'changed'],
   properties: {
-    ...VALUE,
+    value: valueShape,
+    ...POSITION_SCHEMA,
     changed: {
       type: 'boolean',
       description: 'False if min or max prevented the change, or there was nothing to delete',
@@ -80,17 +75,15 @@ async function list(call: Call): Promise<ApiResponse> {
   return indexedResponse(call, `"counters":[${found}]`, index);
 }
 
-async function change(
+async function changeCounter(
   call: Call<unknown>,
   {
     timeoutMs,
     ...how
   }: Omit<CounterChange, 'counter'> & { readonly timeoutMs?: number | undefined },
 ): Promise<ApiResponse> {
-  const { operation, params } = counterCall({ ...how, counter: call.path['name']! });
-  const request = { op: 'call', code: operation.code, params } as const;
-  const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
-  const { rows = [], rowsAffected } = result.result;
+  const operation = counterCall({ ...how, counter: call.path['name']! });
+  const { rows, rowsAffected, index } = await change(call, operation, timeoutMs);
   return indexedResponse(
     call,
     `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`,
@@ -128,7 +121,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     body: changeBody,
     keyed: true,
     response: changeSchema,
-    handle: (call) => change(call, call.body),
+    handle: (call) => changeCounter(call, call.body),
   }),
   route({
     method: 'DELETE',
@@ -138,6 +131,6 @@ export const counterRoutes: readonly AnyRoute[] = [
     query: { timeoutMs: 'Request timeout in milliseconds' },
     keyed: true,
     response: changeSchema,
-    handle: (call) => change(call, { delete: true, timeoutMs: timeoutQuery(call) }),
+    handle: (call) => changeCounter(call, { delete: true, timeoutMs: timeoutQuery(call) }),
   }),
 ];

@@ -13,7 +13,6 @@ export interface HeldLock {
   readonly token: number;
 }
 
-/** The statement that is appended to a transaction to fence it. */
 export function fencingStatement({ key, token }: HeldLock): CallStatement {
   return { sql: HOLD.name, params: [key, token], call: true };
 }

@@ -7,13 +7,13 @@ import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
 import {
   digits,
   indexedResponse,
-  POSITION_SCHEMA,
+  indexedSchema,
   timeoutOf,
   timeoutQuery,
   timeoutShape,
 } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { described, integer, object, type Shape, text } from '../../api/shape.ts';
+import { integer, object, type Shape, text } from '../../api/shape.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { type CallStatement, writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
@@ -73,11 +73,7 @@ const LOCK = {
   ttlMs: { type: 'integer', description: 'Lease duration in milliseconds' },
 } as const;
 
-const lockSchema = described('LockAnswer', {
-  type: 'object',
-  required: [...Object.keys(LOCK), 'index', 'history'],
-  properties: { ...LOCK, ...POSITION_SCHEMA },
-});
+const lockSchema = indexedSchema('LockAnswer', Object.keys(LOCK), LOCK);
 
 const ENTRY = {
   key: { type: 'string' },

@@ -4,13 +4,11 @@
  */
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
+import { POLL_MARGIN_MS } from '../retry-wait.ts';
 import { RELEASE, RENEW, TURN } from './operations.ts';
 
 /** Maximum duration of one long poll. */
 const MAX_POLL_MS = 5000;
-/** Added to the duration of a long poll to get its timeout. */
-const POLL_MARGIN_MS = 10_000;
-/** Timeout of leaving the queue. */
 const LEAVE_TIMEOUT_MS = 1000;
 
 type Rows = readonly (readonly unknown[])[];

@@ -37,7 +37,6 @@ export function isRestored(section: string | undefined): boolean {
 /** Pages hashed or truncated between clock checks. */
 const STEP_PAGES = 4096;
 
-/** The parts of the state machine that a restore uses. */
 export interface StagingDeps {
   readonly store: PageStore;
   readonly pace: Pace;
@@ -83,7 +82,6 @@ export class Staging {
     this.#invalidateCaches();
   }
 
-  /** Invalidates cached pages, schema and records. */
   #invalidateCaches(): void {
     const { database, reads, checkpoints } = this.#deps;
     database.reopen();
@@ -206,7 +204,6 @@ function* sumOfPages(pin: Pin, pages: number, pace: Pace): Sliced<PageSum> {
   return sum;
 }
 
-/** A sequential reader of staged pages and frames. */
 class StagedPages {
   readonly pin: Pin;
   #page: number;

@@ -20,7 +20,6 @@ const MAX_FLOOR = 2 ** 52;
 const MAX_PAGE = 2 ** 30;
 const DONE: ModuleResult = { rowsAffected: 0, lastInsertRowid: 0 };
 
-/** The module's only record, present during a restore. */
 export interface Pause {
   readonly since: LogIndex;
   /** Page count of the database. Later pages are staged. */

@@ -6,6 +6,7 @@ import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { checkEncoding, type EncodingOptions, readContent } from '../content.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
 import {
   type ConsumeOptions,
   consume,
@@ -18,11 +19,6 @@ import { follow, type Page, type TopicEvent } from './listen.ts';
 import { EVENTS, LIST, publishCall } from './operations.ts';
 
 export type { TopicEvent } from './listen.ts';
-
-/** Maximum replication lag of the serving node, which excludes partitioned nodes. */
-const LAG_MS = 5000;
-/** Added to the duration of a long poll to get its timeout. */
-const POLL_MARGIN_MS = 10_000;
 
 /** Options for `db.notify`. */
 export interface NotifyOptions extends CallOptions, EncodingOptions {}

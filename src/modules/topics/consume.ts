@@ -6,7 +6,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
 import type { EncodingOptions } from '../content.ts';
 import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
-import { waitToRetry } from '../retry-wait.ts';
+import { POLL_MARGIN_MS, waitToRetry } from '../retry-wait.ts';
 import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import type { TopicEvent } from './listen.ts';
 import { ACK, type TopicReceipt } from './operations.ts';
@@ -15,8 +15,6 @@ import { ACK, type TopicReceipt } from './operations.ts';
  * An idle consumer asks the leader again after this long, because its own node may be partitioned.
  */
 const WAIT_MS = 20_000;
-/** Added to the duration of a long poll to get its timeout. */
-const POLL_MARGIN_MS = 10_000;
 
 /** Options for `db.consume`. */
 export interface ConsumeOptions extends EncodingOptions {

@@ -13,12 +13,8 @@ import {
 } from '../../api/server-sent-events.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
 import { EVENTS } from './operations.ts';
-
-/** Added to a read's wait to give its timeout. */
-const GRACE_MS = 10_000;
-/** Maximum replication lag of the node that serves events. */
-const LAG_MS = 5000;
 
 /**
  * `GET /v1/topics/{topic}/events`. Throws `INDEX_GONE` if events after the requested position have
@@ -39,7 +35,7 @@ export function streamEvents(call: Call): Promise<Response> {
 async function readPage(call: Call, after: string | null, waitMs: number): Promise<ServerEvent[]> {
   const params = [call.path['topic']!, after, waitMs];
   const read = { sql: EVENTS.name, call: true, params, consistency: { maxLagMs: LAG_MS } };
-  const { rows } = await readOnce(call, { ...read, timeoutMs: waitMs + GRACE_MS });
+  const { rows } = await readOnce(call, { ...read, timeoutMs: waitMs + POLL_MARGIN_MS });
   return rows.map(([id, value = null]) =>
     value === null ? { id: String(id) } : { id: String(id), data: eventJson(value) },
   );

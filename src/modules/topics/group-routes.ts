@@ -4,9 +4,9 @@ import type { Call } from '../../api/context.ts';
 import type { ApiResponse } from '../../api/http-types.ts';
 import { readOnce } from '../../api/read.ts';
 import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
-import { indexedResponse, POSITION_SCHEMA, timeoutOf } from '../../api/responses.ts';
+import { indexedResponse, indexedSchema, timeoutOf } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { described, integer, object, type Shape, text } from '../../api/shape.ts';
+import { integer, object, type Shape, text } from '../../api/shape.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
@@ -26,7 +26,6 @@ const ttlMs = integer(
 );
 const delayMs = integer('Delay before redelivery in milliseconds. Default: 0', 0);
 
-/** An acknowledgement in a transaction. */
 export const receiptPart: Shape<TopicReceipt> = object<TopicReceipt>(
   { topic: text('Topic name'), group: text('Consumer group name'), receipt },
   ['topic', 'group', 'receipt'],
@@ -51,13 +50,8 @@ const takeBody: Shape<TakeBody> = object<TakeBody>(
   [],
 );
 
-const changedSchema = described('GroupAnswer', {
-  type: 'object',
-  required: ['changed', 'index', 'history'],
-  properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
-});
+const changedSchema = indexedSchema('GroupAnswer', ['changed'], { changed: { type: 'boolean' } });
 
-/** Properties common to the routes that change a group. */
 const CHANGE = { method: 'POST', access: 'write', keyed: true, response: changedSchema } as const;
 
 async function take(call: Call<TakeBody>): Promise<ApiResponse> {

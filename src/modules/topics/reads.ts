@@ -84,7 +84,6 @@ export function hasMissed(
   return from.index > 0 && isAfter(before, from);
 }
 
-/** The position of the preceding event. */
 function previousPosition({ index, part, distance }: TopicEvent): Position {
   return distance === 0 ? { index, part: part - 1 } : { index: index - distance, part: Infinity };
 }

@@ -86,7 +86,6 @@ export function numberOfEvent(key: string): number {
   return Number(key.slice(EVENT.length, EVENT.length + DIGITS));
 }
 
-/** The retained size of a topic. */
 interface TopicUsage {
   readonly topic: string;
   head: TopicHead | null;

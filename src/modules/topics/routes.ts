@@ -5,15 +5,15 @@ import type { ApiResponse } from '../../api/http-types.ts';
 import { FRESHNESS_QUERY } from '../../api/read-consistency.ts';
 import {
   indexedResponse,
+  indexedSchema,
   jsonResponse,
-  POSITION_SCHEMA,
   summaryOf,
   timeoutOf,
   timeoutQuery,
 } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { EVENT_STREAM } from '../../api/server-sent-events.ts';
-import { described, object, type Shape, text } from '../../api/shape.ts';
+import { object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import { valueJson } from '../cache/routes.ts';
 import { LIST_QUERY, listSchema, readList } from '../list-query.ts';
@@ -22,17 +22,12 @@ import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 
 const TIMEOUT = { timeoutMs: 'Request timeout in milliseconds' };
 
-/** An event in a transaction. */
 export const topicPart: Shape<TopicNotice> = object<Omit<TopicNotice, 'encoding'>>(
   { topic: text('Topic name', 1, 512), notify: valueJson },
   ['topic', 'notify'],
 );
 
-const publishSchema = described('PublishAnswer', {
-  type: 'object',
-  required: ['index', 'history'],
-  properties: POSITION_SCHEMA,
-});
+const publishSchema = indexedSchema('PublishAnswer', [], {});
 
 const ENTRY = {
   topic: { type: 'string' },

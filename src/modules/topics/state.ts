@@ -20,7 +20,6 @@ import {
 } from './records.ts';
 
 const TOPIC_VERSION = 1;
-/** Record tags in checkpoints. */
 const Kind = { event: 0, head: 1, number: 2, group: 3 } as const;
 
 const EVENT_COLUMNS: ModuleResult['columns'] = [

@@ -2,9 +2,9 @@
 
 import type { Call } from '../../api/context.ts';
 import type { ApiResponse } from '../../api/http-types.ts';
-import { indexedResponse, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/responses.ts';
+import { indexedResponse, indexedSchema, timeoutOf, timeoutQuery } from '../../api/responses.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { described, integer, list, object, type Shape, text } from '../../api/shape.ts';
+import { integer, list, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -33,11 +33,7 @@ const target = object<WebhookTarget>(
   ['url', 'secret'],
 );
 
-const changeSchema = described('WebhookAnswer', {
-  type: 'object',
-  required: ['changed', 'index', 'history'],
-  properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
-});
+const changeSchema = indexedSchema('WebhookAnswer', ['changed'], { changed: { type: 'boolean' } });
 
 const ENTRY = {
   name: { type: 'string' },

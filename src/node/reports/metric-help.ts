@@ -1,5 +1,5 @@
 /** The help text of each metric of nodes and observers. */
-import { MODULE_METRICS } from '../../modules/metric-texts.ts';
+import { MODULE_METRICS } from '../../modules/metric-help.ts';
 import { assert } from '../../wire/assert.ts';
 import type { Metric } from '../contract.ts';
 

@@ -38,7 +38,6 @@ export class TokenTable {
     this.#platform = platform;
   }
 
-  /** Looks up a token in the locally applied state. */
   get(id: string): StoredToken | undefined {
     const { acting, elapsed } = this.#node.replica.stateMachine;
     return acting?.recordsIfAny(tokens)?.committed(id, elapsed);

@@ -35,7 +35,6 @@ const VALUES_BYTES = 64 * 1024;
 
 export type AuditLevel = (typeof LEVELS)[number];
 
-/** An encoded write, a read, or a named operation. */
 export type AuditAction =
   | Uint8Array
   | Pick<QueryRequest, 'sql' | 'params' | 'call'>

@@ -107,12 +107,10 @@ export class Guard {
     };
   }
 
-  /** Whether the token has a `rows` or `bytes` limit. */
   get isBounded(): boolean {
     return (this.limits.rows ?? this.limits.bytes) !== undefined;
   }
 
-  /** Returns an error if `rows` exceed the token's limits. */
   tooLarge(rows: Rows, outcome: Outcome): QuorliteError | null {
     const { rows: maxRows = Infinity, bytes = Infinity } = this.limits;
     const tooMany = rows.length > maxRows;

@@ -26,7 +26,6 @@ export interface SharedNode {
 
 type Kind = 'connections' | 'sessions' | 'liveQueries' | 'transactions';
 
-/** A transaction that began at this node. */
 interface OpenTransaction {
   /** 0 until the leader has responded. */
   ticket: number;

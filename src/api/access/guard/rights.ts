@@ -41,7 +41,6 @@ const WRITE_OPS: readonly number[] = [
   Op.closeSession,
 ];
 
-/** Throws `FORBIDDEN`. */
 export function checkRight(grant: Grant, right: Right): void {
   if (hasRight(grant, right)) return;
   throw new QuorliteError(

@@ -21,7 +21,6 @@ export class TokenShare implements ReadClient {
   readonly reads: Queue;
   readonly writes: Queue;
   readonly quotas: Quotas;
-  /** Reads in flight. */
   readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
   /** Number of open row streams and exports. */
   streams = 0;

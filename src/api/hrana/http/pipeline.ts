@@ -4,9 +4,9 @@
  */
 import type { Steps } from '../../../wire/long-result.ts';
 import type { Call } from '../../context.ts';
-import { type ApiResponse, BufferedResponse, onHangUp } from '../../http-types.ts';
+import { type ApiResponse, onHangUp } from '../../http-types.ts';
 import { type JsonText, joined } from '../../json/streaming.ts';
-import { responseHeaders, streamedResponse } from '../../responses.ts';
+import { textResponse } from '../../responses.ts';
 import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';
@@ -57,10 +57,7 @@ export async function pipeline(call: Call, version: number): Promise<ApiResponse
   const baton = stream.isClosed ? 'null' : `"${batons.issue(call, open, stream.isPlain)}"`;
   const list = listJson(results, (result) => result);
   const text = joined(`{"baton":${baton},"base_url":null,"results":`, list, '}');
-  const headers = responseHeaders(call.api);
-  return typeof text === 'string'
-    ? new BufferedResponse(text, headers)
-    : streamedResponse(text, call.api, headers);
+  return textResponse(text, call.api);
 }
 
 function run(

@@ -6,7 +6,7 @@
 import type { Call } from '../../context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from '../../http-types.ts';
 import { problemHeaders } from '../../problem.ts';
-import { responseHeaders, streamedResponse } from '../../responses.ts';
+import { responseHeaders, textResponse } from '../../responses.ts';
 import type { Hrana1Type } from '../../route-description.ts';
 import { runInSlices } from '../../time-slice.ts';
 import { errorJson } from '../errors.ts';
@@ -31,9 +31,7 @@ export async function serveVersion1(call: Call<unknown>, type: Hrana1Type): Prom
     );
     const request = new StoredSql().resolve(given as StreamRequest<SqlSource>);
     const text = await respond(executor, stream, request, true);
-    return typeof text === 'string'
-      ? new BufferedResponse(text, headers)
-      : streamedResponse(text, call.api, headers);
+    return textResponse(text, call.api, headers);
   } catch (thrown) {
     const error = executor.explain(thrown);
     return new BufferedResponse(

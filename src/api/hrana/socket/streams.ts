@@ -13,7 +13,6 @@ import { done, respond } from '../respond.ts';
 import { StoredSql } from '../stored-sql.ts';
 import { Stream } from '../stream.ts';
 
-/** A stream and the last request queued on it. */
 export interface StreamQueue {
   readonly stream: Stream;
   last: Promise<void> | null;

@@ -13,7 +13,6 @@ import { hranaError } from '../errors.ts';
 /** Runs a statement in the open transaction. */
 export type Run = (sql: string, ...params: SqlValue[]) => Promise<readonly (readonly SqlValue[])[]>;
 
-/** A column definition. */
 interface Definition {
   readonly name: string;
   /** Tokens outside nested parentheses. */
@@ -22,7 +21,6 @@ interface Definition {
   readonly to: number;
 }
 
-/** The new definition of a table. */
 interface Rebuilt {
   readonly create: string;
   /** The columns to copy, quoted. */
@@ -38,7 +36,6 @@ const TEMP_NAME = '__alter_column';
 const OBJECTS = `SELECT name, sql FROM sqlite_schema
   WHERE tbl_name = ? COLLATE NOCASE AND sql NOT NULL ORDER BY type <> 'table', rowid`;
 
-/** Executes an ALTER COLUMN statement atomically. */
 export async function alterColumn(sql: string, run: Run): Promise<void> {
   refuseMore(sql);
   const [, , ...tokens] = tokensOf(sql);

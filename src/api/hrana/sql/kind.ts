@@ -68,12 +68,10 @@ function isSingleStatement(sql: string): boolean {
   return skipBlank(sql, endOfStatement(sql, 0), true) === sql.length;
 }
 
-/** Whether the statement controls a transaction or savepoint. */
 export function isControl(kind: Kind): boolean {
   return 'mode' in kind || 'name' in kind || kind.verb === 'commit' || kind.verb === 'rollback';
 }
 
-/** Whether the statement is `PRAGMA foreign_keys = OFF`. */
 export function switchesKeysOff(kind: Kind): boolean {
   return kind.verb === 'foreignKeys' && kind.on === false;
 }

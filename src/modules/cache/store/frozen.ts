@@ -6,7 +6,6 @@ import type { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import { EncodedContent } from '../encoded.ts';
 import type { Segment } from './segment.ts';
 
-/** A decoded entry. */
 export interface WrittenEntry {
   readonly cache: string;
   readonly key: string;

@@ -158,7 +158,6 @@ export class Segment {
     return this.#view.getFloat64(this.next(at) - VERSION_BYTES, true);
   }
 
-  /** Whether the entry is a reservation, which has no value. */
   isReservation(at: number): boolean {
     const body = this.body(at);
     body.skip(body.uint());
