@@ -18,8 +18,7 @@ const SLOW_UNIT_TESTS = `
   src/modules/changes/rebuild
   src/state-machine/{observed,poison-limits}
   src/storage/checkpoint/snapshot-store.faults
-  test/unit/{endless-reads,read-fairness,reader-thread-bounds,survivor}
-  wasm/sqlite/split
+  test/unit/{endless-reads,read-fairness,reader-thread-bounds,cluster-recover}
   wasm/sqljs/engine
 `;
 

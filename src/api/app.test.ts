@@ -1,6 +1,6 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { type AskedApi, createAskedApi } from '../../test/support/asked-api.ts';
+import { type AskedApi, createAskedApi } from '../../test/support/api-by-path.ts';
 import {
   createRecorder,
   post,

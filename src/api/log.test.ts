@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createAskedApi } from '../../test/support/asked-api.ts';
+import { createAskedApi } from '../../test/support/api-by-path.ts';
 import { createRecorder } from '../../test/support/recorder-service.ts';
 import type { LogEntry, LogPage, LogRequest } from '../node/contract.ts';
 

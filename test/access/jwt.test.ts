@@ -7,8 +7,8 @@ import type { NodeService } from '../../src/node/contract.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import { gateOf } from '../support/gates.ts';
+import { Provider } from './jwt-provider.ts';
 import { all, ask, codeOf, SECRET, secured } from './kit.ts';
-import { Provider } from './provider.ts';
 
 const NODE = {
   storage: 'memory',

@@ -14,7 +14,7 @@ import {
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { forgetLog } from '../kit/forget-log.ts';
+import { forgetLog } from '../kit/compact-log.ts';
 import {
   eventually,
   type NodeProcess,

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { forgetLog } from '../kit/forget-log.ts';
+import { forgetLog } from '../kit/compact-log.ts';
 import { eventually, freePorts, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
 

@@ -7,7 +7,7 @@ import type { Operation } from '../../src/wire/operation.ts';
 import type { Engine, EngineHost } from '../../wasm/engine.ts';
 import { memoryMargin } from '../../wasm/limits.ts';
 import { expectCode } from '../conformance/client-support.ts';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 import { drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
 import type { VirtualMember } from '../kit/virtual-cluster.ts';
 import { insert, leaveBehind, metric, ON_DEMAND, roles, rowsAt, tampering } from './nodes.ts';

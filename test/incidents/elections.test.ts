@@ -1,6 +1,6 @@
 /** Incidents 21 to 31: elections, partitions, pauses and clocks. */
 import { expect, test, vi } from 'vitest';
-import { founded, startWrite } from '../kit/founded.ts';
+import { founded, startWrite } from '../kit/cluster-setup.ts';
 import { core, leaders, played } from './core.ts';
 import { ELECTION_MS, insert, metric, roles, rowsAt, startRead } from './nodes.ts';
 

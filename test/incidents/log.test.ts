@@ -9,7 +9,7 @@ import { createMemoryFolder, SECTOR_BYTES } from '../../src/storage/memory-folde
 import { ENTRY_HEADER_BYTES, EntryKind, makeEntry } from '../../src/wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
-import { founded, type Started, startWrite } from '../kit/founded.ts';
+import { founded, type Started, startWrite } from '../kit/cluster-setup.ts';
 import { openStore } from '../kit/log-runs.ts';
 import { LIMITS } from '../scenarios/raft-world.ts';
 import { ManualTime } from '../support/manual-time.ts';

@@ -1,6 +1,6 @@
 /** Incidents 48 to 56: membership changes. */
 import { expect, test, vi } from 'vitest';
-import { administer, founded } from '../kit/founded.ts';
+import { administer, founded } from '../kit/cluster-setup.ts';
 import { urlOf } from '../kit/virtual-cluster.ts';
 import { core, leaders, played } from './core.ts';
 import { checkpoint, ELECTION_MS, insert, metric, roles, rowsAt, tampering } from './nodes.ts';

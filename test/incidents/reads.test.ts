@@ -1,6 +1,6 @@
 /** Incidents 32 to 37: linearizable reads. */
 import { expect, test } from 'vitest';
-import { founded } from '../kit/founded.ts';
+import { founded } from '../kit/cluster-setup.ts';
 import { core, played } from './core.ts';
 import { roles, rowsAt, startRead } from './nodes.ts';
 

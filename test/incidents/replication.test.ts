@@ -1,6 +1,6 @@
 /** Incidents 38 to 47: delayed, lost, large and conflicting appends, and the commit rules. */
 import { expect, test, vi } from 'vitest';
-import { founded } from '../kit/founded.ts';
+import { founded } from '../kit/cluster-setup.ts';
 import { core, played } from './core.ts';
 import { EIO, insert, leaveBehind, metric, ON_DEMAND, roles, rowsAt } from './nodes.ts';
 

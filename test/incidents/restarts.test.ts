@@ -5,7 +5,7 @@ import { snapshotBeginFrame } from '../../src/node/peers/frames.ts';
 import type { FaultPlan } from '../../src/storage/faulty-folder.ts';
 import { Lane } from '../../src/transport/contract.ts';
 import { ByteReader } from '../../src/wire/bytes.ts';
-import { founded } from '../kit/founded.ts';
+import { founded } from '../kit/cluster-setup.ts';
 import { freePorts, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 import {

@@ -8,7 +8,7 @@ import {
   testRuntime,
   type WorkloadResult,
 } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/forget-log.ts';
+import { forgetLog, metricOf } from '../kit/compact-log.ts';
 import { freePorts } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';

@@ -5,8 +5,8 @@
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { keepPicture, violations } from './accessibility.ts';
 import { type Browser, type Locator, launchBrowser, type Page, WAIT_MS } from './demo-kit.ts';
-import { keepPicture, violations } from './looks.ts';
 
 /** The token that signs in to the console. */
 export const TOKEN = 'a token of this test';

@@ -1,7 +1,7 @@
 /** The demo's lock and live query in a browser: on a wide screen, a low one and a phone. */
 import { expect, onTestFinished, test } from 'vitest';
+import { keepPicture, violations } from './accessibility.ts';
 import { INSTALLED, startDemo, until, WAIT_MS } from './demo-kit.ts';
-import { keepPicture, violations } from './looks.ts';
 
 const SCREENS = [
   [1440, 900, 'light'],

@@ -4,7 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { asText, type DrivenBrowser, type DrivenPage, findProgram, fromText } from './driven.ts';
+import {
+  asText,
+  type DrivenBrowser,
+  type DrivenPage,
+  findProgram,
+  fromText,
+} from './browser-driver.ts';
 
 /** The program, null where there is none. */
 export const FIREFOX: string | null = findProgram('firefox', 'firefox-esr');

@@ -6,7 +6,7 @@ import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { exportHash } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/forget-log.ts';
+import { forgetLog, metricOf } from '../kit/compact-log.ts';
 import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';

@@ -10,7 +10,7 @@ import {
   testRuntime,
   type WorkloadResult,
 } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/forget-log.ts';
+import { forgetLog, metricOf } from '../kit/compact-log.ts';
 import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 import { quorliteOn, SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../kit/runtimes.ts';

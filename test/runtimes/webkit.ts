@@ -6,7 +6,13 @@ import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../kit/process-cluster.ts';
-import { asText, type DrivenBrowser, type DrivenPage, findProgram, fromText } from './driven.ts';
+import {
+  asText,
+  type DrivenBrowser,
+  type DrivenPage,
+  findProgram,
+  fromText,
+} from './browser-driver.ts';
 
 const DRIVER = findProgram('WebKitWebDriver');
 const DISPLAY = findProgram('xvfb-run');

@@ -5,7 +5,7 @@ import type { NodeInside } from '../../src/node/inside.ts';
 import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
-import { founded, others, restartAll } from '../kit/founded.ts';
+import { founded, others, restartAll } from '../kit/cluster-setup.ts';
 import type { VirtualCluster, VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 import { type Change, change, getRequest, type Row } from '../kit/volatile.ts';
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
 import { LIVE } from '../../src/wire/live.ts';
 import { expectCode } from '../conformance/client-support.ts';
-import { others } from '../kit/founded.ts';
+import { others } from '../kit/cluster-setup.ts';
 import { nextRows, resultsOf } from '../kit/live.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import type { ServedClusterOptions } from '../kit/virtual-clients.ts';

@@ -7,7 +7,7 @@
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
-import { startWrite } from '../kit/founded.ts';
+import { startWrite } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const SEEDS = Number(process.env['LIVENESS_SEEDS'] ?? 8);

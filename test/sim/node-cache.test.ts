@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type CacheChange, cacheCall, GET } from '../../src/modules/cache/operations.ts';
 import type { NodeInside } from '../../src/node/inside.ts';
 import type { Operation } from '../../src/wire/operation.ts';
-import { founded, others, restartAll, returnBySnapshot } from '../kit/founded.ts';
+import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 function change(what: Omit<CacheChange, 'cache'>): Operation {

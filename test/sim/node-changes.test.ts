@@ -8,8 +8,8 @@ import { CHANGES } from '../../src/modules/changes/operations.ts';
 import { SET } from '../../src/modules/webhooks/operations.ts';
 import type { NodeService } from '../../src/node/contract.ts';
 import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
+import { others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import { nextEvents } from '../kit/feed-reader.ts';
-import { others, restartAll, returnBySnapshot } from '../kit/founded.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { Bucket } from '../../src/simulator/backups/bucket.ts';
-import { administer, founded, others } from '../kit/founded.ts';
+import { administer, founded, others } from '../kit/cluster-setup.ts';
 import { drive, keepDriving } from '../kit/virtual-clients.ts';
 import {
   urlOf,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ADD } from '../../src/modules/counters/operations.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
-import { founded, others, restartAll, returnBySnapshot, startWrite } from '../kit/founded.ts';
+import { founded, others, restartAll, returnBySnapshot, startWrite } from '../kit/cluster-setup.ts';
 
 function add(name: string, ttlMs: number | null = null): Operation {
   return { op: 'call', code: ADD.code, params: [name, 1, ttlMs] };

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import type { Fault, FaultPlan } from '../../src/storage/faulty-folder.ts';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const EIO: Fault = { type: 'error', kind: 'io' };

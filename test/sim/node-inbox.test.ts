@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import type { NodeService } from '../../src/node/contract.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 
 const INBOX_BYTES = 4096;
 

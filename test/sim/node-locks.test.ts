@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ACQUIRE, LIST, RENEW, TURN } from '../../src/modules/locks/operations.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
-import { founded, others, restartAll, returnBySnapshot } from '../kit/founded.ts';
+import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const TTL_MS = 5000;

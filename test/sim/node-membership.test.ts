@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { NodeInside } from '../../src/node/inside.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
-import { administer, founded, others, startWrite } from '../kit/founded.ts';
+import { administer, founded, others, startWrite } from '../kit/cluster-setup.ts';
 import { urlOf, VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 
 function votersSeenBy(cluster: VirtualCluster, id: number): number[] {

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import { DEFAULT_SETTINGS, LARGE_PAGE_COUNT } from '../../src/state-machine/settings.ts';
-import { founded } from '../kit/founded.ts';
+import { founded } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const MIB = 1024 * 1024;

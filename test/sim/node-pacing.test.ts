@@ -1,6 +1,6 @@
 /** Tests that a busy leader sends entries immediately only to the followers needed for a quorum. */
 import { expect, test } from 'vitest';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 /** Writes one after the other; returns how many virtual milliseconds each took. */

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { NodeService, QueryStream } from '../../src/node/contract.ts';
 import type { Fault, FileOperationKind } from '../../src/storage/faulty-folder.ts';
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
-import { founded, others } from '../kit/founded.ts';
+import { founded, others } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const CACHE_PAGES = 24;

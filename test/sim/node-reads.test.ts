@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { Consistency, NodeService, QueryStream } from '../../src/node/contract.ts';
 import { type OpenExport, openFreshExport } from '../../src/node/reads/fresh-export.ts';
-import { administer, founded, others } from '../kit/founded.ts';
+import { administer, founded, others } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 function openStream(cluster: VirtualCluster, service: NodeService): QueryStream {

@@ -1,7 +1,7 @@
 /** Relaxed sync modes: replicas whose machine went down recover before they count (rule D12). */
 import { describe, expect, test } from 'vitest';
 import type { SyncMode } from '../../src/storage/contract.ts';
-import { founded, others } from '../kit/founded.ts';
+import { founded, others } from '../kit/cluster-setup.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 
 const RELAXED = { sync: { mode: 'os' } } as const;

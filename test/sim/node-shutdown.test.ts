@@ -4,7 +4,7 @@ import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { Engine } from '../../wasm/engine.ts';
 import { whenBegun } from '../kit/busy-engine.ts';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 /** The duration of each command, and the time spent so far per node. */

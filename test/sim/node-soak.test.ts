@@ -1,6 +1,6 @@
 /** Ten minutes of writes: nothing grows with time but the log between two checkpoints. */
 import { expect, test } from 'vitest';
-import { founded, startWrite } from '../kit/founded.ts';
+import { founded, startWrite } from '../kit/cluster-setup.ts';
 
 test('ten minutes of writes at all nodes leak no resources', () => {
   const cluster = founded('soak', { checkpoint: { bytes: 20_000, ms: 10_000 } });

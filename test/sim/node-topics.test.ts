@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import { EVENTS, PUBLISH } from '../../src/modules/topics/operations.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
-import { founded, others, restartAll, returnBySnapshot } from '../kit/founded.ts';
+import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 function publish(cluster: VirtualCluster, id: number, topic: string, event: string): number {

@@ -6,9 +6,9 @@ import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { InteractiveTransaction } from '../../src/client/interactive/contract.ts';
 import { expectCode } from '../conformance/client-support.ts';
+import { others, restartAll } from '../kit/cluster-setup.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { nextEvents } from '../kit/feed-reader.ts';
-import { others, restartAll } from '../kit/founded.ts';
 import { keepDriving, type ServedClusterOptions } from '../kit/virtual-clients.ts';
 import { RestoringCluster } from '../kit/virtual-restores.ts';
 

@@ -4,7 +4,7 @@
  */
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { GET, ofKind } from '../../src/modules/cache/operations.ts';
-import { administer, founded, others, restartAll } from '../kit/founded.ts';
+import { administer, founded, others, restartAll } from '../kit/cluster-setup.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';

@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import { writeOperation } from '../../src/wire/operation.ts';
-import { founded, others, startWrite } from '../kit/founded.ts';
+import { founded, others, startWrite } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 describe('before there is a leader', () => {

@@ -8,7 +8,7 @@ import { createEmbeddedClient } from '../../src/client/embedded.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { secured } from '../access/kit.ts';
 import { expectCode } from '../conformance/client-support.ts';
-import { others } from '../kit/founded.ts';
+import { others } from '../kit/cluster-setup.ts';
 import { nextRows, resultsOf } from '../kit/live.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';

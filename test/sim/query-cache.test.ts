@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import type { QueryOptions } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
 import { expectCode } from '../conformance/client-support.ts';
-import { others } from '../kit/founded.ts';
+import { others } from '../kit/cluster-setup.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 
 const ADD = 'UPDATE t SET n = n + 1';

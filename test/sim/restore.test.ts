@@ -8,7 +8,7 @@ import { PAUSE, STAGE, SWITCH } from '../../src/modules/restore/operations.ts';
 import { PAUSE_MS } from '../../src/modules/restore/state.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import type { SqlInput } from '../../src/wire/value.ts';
-import { restartAll, startWrite } from '../kit/founded.ts';
+import { restartAll, startWrite } from '../kit/cluster-setup.ts';
 import { drive, keepDriving } from '../kit/virtual-clients.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { type Copy, RestoringCluster } from '../kit/virtual-restores.ts';

@@ -7,7 +7,7 @@
 import { expect, test } from 'vitest';
 import { checkEpochs, type Found } from '../../src/simulator/checkers/epochs.ts';
 import { History } from '../../src/simulator/checkers/history.ts';
-import { founded } from '../kit/founded.ts';
+import { founded } from '../kit/cluster-setup.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 import {
   change,

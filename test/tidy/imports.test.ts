@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { importsOf, listFiles, readSource } from './source.ts';
 
 /** Layers by path prefix. The longest prefix wins. */
-const ROOMS: { readonly [beginning: string]: string } = {
+const LAYERS: { readonly [beginning: string]: string } = {
   'src/wire/': 'wire',
   'src/raft/': 'raft',
   'src/platform/': 'platform',
@@ -53,7 +53,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
 };
 
 /** Each file of a module (`src/modules`) belongs to the layer that it serves. */
-const FACES: { readonly [file: string]: string } = {
+const MODULE_FILE_LAYERS: { readonly [file: string]: string } = {
   operations: 'wire',
   'transaction-parts': 'wire',
   states: 'state-machine',
@@ -179,30 +179,30 @@ const SEES: { readonly [room: string]: readonly string[] } = {
 const LENT =
   /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/(local-files|buffers))\.ts$/;
 
-function roomOf(path: string): string {
-  const face = /^src\/modules\/(?:[\w-]+\/)?([\w-]+)\.ts$/.exec(path)?.[1];
-  if (face !== undefined) return FACES[face] ?? path;
-  const beginnings = Object.keys(ROOMS).filter((beginning) => path.startsWith(beginning));
+function layerOf(path: string): string {
+  const name = /^src\/modules\/(?:[\w-]+\/)?([\w-]+)\.ts$/.exec(path)?.[1];
+  if (name !== undefined) return MODULE_FILE_LAYERS[name] ?? path;
+  const beginnings = Object.keys(LAYERS).filter((beginning) => path.startsWith(beginning));
   const longest = beginnings.sort((a, b) => b.length - a.length)[0];
-  return longest === undefined ? path : ROOMS[longest]!;
+  return longest === undefined ? path : LAYERS[longest]!;
 }
 
 describe('imports point one way', () => {
   const files = listFiles(['src', 'wasm']).filter((path) => !path.endsWith('.test.ts'));
 
   test('every file belongs to a layer', () => {
-    expect(files.filter((path) => USES[roomOf(path)] === undefined)).toEqual([]);
+    expect(files.filter((path) => USES[layerOf(path)] === undefined)).toEqual([]);
   });
 
   test('no file imports a forbidden layer', () => {
     const wrong: string[] = [];
     for (const path of files) {
-      const room = roomOf(path);
+      const room = layerOf(path);
       for (const { specifier, typeOnly, line } of importsOf(readSource(path))) {
         if (!specifier.startsWith('.')) continue;
         const file = posix.normalize(posix.join(posix.dirname(path), specifier));
         if (room === 'adapters' && LENT.test(file)) continue;
-        const target = roomOf(file);
+        const target = layerOf(file);
         const used = target === room || USES[room]?.includes(target);
         const seen = typeOnly && SEES[room]?.includes(target);
         if (!used && !seen) wrong.push(`${path}:${line} imports ${specifier}`);
@@ -225,7 +225,7 @@ describe('imports point one way', () => {
 
   test('the remote client reaches nothing but wire and the shared parts of the client', () => {
     const seen = new Set<string>();
-    const queue = files.filter((path) => roomOf(path) === 'remote');
+    const queue = files.filter((path) => layerOf(path) === 'remote');
     for (let path = queue.pop(); path !== undefined; path = queue.pop()) {
       if (seen.has(path)) continue;
       seen.add(path);
@@ -234,7 +234,7 @@ describe('imports point one way', () => {
         queue.push(posix.normalize(posix.join(posix.dirname(path), specifier)));
       }
     }
-    const rooms = new Set([...seen].map(roomOf));
+    const rooms = new Set([...seen].map(layerOf));
     expect([...rooms].filter((room) => !['remote', 'wire', 'client'].includes(room))).toEqual([]);
   });
 });

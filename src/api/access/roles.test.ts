@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { operationBytes } from '../../../test/kit/entries.ts';
-import { createAskedApi } from '../../../test/support/asked-api.ts';
+import { createAskedApi } from '../../../test/support/api-by-path.ts';
 import { gateWith } from '../../../test/support/gates.ts';
 import { createRecorder, post } from '../../../test/support/recorder-service.ts';
 import { ADD, GET } from '../../modules/counters/operations.ts';

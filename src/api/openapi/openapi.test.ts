@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createAskedApi } from '../../../test/support/asked-api.ts';
+import { createAskedApi } from '../../../test/support/api-by-path.ts';
 import { createRecorder, post } from '../../../test/support/recorder-service.ts';
 import { ROUTES } from '../app.ts';
 

@@ -1,6 +1,6 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { type AskedApi, createAskedApi } from '../../../test/support/asked-api.ts';
+import { type AskedApi, createAskedApi } from '../../../test/support/api-by-path.ts';
 import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import type { ConsoleFiles } from '../../config/console-files.ts';

@@ -8,9 +8,9 @@ import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
 import { engineOf } from '../../src/node/members/engine-name.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
+import { founded, others } from '../kit/cluster-setup.ts';
 import { TRANSPORT_LIMITS } from '../kit/connection-limits.ts';
 import { engineUnderTest } from '../kit/engine.ts';
-import { founded, others } from '../kit/founded.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const ELECTION_MS = 1000;

@@ -13,7 +13,7 @@ import {
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { Engine } from '../../wasm/engine.ts';
 import { whenBegun } from '../kit/busy-engine.ts';
-import { administer, founded, others, startWrite } from '../kit/founded.ts';
+import { administer, founded, others, startWrite } from '../kit/cluster-setup.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** The transport with some of its methods replaced. */

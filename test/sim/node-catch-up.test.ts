@@ -3,7 +3,7 @@
  * towards the quorum.
  */
 import { expect, test } from 'vitest';
-import { founded, others } from '../kit/founded.ts';
+import { founded, others } from '../kit/cluster-setup.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** Checkpoints are taken when a test asks for them. */

@@ -3,8 +3,8 @@
  * reduced motion.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { keepPicture, violations } from './accessibility.ts';
 import { type Demo, INSTALLED, type Page, startDemo, until, WAIT_MS } from './demo-kit.ts';
-import { keepPicture, violations } from './looks.ts';
 
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 

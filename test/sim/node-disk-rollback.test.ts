@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest';
 import { copyDisk } from '../../src/simulator/cluster/copy-disk.ts';
-import { founded, others } from '../kit/founded.ts';
+import { founded, others } from '../kit/cluster-setup.ts';
 
 test.each([1, 2, 5])(
   'a disk copy from %i starts ago cannot form a quorum with a follower that missed a write',

@@ -12,7 +12,7 @@ import {
   ProcessCluster,
   patientClient,
 } from '../kit/process-cluster.ts';
-import { approach, newcomer, type Reception } from '../kit/stranger.ts';
+import { approach, newcomer, type Reception } from '../kit/scripted-peer.ts';
 
 /** Exit code of a usage error, which includes invalid configuration. */
 const USAGE = 2;

@@ -1,7 +1,7 @@
 /** Tests hibernating learners, which the leader wakes when there are new entries. */
 import { describe, expect, test } from 'vitest';
 import type { Transport } from '../../src/transport/contract.ts';
-import { administer, founded } from '../kit/founded.ts';
+import { administer, founded } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
 
 const WAKE_MS = 30_000;

@@ -16,8 +16,8 @@ import { FrameWriter, STREAM_MEDIA_TYPE } from '../../src/wire/stream.ts';
 import * as StreamFrame from '../../src/wire/stream-frames.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { startProxy } from '../proxy/kit.ts';
+import { Provider } from './jwt-provider.ts';
 import { all, ask, first, inTransaction, SECRET } from './kit.ts';
-import { Provider } from './provider.ts';
 
 /**
  * The right that a row requires. `+` means access outside a restricted token's scope. A row with

@@ -6,7 +6,7 @@ import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { exportHash, runWorkload, type WorkloadResult } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/forget-log.ts';
+import { forgetLog, metricOf } from '../kit/compact-log.ts';
 import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';

@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { metricOf } from '../kit/forget-log.ts';
+import { metricOf } from '../kit/compact-log.ts';
 import {
   eventually,
   type NodeProcess,
