@@ -1,4 +1,4 @@
-/** WebSocket helpers for all runtimes: close codes and reasons, and message conversion. */
+/** WebSocket helpers for all runtimes: close codes, message conversion and the Raft endpoint. */
 
 /** The code for a close initiated by Quorlite. */
 export const CLOSE_CODE = 4000;
@@ -34,4 +34,18 @@ export function fromMessage(data: unknown, isText: boolean): Uint8Array | null {
   if (data instanceof Uint8Array) return data;
   if (data instanceof ArrayBuffer) return new Uint8Array(data);
   return isText ? encoder.encode(data as string) : null;
+}
+
+/** The endpoint at which nodes connect to each other, relative to a node's URL. */
+export const RAFT_PATH = '/raft';
+
+/** Returns the endpoint's WebSocket URL for a node's `http`, `https`, `ws` or `wss` URL. */
+export function raftEndpoint(url: string): string {
+  const endpoint = new URL(url);
+  if (endpoint.protocol === 'http:') endpoint.protocol = 'ws:';
+  else if (endpoint.protocol === 'https:') endpoint.protocol = 'wss:';
+  endpoint.pathname = endpoint.pathname.replace(/\/+$/, '') + RAFT_PATH;
+  endpoint.search = '';
+  endpoint.hash = '';
+  return endpoint.href;
 }

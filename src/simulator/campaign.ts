@@ -2,7 +2,6 @@
 import type { Counts, RunKind, RunResult } from './result.ts';
 import { type SimulateOptions, simulate } from './simulate.ts';
 
-/** Totals for one kind of run. */
 export interface Tally {
   readonly runs: number;
   /** Sorted by name. */
@@ -20,7 +19,6 @@ export interface CampaignPlan {
   readonly from: number;
   /** Called before each seed. */
   shouldContinue(sofar: { readonly seeds: number; readonly failures: number }): boolean;
-  /** Called after each run. */
   ran?(result: RunResult): void;
 }
 

@@ -12,7 +12,6 @@ export interface Failure {
   readonly message: string;
 }
 
-/** Event counters by name. */
 export type Counts = { readonly [what: string]: number };
 
 /** `node`: whole nodes with SQL, files and clients. `core`: bare Raft cores. */
@@ -34,7 +33,6 @@ export class LivenessFailure extends Error {
   override readonly name = 'Standstill';
 }
 
-/** Classifies a thrown value. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Violation) return { kind: 'safety', message: error.message };
   if (error instanceof LivenessFailure) return { kind: 'liveness', message: error.message };

@@ -34,7 +34,6 @@ import { WORKLOADS } from './workloads/registry.ts';
  */
 const STEP_TIMEOUT_MS = 120_000;
 const [, NEWEST_LEVEL] = FEATURE_LEVELS;
-/** The feature level that introduced tokens. */
 const TOKENS_LEVEL = 2;
 
 export interface NodeRunOptions {
@@ -191,7 +190,6 @@ class Scenario {
     await client.close();
   }
 
-  /** The lowest feature level among the members. */
   get #level(): number {
     const { members } = this.#cluster;
     return Math.min(...members.map(({ node }) => node?.inside.replica.stateMachine.level ?? 1));

@@ -25,7 +25,6 @@ export class WorkloadRunner {
   readonly #conditions: Conditions;
   readonly #begun: WorkloadRun[] = [];
   readonly #actors: Promise<void>[] = [];
-  /** Names of the unfinished actors. */
   readonly #acting = new Set<string>();
   readonly #clients: Client[] = [];
   /** The token that clients of members present instead of the API secret. */
@@ -51,7 +50,6 @@ export class WorkloadRunner {
     this.#token = await postToken(this.#run, leader!, 'workloads', { rights: ['admin'] });
   }
 
-  /** Sets up `workloads`, then starts their actors. */
   async begin(workloads: readonly Workload[]): Promise<void> {
     const runs = workloads.map((workload) => workload.create(this.#contextOf(workload)));
     for (const run of runs) await run.setup();
@@ -69,13 +67,11 @@ export class WorkloadRunner {
     this.#acting.delete(name);
   }
 
-  /** Resolves when all actors have finished. */
   async stop(): Promise<void> {
     this.#running = false;
     await Promise.all(this.#actors);
   }
 
-  /** Runs each workload's check, then closes the clients. */
   async check(): Promise<void> {
     for (const run of this.#begun) await run.check();
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));

@@ -87,7 +87,6 @@ export const NODE_STOPPING = 'the node stops';
 
 /** The node's callbacks. The transport never calls them from within `send`. */
 export interface TransportHandler {
-  /** This node's current hello. */
   hello(): Hello;
   /** Returns a reason to refuse an authenticated peer, or null. The reason is sent to the peer. */
   admit(peer: Hello): string | null;

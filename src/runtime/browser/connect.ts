@@ -1,8 +1,7 @@
 /** `connect` in a browser: a client of servers, or of nodes in other tabs of this origin. */
 import type { Client } from '../../client/contract.ts';
 import { type ConnectOptions, connect as connectRemote } from '../../client/remote/connect.ts';
-import { browserClientRuntime } from './client-runtime.ts';
-import { isTabUrl } from './links/dialer.ts';
+import { browserClientRuntime, isTabUrl } from './links/dialer.ts';
 import { createTabLinks } from './links/tab-links.ts';
 import { createBrowserPlatform } from './platform.ts';
 

@@ -8,17 +8,34 @@ import { streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecret } from '../../api/stream/token-proofs.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { OpenThreads } from '../../node/reads/thread-pool.ts';
+import { openNode } from '../../node/service.ts';
+import { openObserver } from '../../observer/service.ts';
+import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { transportLimits } from '../../transport/limits.ts';
+import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { loggedService, openLog } from '../logging.ts';
+import { nodeSettings, observerSettings } from '../node-settings.ts';
 import { createLifecycle, type Lifecycle } from '../shutdown.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
-import { type Core, type CoreParts, openCore } from './core.ts';
-import { isTabUrl, tabClientAddress } from './links/dialer.ts';
-import { createTabLinks } from './links/tab-links.ts';
+import {
+  browserClientRuntime,
+  createBrowserDialer,
+  isTabUrl,
+  tabClientAddress,
+  tabRaftAddress,
+} from './links/dialer.ts';
+import { createTabLinks, type TabLinks } from './links/tab-links.ts';
 import { createBrowserPlatform } from './platform.ts';
 import { openBrowserThreads } from './reader-threads.ts';
+import type { OpenedStorage } from './storage/contract.ts';
+import { acceptGated, gatedDialer } from './storage/gated-links.ts';
+import { nodeAddress } from './storage/locations.ts';
 import { openStorage } from './storage/open-storage.ts';
+import { publishApplied } from './tabs/applied-channel.ts';
 
 export interface HostedNode extends Lifecycle {
   readonly id: number;
@@ -43,6 +60,7 @@ export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Pr
   try {
     const openThreads = openBrowserThreads();
     const parts = { config, platform, logger, engine, openThreads, storage, tabs };
+    const openCore = resolved.observe === null ? openMember : openObserverCore;
     return hostedNode(parts, openCore(parts));
   } catch (error) {
     tabs.close();
@@ -65,7 +83,7 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   const stopServing = isTabUrl(advertise)
     ? tabs.listen(tabClientAddress(advertise), (link, remote) => stream.accept(link, remote))
     : () => {};
-  const life = createLifecycle(service, {
+  const lifecycle = createLifecycle(service, {
     async disconnectClients() {
       core.stopListening();
       stopServing();
@@ -78,7 +96,7 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
     },
   });
   return {
-    ...life,
+    ...lifecycle,
     id: service.id,
     service,
     accept: (link, remote) => stream.accept(link, remote),
@@ -95,4 +113,80 @@ export async function loadEngine({
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
     hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
   });
+}
+
+interface CoreParts {
+  readonly config: ResolvedBrowserConfig;
+  readonly platform: Platform;
+  readonly logger: Logger;
+  readonly engine: Engine;
+  readonly openThreads: OpenThreads | undefined;
+  readonly storage: OpenedStorage;
+  /** Closed by the caller. */
+  readonly tabs: TabLinks;
+}
+
+interface Core {
+  readonly service: NodeService;
+  /** Called before the service shuts down. */
+  stopListening(): void;
+  /** Called after the service has shut down. */
+  close(): void;
+}
+
+function openMember(parts: CoreParts): Core {
+  const { config, platform, logger, engine, openThreads, storage, tabs } = parts;
+  const { node: resolved, links: custom } = config;
+  const url = resolved.advertise;
+  const accept = acceptGated(storage, (link, remote) => transport.accept(link, remote));
+  const open = custom && { suffix: custom.suffix, links: custom.open(url, accept) };
+  const transport = createLinkTransport({
+    dialer: gatedDialer(createBrowserDialer(tabs, open ?? null), storage),
+    platform,
+    secret: resolved.secretRaft,
+    logger,
+    limits: transportLimits(resolved.limits),
+  });
+  const service = openNode({
+    ...nodeSettings(resolved),
+    url,
+    nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),
+    platform,
+    logger,
+    engine,
+    storage,
+    transport,
+    openThreads,
+  });
+  const stopPublishing = publishApplied(nodeAddress(config.storage), service);
+  return {
+    service,
+    stopListening: isTabUrl(url) ? tabs.listen(tabRaftAddress(url), accept) : () => {},
+    close() {
+      stopPublishing();
+      open?.links.close();
+    },
+  };
+}
+
+function openObserverCore(parts: CoreParts): Core {
+  const { config, platform, tabs, engine, storage, logger, openThreads } = parts;
+  const service = openObserver({
+    ...observerSettings(config.node),
+    platform,
+    runtime: browserClientRuntime(tabs, platform),
+    engine,
+    storage,
+    logger,
+    openThreads,
+  });
+  const stopPublishing = publishApplied(nodeAddress(config.storage), service);
+  // Reconnect without waiting for the backoff when the network returns.
+  const wake = (): void => service.wake();
+  globalThis.addEventListener('online', wake);
+  return {
+    service,
+    stopListening: () => globalThis.removeEventListener('online', wake),
+    close: stopPublishing,
+  };
 }

@@ -134,9 +134,9 @@ async function startHost(
   inWorker: boolean,
   events: HostEvents,
 ): Promise<NodeHost> {
-  const place = await withStorage(config, inWorker);
-  if (inWorker) return hostInWorker(place, config.links ? withoutReset(events) : events);
-  return (await import('./tabs/host-inline.ts')).hostInline(place, events);
+  const complete = await withStorage(config, inWorker);
+  if (inWorker) return hostInWorker(complete, config.links ? withoutReset(events) : events);
+  return (await import('./tabs/host-inline.ts')).hostInline(complete, events);
 }
 
 /**

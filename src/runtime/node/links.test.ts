@@ -16,8 +16,8 @@ import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
-import { raftEndpoint } from '../raft-endpoint.ts';
 import { createNodePlatform } from '../servers/platform.ts';
+import { raftEndpoint } from '../websocket.ts';
 import { createWebSocketDialer, linkFromWebSocket, RAFT_SOCKET_OPTIONS } from './links.ts';
 
 type Accept = (link: Link, remote: string) => LinkEvents;

@@ -8,8 +8,7 @@
 import type { Socket } from 'node:net';
 import { type ClientOptions, WebSocket } from 'ws';
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { raftEndpoint } from '../raft-endpoint.ts';
-import { CLOSE_CODE, describeClose, truncateReason } from '../websocket.ts';
+import { CLOSE_CODE, describeClose, raftEndpoint, truncateReason } from '../websocket.ts';
 
 /** Timeout of the closing handshake, after which the socket is destroyed. */
 const CLOSE_MS = 1_000;

@@ -1,6 +1,6 @@
 /** `startNode` on Node.js. */
 import type { NodeConfig } from '../../config/node-config.ts';
-import type { ServerDriver } from '../servers/driver.ts';
+
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import { runNode } from '../servers/run-node.ts';
@@ -21,18 +21,14 @@ import { createUpgradeHandler } from './upgrade.ts';
  */
 export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
   requireNode();
-  return runNode(config, await openNodeDriver());
-}
-
-async function openNodeDriver(): Promise<ServerDriver> {
-  return {
+  return runNode(config, {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
     loadApiServers: loadNetworkStack,
     createDialer: async (options) => (await loadNetworkStack()).createWebSocketDialer(options),
     listen: async (options) => (await loadNetworkStack()).listenNode(options),
     mount: createUpgradeHandler,
-  };
+  });
 }
 
 function loadNetworkStack(): Promise<typeof import('./network-stack.ts')> {

@@ -40,7 +40,7 @@ export async function openFolderForRecovery(
   const storage = await openStorage(resolved, platform);
   const { disk } = storage;
   try {
-    const survivor = await openClusterRecovery({
+    const recovery = await openClusterRecovery({
       node: resolved.id,
       url: resolved.advertise,
       before,
@@ -57,9 +57,9 @@ export async function openFolderForRecovery(
       logger: silentLogger,
     });
     return {
-      ...survivor,
+      ...recovery,
       close: async () => {
-        await survivor.close();
+        await recovery.close();
         storage.close();
       },
     };

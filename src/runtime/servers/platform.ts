@@ -1,7 +1,7 @@
 /** The `Platform` of the server runtimes: clock, timers, entropy and OS boot id. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import type { Clock, Platform, TimerHandle, Timers } from '../../platform/contract.ts';
+import type { Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
 
 export interface NodePlatformOptions {
@@ -10,9 +10,11 @@ export interface NodePlatformOptions {
 }
 
 export function createNodePlatform(options: NodePlatformOptions = {}): Platform {
+  // The global is a getter, which costs as much as reading the clock.
+  const { performance } = globalThis;
   return {
     runtime: runtimeName(),
-    clock: createNodeClock(),
+    clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
     timers: createNodeTimers(options.keepAlive ?? true),
     entropy: createSystemEntropy(),
     osBootId: readOsBootId(),
@@ -24,12 +26,6 @@ function runtimeName(): string {
   const { deno, bun, node } = process.versions;
   if (deno !== undefined) return `deno ${deno}`;
   return bun === undefined ? `node ${node}` : `bun ${bun}`;
-}
-
-function createNodeClock(): Clock {
-  // The global is a getter, which costs as much as reading the clock.
-  const { performance } = globalThis;
-  return { monotonicMs: () => performance.now(), wallMs: () => Date.now() };
 }
 
 function createNodeTimers(keepAlive: boolean): Timers {

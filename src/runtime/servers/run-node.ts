@@ -19,7 +19,6 @@ import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
-import type { Platform } from '../../platform/contract.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
@@ -30,7 +29,7 @@ import { nodeSettings } from '../node-settings.ts';
 import { createLifecycle } from '../shutdown.ts';
 import { heal } from './auto-heal.ts';
 import { resolveNodeConfig } from './config.ts';
-import type { Mount, ServerDriver } from './driver.ts';
+import type { ServerDriver } from './driver.ts';
 import { loadEngine } from './engine.ts';
 import { loadImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
@@ -90,9 +89,8 @@ interface Parts extends OperationsOptions {
 }
 
 async function compose(parts: Parts): Promise<RunningNode> {
-  const { driver, resolved, platform, logger, storage, servers } = parts;
+  const { driver, resolved, platform, logger, storage, servers, reloader } = parts;
   const api = new LazyApi();
-  const { reloader } = parts;
   const { originPolicy } = reloader;
   const upgrade = {
     origins: originPolicy,
@@ -103,17 +101,11 @@ async function compose(parts: Parts): Promise<RunningNode> {
   };
   const basePath = basePathOf(resolved.advertise);
   // A reverse proxy may forward or strip the base path.
-  await bindAll(
-    driver,
-    resolved,
-    api,
-    {
-      ...upgrade,
-      basePaths: [...new Set(['', basePath])],
-      onFull: () => logger.warn('refusing client connections: limits.maxConnections is reached'),
-    },
-    servers,
-  );
+  await bindAll(parts, api, {
+    ...upgrade,
+    basePaths: [...new Set(['', basePath])],
+    onFull: () => logger.warn('refusing client connections: limits.maxConnections is reached'),
+  });
   // With port 0, the URL is known only after binding.
   const bound = servers[0]?.url ?? '';
   const url = resolved.listen?.port === 0 ? bound : resolved.advertise || bound;
@@ -131,35 +123,61 @@ async function compose(parts: Parts): Promise<RunningNode> {
     // In an application's server, only the base path belongs to the node.
     basePaths: [basePath],
   });
-  return runningNode({
-    url,
-    service,
-    embedded,
-    reloader,
-    platform,
-    api,
-    mount,
-    servers,
-    storage,
-    observing,
+
+  provideImporter(loadImporter);
+  const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
+  let closing: Promise<unknown> = Promise.resolve();
+  const lifecycle = createLifecycle(service, {
+    async disconnectClients() {
+      // Closing the client first releases its locks immediately.
+      await client.close();
+      await new Promise<void>((resolve) => api.close(resolve));
+      mount.close();
+      closing = Promise.all(servers.map((server) => server.close()));
+    },
+    async release() {
+      mount.terminate();
+      await closing;
+      storage.close();
+    },
   });
+  return {
+    ...lifecycle,
+    id: service.id,
+    url,
+    client,
+    service,
+    reload: (config) => reloader.reload(config),
+    reloadFrom(read) {
+      reloader.read = read;
+    },
+    onApplied: onAppliedOf(service),
+    observing,
+    fetch: (request, server) =>
+      mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server)),
+    websocket: mount.websocket!,
+    handleUpgrade(request, socket, head) {
+      if (mount.handle !== undefined) return mount.handle(request, socket, head);
+      throw new QuorliteError('NOT_SUPPORTED', 'handleUpgrade is available only on Node.js', {
+        hint: 'pass WebSocket upgrade requests to node.fetch',
+      });
+    },
+    [Symbol.asyncDispose]: lifecycle.shutdown,
+  };
 }
 
 /** Opens the member or the observer. */
 async function openCore(given: Parts, url: string): Promise<Core> {
-  const parts = given.backups?.config.restoreIfEmpty ? await restoreIfEmpty(given, url) : given;
+  let parts = given;
+  if (given.backups?.config.restoreIfEmpty) {
+    const { restoreAtStart } = await import('./restore-folder.ts');
+    const connect = () => openTransport(given);
+    parts = { ...given, storage: await restoreAtStart({ ...given, url }, given.backups, connect) };
+  }
   await verifyCheckpoints(parts);
   if (parts.resolved.observe === null) return openMember(parts, url);
   const { openNodeObserver } = await import('./open-observer.ts');
   return { ...(await openNodeObserver(parts)), transport: null };
-}
-
-async function restoreIfEmpty(parts: Parts, url: string): Promise<Parts> {
-  const { restoreAtStart } = await import('./restore-folder.ts');
-  const storage = await restoreAtStart({ ...parts, url }, parts.backups!, () =>
-    openTransport(parts),
-  );
-  return { ...parts, storage };
 }
 
 /**
@@ -270,11 +288,9 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
 }
 
 async function bindAll(
-  driver: ServerDriver,
-  resolved: ResolvedConfig,
+  { driver, resolved, servers }: Parts,
   api: LazyApi,
   upgrade: UpgradeOptions & Pick<ListenOptions, 'onFull'>,
-  servers: NodeServer[],
 ): Promise<void> {
   const { listen, listenRaft, limits } = resolved;
   const secrets = {
@@ -290,60 +306,4 @@ async function bindAll(
     const options = { ...listenRaft, ...upgrade, onStream: undefined, secrets, limits };
     servers.push(await driver.listen(options));
   }
-}
-
-function runningNode(parts: {
-  url: string;
-  service: NodeService;
-  embedded: NodeService;
-  reloader: Reloader;
-  platform: Platform;
-  api: LazyApi;
-  mount: Mount;
-  servers: readonly NodeServer[];
-  storage: OpenStorage;
-  observing: Observing | null;
-}): RunningNode {
-  const { observing, embedded, reloader } = parts;
-  const { url, service, platform, api, mount, servers, storage } = parts;
-  provideImporter(loadImporter);
-  const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
-  let closing: Promise<unknown> = Promise.resolve();
-  const lifecycle = createLifecycle(service, {
-    async disconnectClients() {
-      // Closing the client first releases its locks immediately.
-      await client.close();
-      await new Promise<void>((resolve) => api.close(resolve));
-      mount.close();
-      closing = Promise.all(servers.map((server) => server.close()));
-    },
-    async release() {
-      mount.terminate();
-      await closing;
-      storage.close();
-    },
-  });
-  return {
-    ...lifecycle,
-    id: service.id,
-    url,
-    client,
-    service,
-    reload: (config) => reloader.reload(config),
-    reloadFrom(read) {
-      reloader.read = read;
-    },
-    onApplied: onAppliedOf(service),
-    observing,
-    fetch: (request, server) =>
-      mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server)),
-    websocket: mount.websocket!,
-    handleUpgrade(request, socket, head) {
-      if (mount.handle !== undefined) return mount.handle(request, socket, head);
-      throw new QuorliteError('NOT_SUPPORTED', 'handleUpgrade is available only on Node.js', {
-        hint: 'pass WebSocket upgrade requests to node.fetch',
-      });
-    },
-    [Symbol.asyncDispose]: lifecycle.shutdown,
-  };
 }

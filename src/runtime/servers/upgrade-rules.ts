@@ -8,7 +8,7 @@ import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
-import { RAFT_PATH } from '../raft-endpoint.ts';
+import { RAFT_PATH } from '../websocket.ts';
 
 /**
  * Takes an accepted link and returns its event handlers. `remote` is `address:port`, for the log.

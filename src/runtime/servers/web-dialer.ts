@@ -1,7 +1,7 @@
 /** Peer links over the standard `WebSocket` API. */
 import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/websocket.ts';
 import type { Dialer } from '../../platform/links.ts';
-import { raftEndpoint } from '../raft-endpoint.ts';
+import { raftEndpoint } from '../websocket.ts';
 
 /** Used on Bun. */
 export function createWebDialer(webSocket: WebSocketConstructor = WebSocket): Dialer {

@@ -11,7 +11,7 @@ import { problemHeaders, toProblem } from '../../api/problem.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { RAFT_PATH } from '../raft-endpoint.ts';
+import { RAFT_PATH } from '../websocket.ts';
 import { isAllowed, namesOf } from './names.ts';
 
 export type CallerKind = 'peers' | 'clients' | 'probes';

@@ -2,17 +2,9 @@
  * `fetch` on top of `node:https`, because native `fetch` has no portable option for certificates.
  */
 import { type IncomingMessage, request as plainRequest } from 'node:http';
-import { Agent, type RequestOptions, request as secureRequest } from 'node:https';
+import { type RequestOptions, request as secureRequest } from 'node:https';
 
 const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
-
-/**
- * A keep-alive pool. Each `Tls` has its own, because connections verified under other settings must
- * not be reused.
- */
-export function createAgent(): Agent {
-  return new Agent({ keepAlive: true, timeout: 30_000, maxCachedSessions: 0 });
-}
 
 /** Sends `request` to `url`. The request body is buffered, and the response body is streamed. */
 export async function requestOver(

@@ -1,12 +1,14 @@
 /** The TLS state of one process, shared by its listeners and its outgoing connections. */
+
 import { X509Certificate } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
+import { Agent } from 'node:https';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { type CertificateOwner, Certificates } from './certificates.ts';
 import { ClientAuth, needsCertificate } from './client-auth.ts';
-import { createAgent, requestOver } from './fetch.ts';
+import { requestOver } from './fetch.ts';
 import { createTlsListener, type TlsListener, type TlsListenerOptions } from './listener.ts';
 import { isAllowed, isMemberCertificate, namesOf } from './names.ts';
 import { Pins } from './pins.ts';
@@ -35,7 +37,8 @@ export class Tls {
   readonly auth: ClientAuth;
   readonly #config: ResolvedTls;
   readonly #pins: Pins;
-  readonly #agent = createAgent();
+  /** Not shared, because connections verified under other settings must not be reused. */
+  readonly #agent = new Agent({ keepAlive: true, timeout: 30_000, maxCachedSessions: 0 });
   #polledAt = performance.now();
 
   constructor(config: ResolvedTls, certificates: Certificates, { logger }: CertificateOwner) {

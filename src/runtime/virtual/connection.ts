@@ -72,7 +72,6 @@ class Pipe {
     this.#undelivered = 0;
   }
 
-  /** Schedules the next item's arrival. */
   move(): void {
     const next = this.#items[0];
     if (this.#isScheduled || next === undefined) return;
@@ -202,7 +201,6 @@ export class Endpoint implements Link {
     this.#out.put({ type: 'close', reason });
   }
 
-  /** Notifies the dialer that the connection was accepted. */
   confirm(): void {
     if (this.open) this.#out.put({ type: 'open' });
   }

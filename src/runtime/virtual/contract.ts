@@ -13,7 +13,6 @@ import type { Random } from './random.ts';
 
 export type Range = readonly [min: number, max: number];
 
-/** Properties of the path from one process to another. */
 export interface PathOptions {
   /** One way, milliseconds. Default 0.1 to 0.5. */
   readonly latencyMs: Range;
@@ -51,7 +50,6 @@ export interface VirtualNetwork {
   heal(from: string, to: string): void;
   /** Cuts all paths between different groups. An unlisted process forms its own group. */
   partition(...groups: readonly (readonly string[])[]): void;
-  /** Cuts all paths from and to a process. */
   isolate(name: string): void;
   /** Heals every cut and opens every clogged path. */
   healAll(): void;
@@ -72,7 +70,6 @@ export interface VirtualDisk {
   plan: FaultPlan | null;
   /** Stalls syncs for `ms`. A blocking sync stalls the whole process. */
   hang(ms: number): void;
-  /** Direct access to a directory, to inspect or corrupt it. */
   folder(name: string): MemoryFolder;
 }
 
@@ -101,7 +98,6 @@ export interface VirtualProcess extends VirtualRuntime {
   readonly clock: VirtualClock;
   readonly alive: boolean;
   readonly paused: boolean;
-  /** Number of starts so far. */
   readonly starts: number;
   /** Called after each message that this incarnation sends. It may kill the process. */
   onSend: (() => void) | null;
@@ -126,7 +122,6 @@ export interface VirtualProcess extends VirtualRuntime {
   resume(): void;
 }
 
-/** An event, as reported by `observe`. */
 export interface VirtualEvent {
   readonly timeMs: number;
   readonly kind: 'timer' | 'soon' | 'io' | 'message' | 'world' | 'process';
@@ -163,14 +158,11 @@ export interface VirtualWorld {
    * function that cancels it.
    */
   after(ms: number, callback: () => void): () => void;
-  /** Advances time by `ms`. */
   run(ms: number): void;
   /** Runs until `condition` holds, testing it after every event. Returns false after `maxMs`. */
   runUntil(condition: () => boolean, maxMs: number): boolean;
-  /** Runs the next event; false when there is none. */
   step(): boolean;
   /** Subscribes to all events. Returns a function that unsubscribes. */
   observe(observer: (event: VirtualEvent) => void): () => void;
-  /** A hash of all events so far. */
   traceHash(): string;
 }

@@ -2,7 +2,6 @@
 import type { PathOptions } from './contract.ts';
 import type { Random } from './random.ts';
 
-/** The defaults model a data centre network. */
 export const PATH_DEFAULTS: PathOptions = {
   latencyMs: [0.1, 0.5],
   bytesPerMs: Number.POSITIVE_INFINITY,
@@ -53,7 +52,6 @@ export class Path {
   }
 }
 
-/** All paths, created on first use. */
 export class Paths {
   readonly #random: Random;
   readonly #paths = new Map<string, Path>();

@@ -117,7 +117,6 @@ function allConnected({ nodes }: Cluster): boolean {
   return nodes.every((node) => node !== null && node.up_.size === SIZE - 1);
 }
 
-/** Injects one random fault. */
 function injectFault({ world }: Cluster): void {
   const random = world.random.split(`fault at ${world.nowMs}`);
   const process = random.pick(world.processes);

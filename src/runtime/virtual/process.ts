@@ -111,7 +111,6 @@ export class Process implements VirtualProcess {
     this.start();
   }
 
-  /** Starts a dead process. */
   start(): void {
     assert(!this.alive, () => `${this.name} is running`);
     const { scheduler, network, random, number } = this.#parts;

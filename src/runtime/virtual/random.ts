@@ -17,7 +17,6 @@ export interface Random {
   /** True with this probability, from 0 to 1. */
   chance(probability: number): boolean;
   pick<T>(items: readonly T[]): T;
-  /** Returns a shuffled copy. */
   shuffle<T>(items: readonly T[]): T[];
   fill(out: Uint8Array): void;
   /** Derives a stream from this one's seed and `name`, independent of earlier draws. */

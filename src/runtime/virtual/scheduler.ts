@@ -3,7 +3,6 @@ import { assert } from '../../wire/assert.ts';
 import type { VirtualEvent } from './contract.ts';
 import { Trace } from './trace.ts';
 
-/** The process incarnation that an event belongs to. */
 export interface EventOwner {
   /** The process number. */
   readonly number: number;
@@ -54,7 +53,6 @@ export class Scheduler {
     return event;
   }
 
-  /** Requeues a dequeued event for a later time. */
   defer(event: WorldEvent, time: number): void {
     event.time = time;
     this.#queue.push(event);

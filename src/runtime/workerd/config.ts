@@ -82,14 +82,10 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   }
   const resolved = resolveConfig(
     {
-      ...config,
+      ...withObjectDefaults(config),
       id: id === STANDALONE ? 1 : id,
       electionMs:
         config.electionMs ?? (config.nodes === undefined ? STANDALONE_ELECTION_MS : undefined),
-      listen: false,
-      limits: { ...WORKER_LIMITS, ...config.limits },
-      checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
-      logFormat: config.logFormat ?? 'json',
     },
     { resolveBackup, resolveJwt },
   );
@@ -132,13 +128,17 @@ export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
       hint: 'bind the class QuorliteNode for a learner, a voter, or a standalone database',
     });
   }
-  return resolveConfig({
+  return resolveConfig(withObjectDefaults(config));
+}
+
+function withObjectDefaults(config: NodeConfig): NodeConfig {
+  return {
     ...config,
     listen: false,
     limits: { ...WORKER_LIMITS, ...config.limits },
     checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
     logFormat: config.logFormat ?? 'json',
-  });
+  };
 }
 
 /** Requests are routed to an object by the path of its node's URL. */

@@ -3,8 +3,7 @@
  * own windows (`WORKER_LIMITS`) bound the data in flight.
  */
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { RAFT_PATH } from '../raft-endpoint.ts';
-import { CLOSE_CODE, fromMessage, toMessage, truncateReason } from '../websocket.ts';
+import { CLOSE_CODE, fromMessage, RAFT_PATH, toMessage, truncateReason } from '../websocket.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
 /**

@@ -23,8 +23,8 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import { type ApiServers, openApiServers } from '../api-servers.ts';
 import { loggedService } from '../logging.ts';
 import { monitoredServices } from '../monitoring.ts';
-import { RAFT_PATH } from '../raft-endpoint.ts';
 import { createLifecycle, type Lifecycle } from '../shutdown.ts';
+import { RAFT_PATH } from '../websocket.ts';
 import { MESSAGE_BYTES } from './config.ts';
 import { nodePath, STANDALONE } from './contract.ts';
 import { acceptSocket } from './links.ts';
@@ -96,18 +96,16 @@ class ObjectServer implements ObjectNode {
   #running = 0;
   readonly #basePath: string;
   readonly #origins: OriginPolicy;
-  readonly #raft: ObjectServerOptions['raft'];
+  readonly #options: ObjectServerOptions;
   readonly #api: ApiServers;
-  readonly #wakeConsistency: Consistency | null;
-  readonly #isCurrent: () => boolean;
-  readonly #entriesToReplay: () => number;
+
   /** Pending while a woken node catches up. Resolves on success or timeout. */
   #catchingUp: Promise<void> | null = null;
   readonly #lifecycle: Lifecycle;
   #isStopping = false;
 
   constructor(parts: ObjectServerOptions) {
-    const { resolved, platform, core, raft, ...rest } = parts;
+    const { resolved, platform, core, pathId, wakeConsistency } = parts;
     const { console: files } = resolved;
     const { service, embedded } = monitoredServices(parts.monitor, (hooks) =>
       loggedService(core, parts, hooks),
@@ -115,11 +113,8 @@ class ObjectServer implements ObjectNode {
     this.service = embedded;
     this.configuredMembers = resolved.nodes.length;
     this.platform = platform;
-    this.#wakeConsistency = rest.wakeConsistency;
-    this.#isCurrent = rest.isCurrent;
-    this.#entriesToReplay = rest.entriesToReplay;
-    this.#basePath = nodePath(rest.pathId);
-    this.#raft = raft;
+    this.#options = parts;
+    this.#basePath = nodePath(pathId);
     this.#origins = createOriginPolicy({
       origins: resolved.origins,
       url: resolved.advertise,
@@ -138,8 +133,8 @@ class ObjectServer implements ObjectNode {
       disconnectClients: () => this.#disconnectClients(),
       release: async () => {},
     });
-    if (rest.wakeConsistency === null) return;
-    this.#catchingUp = this.#catchUp(rest.wakeConsistency).then(() => {
+    if (wakeConsistency === null) return;
+    this.#catchingUp = this.#catchUp(wakeConsistency).then(() => {
       this.#catchingUp = null;
     });
   }
@@ -185,7 +180,7 @@ class ObjectServer implements ObjectNode {
     const offer = hranaOffer(pathname, (name) => headers.get(name));
     if (offer?.basePath === this.#basePath || offer?.basePath === '') return offer;
     if (path === STREAM_PATH || path === MAIN_PATH + STREAM_PATH) return STREAM_PATH;
-    return path === RAFT_PATH && this.#raft !== null ? path : null;
+    return path === RAFT_PATH && this.#options.raft !== null ? path : null;
   }
 
   #upgrade({ headers }: Request, path: Endpoint): Response {
@@ -210,7 +205,7 @@ class ObjectServer implements ObjectNode {
     }
     this.peers++;
     return acceptSocket(
-      (link) => must(this.#raft).accept(link, remote),
+      (link) => must(this.#options.raft).accept(link, remote),
       () => this.peers--,
     );
   }
@@ -244,11 +239,11 @@ class ObjectServer implements ObjectNode {
   }
 
   get caughtUp(): boolean {
-    return this.#isCurrent();
+    return this.#options.isCurrent();
   }
 
   get mayHibernate(): boolean {
-    if (this.#wakeConsistency === null) return false;
+    if (this.#options.wakeConsistency === null) return false;
     const { members, replica } = this.service.status();
     return !members.some((member) => member.voter && member.replica === replica);
   }
@@ -269,7 +264,7 @@ class ObjectServer implements ObjectNode {
     await new Promise<void>((resolve) => this.#api.stream.close(resolve));
     await this.#api.hrana.close();
     // A checkpoint speeds up the next start, which may come soon.
-    if (this.#entriesToReplay() < REPLAY_ENTRIES) return;
+    if (this.#options.entriesToReplay() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));
   }
 }

@@ -1,13 +1,7 @@
-/**
- * The Durable Object class `QuorliteObserver`. It is separate from `QuorliteNode`, so that Workers
- * without observers do not bundle their code.
- */
-import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../node-settings.ts';
 import { resolveObserverConfig } from './config.ts';
-import type { ObjectStorage } from './contract.ts';
 import { openObject } from './object-node.ts';
 import { type ObjectNode, serveInObject } from './object-server.ts';
 import { QuorliteNode } from './quorlite-node.ts';
@@ -26,32 +20,25 @@ const FRESH_MS = 1000;
 export class QuorliteObserver extends QuorliteNode {
   /** Opens this object's node as an observer. */
   protected override openNode(id: number): ObjectNode {
-    return openObserverObject(resolveObserverConfig(this.configure(id)), id, this.ctx.storage);
+    const resolved = resolveObserverConfig(this.configure(id));
+    const parts = openObject(resolved, this.ctx.storage);
+    const observer = openObserver({
+      ...observerSettings(resolved),
+      ...parts,
+      runtime: observerRuntime(parts.platform, WebSocket),
+      // It follows continuously while awake, and has no connection while it hibernates.
+      wakeMs: 0,
+    });
+    return serveInObject({
+      ...parts,
+      resolved,
+      pathId: id,
+      core: observer,
+      raft: null,
+      wakeConsistency: { maxLagMs: FRESH_MS },
+      isCurrent: () => observer.readiness().ok,
+      // An observer always takes a checkpoint when it stops.
+      entriesToReplay: () => 0,
+    });
   }
-}
-
-function openObserverObject(
-  resolved: ResolvedConfig,
-  pathId: number,
-  storage: ObjectStorage,
-): ObjectNode {
-  const parts = openObject(resolved, storage);
-  const observer = openObserver({
-    ...observerSettings(resolved),
-    ...parts,
-    runtime: observerRuntime(parts.platform, WebSocket),
-    // It follows continuously while awake, and has no connection while it hibernates.
-    wakeMs: 0,
-  });
-  return serveInObject({
-    ...parts,
-    resolved,
-    pathId: pathId,
-    core: observer,
-    raft: null,
-    wakeConsistency: { maxLagMs: FRESH_MS },
-    isCurrent: () => observer.readiness().ok,
-    // An observer always takes a checkpoint when it stops.
-    entriesToReplay: () => 0,
-  });
 }

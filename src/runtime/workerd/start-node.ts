@@ -82,8 +82,8 @@ const taken = new WeakSet<ObjectStorage>();
  * await node.client.execute('CREATE TABLE IF NOT EXISTS t (a)');
  */
 export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
-  const { storage: place, id = 1, ...rest } = config;
-  const { storage } = place.ctx;
+  const { storage: object, id = 1, ...rest } = config;
+  const { storage } = object.ctx;
   if (taken.has(storage)) {
     throw new QuorliteError(
       'CONFIG_INVALID',
@@ -94,7 +94,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
     );
   }
   const resolved = resolveObjectConfig(rest, id);
-  const node = openObjectNode({ resolved, storage, namespace: place.binding });
+  const node = openObjectNode({ resolved, storage, namespace: object.binding });
   taken.add(storage);
   const client = createEmbeddedClient(node.service, { platform: node.platform });
   let stopped: Promise<void> | null = null;

@@ -42,7 +42,6 @@ export class History<Input, Output> {
     return this.#calls;
   }
 
-  /** Must be called before the request is sent. */
   begin(input: Input): OpenCall<Output> {
     const begunAt = ++this.#clock;
     const at = this.#calls.push({ input, begunAt, endedAt: Infinity, ending: 'unknown' }) - 1;

@@ -15,7 +15,6 @@ const SECRET_API = 'a secret that opens everything';
 
 export interface ClusterParts {
   readonly engine: Engine;
-  /** The release that new machines run. */
   readonly release: Release;
   readonly openBackups: OpenBackups | undefined;
 }
@@ -27,7 +26,6 @@ export class Cluster implements MachineDeps {
   /** The initial machines, which are the ones that clients know. */
   readonly initialMachines: readonly Machine[];
   readonly receivers: Receivers;
-  /** The release that new machines run. */
   release: Release;
   readonly #parts: ClusterParts;
   readonly #listeners: ((machine: Machine, node: VirtualNode) => void)[] = [];
@@ -107,7 +105,6 @@ export class Cluster implements MachineDeps {
     return this.machines.map((machine) => `\n  ${describe(machine)}`).join('');
   }
 
-  /** Calls `listener` at every start of every node. */
   onOpened(listener: (machine: Machine, node: VirtualNode) => void): void {
     this.#listeners.push(listener);
   }
@@ -153,7 +150,6 @@ function describe({ name, wanted, node, process }: Machine): string {
   return `${name} (${wanted}) ${replica}: ${raft.role} in term ${raft.term}, ${log}; members ${known.join(', ')}${joint}; ${waiting}`;
 }
 
-/** A logger that writes to the run's log, prefixed with `name`. */
 export function loggerOf(name: string, log: Run['log']): Logger {
   if (log === undefined) return silentLogger;
   const write: Logger['info'] = (event, fields) =>

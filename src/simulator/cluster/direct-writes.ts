@@ -17,7 +17,6 @@ import type { Machine } from './machine.ts';
 
 /** The caller waits this much longer than the request's timeout. */
 const GRACE_MS = 1000;
-/** Timeout for creating a token. */
 const TOKEN_MS = 5000;
 
 /** See `WorkloadContext.post`. */

@@ -47,7 +47,6 @@ export class Machine {
   wanted: 'voter' | 'learner' | 'out';
   /** A disk operation has failed in this incarnation. */
   diskFailed = false;
-  /** The disk holds corrupt data. */
   damaged = false;
   /** The node must stay down, because a fault is modifying its disk or it has been removed. */
   held = false;
@@ -77,7 +76,6 @@ export class Machine {
     if (!this.process.alive && !this.held) this.process.restart();
   }
 
-  /** Kills the process and empties its disk. */
   wipe(): void {
     this.process.kill();
     this.process.wipe();

@@ -17,7 +17,6 @@ import { createLinkTransport } from '../../transport/link-transport.ts';
 
 export const DATA_FOLDER = 'data';
 
-/** The cluster secret of all virtual nodes. */
 export const SECRET = 'a secret that all nodes share';
 
 /** Omitted options have the same defaults as in a real node. */

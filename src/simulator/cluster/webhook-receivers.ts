@@ -16,7 +16,6 @@ export class Receivers {
     this.#run = run;
   }
 
-  /** Returns the receiver's URL. */
   add(receiver: Receiver): string {
     const url = `http://receiver${this.#byUrl.size}/`;
     this.#byUrl.set(url, receiver);

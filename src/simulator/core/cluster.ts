@@ -115,7 +115,6 @@ export class CoreCluster {
     };
   }
 
-  /** The newest boot of a replica. */
   bootOf(id: ReplicaId): Boot {
     return this.#boots.get(id)!;
   }
@@ -140,7 +139,6 @@ export class CoreCluster {
     first.drain();
   }
 
-  /** Adds a stopped replica with an empty disk. */
   add(): VirtualReplica {
     const replica = new VirtualReplica(this.replicas.size + 1, this.swarm, this.#events);
     this.replicas.set(replica.id, replica);
@@ -167,7 +165,6 @@ export class CoreCluster {
     }
   }
 
-  /** Requests a linearizable read at `replica`. */
   read(replica: VirtualReplica): void {
     const context = ++this.#contexts;
     const floor = this.safety.lastCommitted;
@@ -184,7 +181,6 @@ export class CoreCluster {
     if (packet !== undefined) this.#arrive(packet);
   }
 
-  /** Delivers all pending packets and snapshot reports. */
   deliverAll(): void {
     for (const packet of this.network.takeAll()) this.#arrive(packet);
     for (const report of this.#reports.splice(0)) report();

@@ -62,7 +62,6 @@ export class VirtualDisk {
     this.entries.push(...entries);
   }
 
-  /** Simulates a power loss. */
   crash({ writes, entries }: Remains): void {
     this.sync(writes);
     const torn = this.queue.shift();

@@ -9,7 +9,6 @@ import { memberOf, type VirtualReplica } from './replica.ts';
 
 const MAX_MEMBERS = 7;
 
-/** Injects faults at the rates of the cluster's swarm options. */
 export class CoreNemesis {
   readonly #cluster: CoreCluster;
   readonly #random: Random;
@@ -37,7 +36,6 @@ export class CoreNemesis {
     if (random.chance(swarm.stall)) replica.stall(!replica.stalled);
   }
 
-  /** Clears all faults and starts the stopped replicas. */
   heal(): void {
     const cluster = this.#cluster;
     cluster.network.reliable = true;
@@ -105,7 +103,6 @@ export class CoreNemesis {
     cluster.network.healAll();
   }
 
-  /** Runs two round trips. */
   #exchange(): void {
     for (let hops = 0; hops < 4; hops++) {
       this.#cluster.deliverAll();

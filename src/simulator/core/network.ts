@@ -30,7 +30,6 @@ export class CoreNetwork {
   readonly #packets: Packet[] = [];
   /** All messages so far, by link and type. */
   readonly #past: Map<string, Message[]> = new Map();
-  /** Disables loss and duplication. */
   reliable: boolean = false;
 
   constructor(random: Random, swarm: CoreSwarm) {

@@ -16,7 +16,6 @@ import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
 import { type Checkpoint, type Remains, VirtualDisk } from './disk.ts';
 
-/** Hooks for the network and the rule checkers. */
 export interface ReplicaEvents {
   /** `message` is the copy decoded from `bytes`. */
   message(message: Message, bytes: Uint8Array): void;
@@ -64,7 +63,6 @@ export class VirtualReplica {
   readonly #events: ReplicaEvents;
   #raft: Raft | null = null;
   boots: number = 0;
-  /** Committed entries that wait to be applied. */
   readonly toApply: Entry[] = [];
   /** The state: a running hash of the entries up to `applied`. */
   hash: number = 0;
@@ -125,7 +123,6 @@ export class VirtualReplica {
     this.reads = [];
   }
 
-  /** Performs effects until there are none. */
   drain(): void {
     const { raft } = this;
     this.#events.stepped?.(this);
@@ -182,7 +179,6 @@ export class VirtualReplica {
     this.#events.recovered?.(this, index);
   }
 
-  /** Makes the oldest `count` writes durable. */
   sync(count: number = this.disk.queue.length): void {
     for (let done = 0; done < count; done++) {
       for (const token of this.disk.sync(1)) this.raft.storageDone(token);
@@ -190,7 +186,6 @@ export class VirtualReplica {
     }
   }
 
-  /** Applies up to `count` committed entries. */
   apply(count: number = Number.POSITIVE_INFINITY): void {
     this.#settle();
     for (let done = 0; done < count; done++) {
@@ -229,7 +224,6 @@ export class VirtualReplica {
     this.drain();
   }
 
-  /** Installs a snapshot from a peer. */
   install(checkpoint: Checkpoint): void {
     const { raft } = this;
     this.#settle();

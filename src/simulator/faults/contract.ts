@@ -1,4 +1,3 @@
-/** The interface between the simulator and its faults. */
 import type { VirtualNetwork } from '../../runtime/virtual/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -18,7 +17,6 @@ export interface FaultContext {
   readonly cluster: Cluster;
   readonly network: VirtualNetwork;
   readonly random: Random;
-  /** The fault phase is over. */
   readonly isOver: boolean;
   /**
    * Waits for a random time of up to several election timeouts, or until the fault phase is over.
@@ -38,6 +36,5 @@ export interface FaultContext {
    * Resolves when the cluster is healthy again. Returns false immediately if the budget is in use.
    */
   withDamageBudget(episode: () => Promise<boolean>): Promise<boolean>;
-  /** Adds a line to the run's log. */
   log(what: string): void;
 }

@@ -13,7 +13,6 @@ const WAITS = 5;
 /** Maximum fault durations in election timeouts, all equally likely. */
 const LENGTHS = [0.05, 0.5, 2, 2, 4, 8];
 
-/** One fault phase. */
 export class Nemesis {
   isOver = false;
   /** The damage budget is in use. */

@@ -134,7 +134,6 @@ const reset: Fault = {
   },
 };
 
-/** Gives a node high latency and low bandwidth. */
 const slow: Fault = {
   name: 'slow',
   async inject(context) {

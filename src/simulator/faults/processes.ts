@@ -31,7 +31,6 @@ const shutdown: Fault = {
   },
 };
 
-/** Shuts a node down gracefully. */
 export async function shutDown(context: FaultContext, machine: Machine): Promise<void> {
   context.log(`shut ${machine.name} down`);
   if (await machine.shutDown(SHUTDOWN_MS)) return;
@@ -200,7 +199,6 @@ async function atDiskOperation(
   return left <= 0;
 }
 
-/** Restarts each machine after its own random delay. */
 export async function restartAfterDelay(
   context: FaultContext,
   machines: readonly Machine[],

@@ -9,7 +9,6 @@ export function heldAt(featureLevel: number): Release {
     thisRelease(runtime, { ...given, options: { ...given.options, featureLevel } });
 }
 
-/** Resolves when every machine has this release. */
 export async function upgrade(context: FaultContext): Promise<void> {
   const { cluster, random } = context;
   for (;;) {

@@ -20,7 +20,6 @@ const LEVELS: readonly Consistency[] = [
 ];
 
 const BOUNDED = LEVELS.filter((level) => typeof level === 'object');
-/** The longest pause between polls. */
 const POLL_MS = 250;
 
 /** An observation: the number that a client read or wrote at an index. */

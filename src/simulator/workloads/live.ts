@@ -19,7 +19,6 @@ interface Cell {
   readonly write: number;
 }
 
-/** A result or an acknowledged write, with its index. */
 type AtIndex<T> = readonly [index: number, what: T];
 
 export const live: Workload = { name: 'live', level: 2, create };

@@ -4,7 +4,6 @@
  */
 import type { Callback, NodeService } from '../../node/contract.ts';
 import { failureOf } from '../../wire/result.ts';
-import { wrapService } from '../wrap-service.ts';
 import { type RequestMeter, readName, writeName } from './requests.ts';
 
 /** A row stream is timed until it opens. */
@@ -37,4 +36,18 @@ export function meteredService(
     admin: (request, timeoutMs, done) => service.admin(request, timeoutMs, timed('admin', done)),
     checkpoint: (done, timeoutMs) => service.checkpoint(timed('admin', done), timeoutMs),
   });
+}
+
+/** Overrides `methods`. All methods of the result are bound, so it can serve as a prototype. */
+function wrapService(service: NodeService, methods: Partial<NodeService>): NodeService {
+  const wrapper: { [name: string]: unknown } = { ...methods };
+  for (let owner = service; owner !== null; owner = Object.getPrototypeOf(owner)) {
+    for (const name of Object.getOwnPropertyNames(owner) as (keyof NodeService)[]) {
+      if (name in wrapper) continue;
+      const { value } = Object.getOwnPropertyDescriptor(owner, name)!;
+      if (typeof value === 'function') wrapper[name] = value.bind(service);
+      else Object.defineProperty(wrapper, name, { enumerable: true, get: () => service[name] });
+    }
+  }
+  return wrapper as unknown as NodeService;
 }

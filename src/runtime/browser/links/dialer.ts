@@ -1,7 +1,11 @@
-/** The Raft dialer of a node in a browser, and the addresses of nodes in tabs. */
+/** The dialers of nodes and clients in a browser, and the addresses of nodes in tabs. */
+
+import { diagnoseUrl } from '../../../client/remote/diagnose-url.ts';
+import type { ClientRuntime } from '../../../client/remote/runtime.ts';
+import { dialWebSocket } from '../../../client/remote/websocket.ts';
+import type { Platform } from '../../../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
 import { hasSuffix } from './custom-links.ts';
-import { dialServer } from './server-link.ts';
 import type { TabLinks } from './tab-links.ts';
 
 /** Host name suffix of nodes in tabs or workers of this origin, as in `http://1.tab`. */
@@ -35,5 +39,40 @@ export function createBrowserDialer(
       if (custom && hasSuffix(url, custom.suffix)) return custom.links.dial(url, events);
       return dialServer(tabRaftAddress(url).replace(/^http/, 'ws'), events);
     },
+  };
+}
+
+/**
+ * Browsers hide why a handshake failed, so a failed dial probes the server. A rejected origin is
+ * reported through `refused`.
+ */
+function dialServer(url: string, events: LinkEvents): Link {
+  let isOpen = false;
+  async function closed(reason: string): Promise<void> {
+    const problem = isOpen ? null : await diagnoseUrl(url).catch(() => null);
+    if (problem !== null && events.refused) events.refused(problem);
+    else events.closed(reason);
+  }
+  return dialWebSocket(globalThis.WebSocket, url, {
+    opened() {
+      isOpen = true;
+      events.opened();
+    },
+    message: (bytes) => events.message(bytes),
+    closed: (reason) => void closed(reason),
+  });
+}
+
+/** The caller remains responsible for closing `tabs`. */
+export function browserClientRuntime(
+  tabs: TabLinks,
+  { clock, timers, entropy }: Pick<Platform, 'clock' | 'timers' | 'entropy'>,
+): ClientRuntime {
+  return {
+    monotonicMs: () => clock.monotonicMs(),
+    timers,
+    entropy,
+    dial: (url, events) =>
+      isTabUrl(url) ? tabs.dial(tabClientAddress(url), events) : dialServer(url, events),
   };
 }

@@ -3,7 +3,7 @@
  * failed download.
  */
 import { asQuorliteError, type QuorliteError } from '../../../wire/error.ts';
-import type { NodeInfo } from '../config.ts';
+
 import { refusePort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import type { RestartReason } from './takeover.ts';
@@ -11,12 +11,8 @@ import { notInThisTab } from './worker-messages.ts';
 
 export type StartHost = (events: HostEvents) => Promise<NodeHost>;
 
-/** No event follows `stopped`. */
-export interface SupervisorEvents {
-  /** The configuration is valid. This is the first event of every worker. */
-  resolved(about: NodeInfo): void;
-  waiting(): void;
-  running(): void;
+/** No event follows `stopped`. Every new worker emits `resolved` again. */
+export interface SupervisorEvents extends Omit<HostEvents, 'stopped'> {
   /** The site's data was cleared. The node restarts with an empty database. */
   reset(): void;
   stopped(error: QuorliteError | null): void;

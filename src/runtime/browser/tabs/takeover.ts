@@ -59,7 +59,7 @@ export function contendForNode(config: ResolvedBrowserConfig, events: ContenderE
 
 interface Queued {
   readonly data: SiteData;
-  readonly talk: OwnerProbe;
+  readonly probe: OwnerProbe;
   readonly loading: Promise<Engine>;
 }
 
@@ -110,7 +110,7 @@ class LockContender implements Contender {
       throw new DataCleared();
     });
     try {
-      await Promise.race([this.#queue(locks, { data, talk: probe, loading }), cleared]);
+      await Promise.race([this.#queue(locks, { data, probe, loading }), cleared]);
     } catch (error) {
       if (!mayBeStorageError(error) || !(await data.isCleared())) throw error;
       this.#lifetime.abort();
@@ -146,7 +146,7 @@ class LockContender implements Contender {
    * Runs the node once no other tab has its files open, including tabs whose locks are not visible
    * here.
    */
-  async #runWhenFree({ data, talk: probe, loading }: Queued): Promise<void> {
+  async #runWhenFree({ data, probe, loading }: Queued): Promise<void> {
     probe.ask();
     const engine = await loading;
     // A lock from before the clearing says nothing about which tab has the new files.

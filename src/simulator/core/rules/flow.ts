@@ -31,9 +31,7 @@ class FollowerModel {
   silence: number = 0;
   /** Entries were unacknowledged at that heartbeat, and none has been acknowledged since. */
   lagging: boolean = false;
-  /** An empty append is due. */
   emptyAppendDue: boolean = false;
-  /** A snapshot has been requested and is outstanding. */
   snapshotRequested: boolean = false;
   /** The follower has reported where its log ends. */
   isPositionKnown: boolean = false;
@@ -62,7 +60,6 @@ class FollowerModel {
     return this.window.length >= maxInflightMessages || bytes >= maxInflightBytes;
   }
 
-  /** The follower responded to a heartbeat. */
   heartbeatAcknowledged(): void {
     this.waiting = false;
     if (this.lagging) this.emptyAppendDue = this.view.state === 'replicate';
@@ -177,7 +174,6 @@ export class FlowRules {
     this.#hints.set(`${id}/${boots}`, owed);
   }
 
-  /** A follower rejects an append. */
   refused({ id, boots }: VirtualReplica, { index, hintIndex }: Message): void {
     // Index 0 marks the rejection of an append from an old term.
     if (index === 0) return;
@@ -214,7 +210,6 @@ export class FlowRules {
     }
   }
 
-  /** `leader` requests a snapshot stream. */
   wanted(leader: VirtualReplica, peer: ReplicaId): void {
     const model = this.#model(leader, peer);
     if (model === null) return;

@@ -11,7 +11,6 @@ import type { VirtualReplica } from '../replica.ts';
 /** Checks one boot of one replica. */
 export class MemberRules {
   readonly #replica: VirtualReplica;
-  /** The membership after the last step. */
   #membership: Membership | null = null;
   /** Replicas whose removal it has applied. */
   readonly #removed: Set<ReplicaId> = new Set();
@@ -46,7 +45,6 @@ export class MemberRules {
     );
   }
 
-  /** The replica has applied a membership entry. */
   changed(): void {
     const { members } = this.#replica.membership;
     for (const { replica } of this.#membership?.members ?? []) this.#removed.add(replica);

@@ -66,7 +66,6 @@ export class PromptnessRules {
     else if (session !== 0) this.#sessionTerm = term;
   }
 
-  /** A snapshot was installed, or ignored as outdated. */
   installed(): void {
     const { raft } = this.#replica;
     if (this.#sessionTerm === raft.term) this.#unacknowledged = raft.commit;

@@ -74,7 +74,6 @@ export class StepRules {
     leading?.heard.set(peer.id, leading.ticks);
   }
 
-  /** A read is requested. */
   asked(context: number): void {
     this.#asked.set(context, ++this.#now);
   }

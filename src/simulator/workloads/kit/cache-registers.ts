@@ -28,7 +28,6 @@ export class CacheRegisters {
   /** The last write of each key. */
   readonly #latest = new Map<number, { readonly value: number; readonly version: number }>();
   readonly #versionOf = new Map<number, number>();
-  /** Values with a TTL. */
   readonly #withTtl = new Set<number>();
   /** Expiries that are not in the history yet. */
   readonly #expiries = new Set<{ readonly atMs: number; readonly input: RegisterInput }>();
@@ -39,7 +38,6 @@ export class CacheRegisters {
     this.#volatile = volatile;
   }
 
-  /** Makes one random call. */
   step(actor: Actor): Promise<unknown> {
     const { random } = actor;
     const pair = Math.floor(this.#history.calls.length / CALLS_PER_PAIR);
