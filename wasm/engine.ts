@@ -70,6 +70,16 @@ export interface EngineLimits {
   readonly sqlBytes: number;
 }
 
+/** Options of an engine instance. */
+export interface InstanceOptions {
+  /**
+   * Stores journals, sorter runs and temporary b-trees in the page store's scratch space instead of
+   * the engine's heap. Rows and random numbers are the same as without it. Steps and heap use
+   * differ, but do not depend on where the scratch space is.
+   */
+  readonly spill?: boolean | undefined;
+}
+
 /** The resource limits of one attempt. `Infinity` means unlimited. */
 export interface Budget {
   /** Units of `STEP_UNIT` (1000) virtual machine instructions; linear functions charge one per `CHARGE_BYTES`. */
@@ -120,9 +130,19 @@ export interface Engine {
   /** Computes the engine's page hash, used to verify pages read from disk or received from a peer. */
   readonly pageHash?: PageHasher | undefined;
   /** Opens a new instance with the single writer connection of `store`. Aborts an open transaction of the previous writer. */
-  openWriter(store: PageStore, host: EngineHost, limits: EngineLimits): Writer;
+  openWriter(
+    store: PageStore,
+    host: EngineHost,
+    limits: EngineLimits,
+    options?: InstanceOptions,
+  ): Writer;
   /** Opens a fresh instance for readers of `store`. */
-  openReaders(store: PageStore, host: EngineHost, limits: EngineLimits): ReaderHost;
+  openReaders(
+    store: PageStore,
+    host: EngineHost,
+    limits: EngineLimits,
+    options?: InstanceOptions,
+  ): ReaderHost;
 }
 
 export interface Connection {
@@ -209,7 +229,11 @@ export interface ReaderHost {
 export interface Reader extends Connection {
   /** Engine time from now until a step is interrupted with `timeout`; `Infinity` for none. */
   setDeadline(ms: number): void;
-  /** Byte bound for the engine heap of this reader's host; exceeding it fails the statement, not the instance. */
+  /**
+   * Byte bound for the engine heap of this reader's host; exceeding it fails the statement, not the
+   * instance. If the host spills, its temporary files may take as much again plus a multiple of the
+   * database's size.
+   */
   setMemoryLimit(bytes: number): void;
   /** The page store's epoch that running statements see, or that the next one would see. */
   epoch(): number;

@@ -81,6 +81,12 @@ export const LARGE_STATEMENT_BYTES: number = 256 * 1024;
 /** Page cache of a reader, in pages: small, since every commit empties it. */
 export const READER_CACHE_PAGES = 64;
 
+/**
+ * A read's temporary files may take this many times the database's size, so that an endless sort
+ * cannot fill the disk.
+ */
+export const READ_SPILL_FACTOR = 4;
+
 /** WebAssembly pages (64 KiB) that an instance may grow to: 2 GiB, the module's own bound. */
 export const INSTANCE_PAGES_MAX = 32_768;
 

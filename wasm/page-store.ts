@@ -64,6 +64,8 @@ export interface PageStore {
    * pages need no other storage. Sets `failure` instead of throwing.
    */
   adopt?(epoch: number, files: readonly PageImages[]): void;
+  /** Opens space for temporary data. Absent if the store has no disk. */
+  readonly openScratch?: (() => ScratchSpace) | undefined;
   /** Gauges for metrics, by name. */
   stats?(): { readonly [name: string]: number };
   close(): void;
@@ -85,6 +87,25 @@ export interface Pin {
    * content before a truncation. `changedSince(0)` is every page.
    */
   changedSince(epoch: number): Int32Array;
+  /** As in its store. */
+  readonly openScratch?: (() => ScratchSpace) | undefined;
+  release(): void;
+}
+
+/**
+ * Page-sized slots for temporary data, cached over a `PageBacking`. A view is valid until the next
+ * call on the space or its store. `take`, `bytes` and `room` may throw `STORAGE_FAILED` or
+ * `PageStoreFull`.
+ */
+export interface ScratchSpace {
+  /** A new slot, never 0. It must be written before it is read. */
+  take(): number;
+  /** A view for reading. */
+  bytes(slot: number): Uint8Array;
+  /** A view for writing. It has the slot's content only directly after `bytes(slot)`. */
+  room(slot: number): Uint8Array;
+  free(slot: number): void;
+  /** Ends the use of the space, after the caller has freed its slots. */
   release(): void;
 }
 

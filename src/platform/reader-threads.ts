@@ -25,6 +25,9 @@ export interface ReaderThread {
 export interface ReaderThreads {
   /** Processors that this process may use, at least 1. */
   readonly processors: number;
-  /** Failures are reported through `events.failed`, never before this method returns. */
-  start(events: ThreadEvents): ReaderThread;
+  /**
+   * Failures are reported through `events.failed`, never before this method returns. The thread may
+   * create scratch files in the directory `scratchDir`. They are removed when it ends.
+   */
+  start(events: ThreadEvents, scratchDir?: string): ReaderThread;
 }

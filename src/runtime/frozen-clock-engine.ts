@@ -20,8 +20,8 @@ export function frozenClockEngine(engine: Engine): Engine {
     get pageHash() {
       return engine.pageHash;
     },
-    openWriter: (store, host, limits) => engine.openWriter(store, host, limits),
-    openReaders: (store, host, limits) => engine.openReaders(store, countingHost(host), limits),
+    openWriter: (...args) => engine.openWriter(...args),
+    openReaders: (store, host, ...rest) => engine.openReaders(store, countingHost(host), ...rest),
   };
 }
 

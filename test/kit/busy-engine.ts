@@ -22,7 +22,7 @@ export function whenBegun(real: Engine, begun: () => void): Engine {
     ...real,
     id: real.id,
     capabilities: real.capabilities,
-    openWriter: (store, host, limits) => watched(real.openWriter(store, host, limits)),
+    openWriter: (...args) => watched(real.openWriter(...args)),
     openReaders: (store, host, limits) => real.openReaders(store, host, limits),
   };
 }

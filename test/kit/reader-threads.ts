@@ -51,19 +51,22 @@ export async function testThreads(processors: number = 3, entry?: URL): Promise<
     get started() {
       return started;
     },
-    start(events: ThreadEvents) {
+    start(events: ThreadEvents, scratchDir?: string) {
       started++;
       const leave = (): void => {
         const at = running.indexOf(watched);
         if (at >= 0) running.splice(at, 1);
       };
-      const thread = real.start({
-        message: events.message,
-        failed(error) {
-          leave();
-          events.failed(error);
+      const thread = real.start(
+        {
+          message: events.message,
+          failed(error) {
+            leave();
+            events.failed(error);
+          },
         },
-      });
+        scratchDir,
+      );
       const watched: TestThread = {
         send: thread.send,
         terminate() {

@@ -104,9 +104,9 @@ function troubledEngine(
   return {
     id: engine.id,
     capabilities: engine.capabilities,
-    openWriter(store, host, limits) {
+    openWriter(store, host, limits, options) {
       fresh = true;
-      return wrap(engine.openWriter(store, host, limits));
+      return wrap(engine.openWriter(store, host, limits, options));
     },
     openReaders: (store, host, limits) => engine.openReaders(store, host, limits),
   };
@@ -127,10 +127,10 @@ function smallCache(engine: Engine): Engine {
   return {
     id: engine.id,
     capabilities: engine.capabilities,
-    openWriter(store, host, limits) {
-      if (!first) return engine.openWriter(store, host, limits);
+    openWriter(store, host, limits, options) {
+      if (!first) return engine.openWriter(store, host, limits, options);
       first = false;
-      const writer = engine.openWriter(store, host, small(limits));
+      const writer = engine.openWriter(store, host, small(limits), options);
       return overriding(writer, { setLimits: (changed) => writer.setLimits(small(changed)) });
     },
     openReaders: (store, host, limits) => engine.openReaders(store, host, limits),
@@ -146,8 +146,8 @@ function leaving(engine: Engine): Engine {
   return {
     id: engine.id,
     capabilities: engine.capabilities,
-    openWriter(store, host, limits) {
-      const writer = engine.openWriter(store, host, limits);
+    openWriter(store, host, limits, options) {
+      const writer = engine.openWriter(store, host, limits, options);
       return overriding(writer, {
         beginCommand(budget) {
           writer.beginCommand(budget);

@@ -36,8 +36,8 @@ export function withFastReadsWhenWarm(official: Engine, load: LoadFast): Engine 
   async function switchBuild(): Promise<void> {
     current = await withFastReads(official, load);
   }
-  return withReaders(official, (store, host, limits): ReaderHost => {
-    if (current !== official) return current.openReaders(store, host, limits);
+  return withReaders(official, (store, host, limits, options): ReaderHost => {
+    if (current !== official) return current.openReaders(store, host, limits, options);
     const counting: EngineHost = {
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),
@@ -46,7 +46,7 @@ export function withFastReadsWhenWarm(official: Engine, load: LoadFast): Engine 
         return host.monotonicMs();
       },
     };
-    const readers = official.openReaders(store, counting, limits);
+    const readers = official.openReaders(store, counting, limits, options);
     return Object.assign(readers, { isOutdated: () => current !== official });
   });
 }

@@ -7,6 +7,7 @@ import {
   type Engine,
   type EngineHost,
   type EngineLimits,
+  type InstanceOptions,
   type Reader,
   type ReaderHost,
   SqlError,
@@ -56,8 +57,15 @@ export function openFastReaders(
   store: PageStore,
   host: EngineHost,
   limits: EngineLimits,
+  options?: InstanceOptions,
 ): ReaderHost {
-  const linked = new LinkedInstance({ ...modules, start: startWithCache }, store, host, false);
+  const linked = new LinkedInstance(
+    { ...modules, start: startWithCache },
+    store,
+    host,
+    false,
+    options,
+  );
   const { instance } = linked;
   (instance.x as FastExports).chargeFunctions(instance.callback('progress'));
   function validate(sql: string): void {

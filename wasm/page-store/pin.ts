@@ -17,6 +17,7 @@ export interface PinnedEpoch {
 /** A pin's access to its store. */
 export interface PinDeps {
   readonly slots: SlotTable;
+  readonly openScratch: Pin['openScratch'];
   slotAt(page: PageNumber, epoch: number): number;
   release(pinned: PinnedEpoch): void;
 }
@@ -34,6 +35,10 @@ export class StorePin implements Pin {
     this.pageCount = pinned.pageCount;
     this.#pinned = pinned;
     this.#store = store;
+  }
+
+  get openScratch(): Pin['openScratch'] {
+    return this.#store.openScratch;
   }
 
   get hash(): string {

@@ -1,29 +1,43 @@
 /**
  * A disposable page store: writes stay in an overlay, and other pages are read from a pin of
- * another store.
+ * another store. A large overlay moves to that store's scratch space, if it has any.
  */
-import { PAGE_SIZE, type PageNumber, type PageStore, type Pin } from '../page-store.ts';
+import {
+  PAGE_SIZE,
+  type PageNumber,
+  type PageStore,
+  type Pin,
+  type ScratchSpace,
+} from '../page-store.ts';
 
-interface Version {
-  readonly written: Map<PageNumber, Uint8Array>;
+/** Pages of the overlay that stay in the JavaScript heap. */
+const HEAP_PAGES = 256;
+
+/** The changes of one or more transactions. */
+interface Layer {
+  /** A page's bytes, or its slot in the scratch space. */
+  readonly written: Map<PageNumber, Uint8Array | number>;
   pageCount: number;
-  /** The pin's pages beyond this count were truncated. */
+  /** The pages below this layer were truncated beyond this count. */
   kept: number;
 }
 
-export type BasePages = Pick<Pin, 'epoch' | 'pageCount' | 'page' | 'release'>;
+export type BasePages = Pick<Pin, 'epoch' | 'pageCount' | 'page' | 'openScratch' | 'release'>;
 
 /** For one writer and no readers. `close` releases the pin. */
 export class ScratchPages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
+  readonly openScratch: PageStore['openScratch'];
   epoch: number;
   readonly #pin: BasePages;
-  #committed: Version;
-  #open: Version | null = null;
+  readonly #committed: Layer;
+  #open: Layer | null = null;
+  #space: ScratchSpace | undefined;
 
   constructor(pin: BasePages) {
     const { epoch, pageCount } = pin;
     this.epoch = epoch;
+    this.openScratch = pin.openScratch;
     this.#pin = pin;
     this.#committed = { written: new Map(), pageCount, kept: pageCount };
   }
@@ -37,7 +51,7 @@ export class ScratchPages implements PageStore {
   }
 
   get bytesHeld(): number {
-    return (this.#open ?? this.#committed).written.size * PAGE_SIZE;
+    return (this.#committed.written.size + (this.#open?.written.size ?? 0)) * PAGE_SIZE;
   }
 
   /** Scratch pages are never compared. */
@@ -45,12 +59,14 @@ export class ScratchPages implements PageStore {
     return '';
   }
 
-  read(_epoch: number, offset: number, out: Uint8Array): boolean {
+  /** Any finite `epoch` means the newest commit. */
+  read(epoch: number, offset: number, out: Uint8Array): boolean {
+    const layer = (epoch === Infinity && this.#open) || this.#committed;
     let complete = true;
     for (let done = 0; done < out.length; ) {
       const start = (offset + done) % PAGE_SIZE;
       const part = out.subarray(done, done + PAGE_SIZE - start);
-      const bytes = this.#page((offset + done - start) / PAGE_SIZE + 1);
+      const bytes = this.#page(layer, (offset + done - start) / PAGE_SIZE + 1);
       if (bytes === null) part.fill(0);
       else part.set(bytes.subarray(start, start + part.length));
       complete = complete && bytes !== null;
@@ -59,38 +75,68 @@ export class ScratchPages implements PageStore {
     return complete;
   }
 
-  #page(page: PageNumber): Uint8Array | null {
-    const { written, pageCount, kept } = this.#open ?? this.#committed;
-    if (page > pageCount) return null;
-    return written.get(page) ?? (page <= kept ? this.#pin.page(page) : null);
+  #page(layer: Layer, page: PageNumber): Uint8Array | null {
+    const written = layer.written.get(page);
+    if (written !== undefined)
+      return typeof written === 'number' ? this.#space!.bytes(written) : written;
+    if (page > layer.kept) return null;
+    return layer === this.#committed ? this.#pin.page(page) : this.#page(this.#committed, page);
   }
 
-  #begun(): Version {
-    const { written, pageCount, kept } = this.#committed;
-    return (this.#open ??= { written: new Map(written), pageCount, kept });
+  #begun(): Layer {
+    const { pageCount } = this.#committed;
+    return (this.#open ??= { written: new Map(), pageCount, kept: pageCount });
   }
 
   write(page: PageNumber, bytes: Uint8Array): void {
-    const version = this.#begun();
-    version.written.set(page, bytes.slice());
-    version.pageCount = Math.max(version.pageCount, page);
+    const layer = this.#begun();
+    const held = layer.written.get(page) ?? this.#allocate();
+    layer.written.set(page, held);
+    (typeof held === 'number' ? this.#space!.room(held) : held).set(bytes);
+    layer.pageCount = Math.max(layer.pageCount, page);
+  }
+
+  #allocate(): Uint8Array | number {
+    if (this.bytesHeld >= HEAP_PAGES * PAGE_SIZE) this.#space ??= this.openScratch?.();
+    return this.#space?.take() ?? new Uint8Array(PAGE_SIZE);
+  }
+
+  #free(held: Uint8Array | number | undefined): void {
+    if (typeof held === 'number') this.#space!.free(held);
   }
 
   truncate(pages: number): void {
-    const version = this.#begun();
-    for (const page of version.written.keys()) if (page > pages) version.written.delete(page);
-    version.kept = Math.min(version.kept, pages);
-    version.pageCount = pages;
+    this.#truncate(this.#begun(), pages);
+  }
+
+  #truncate(layer: Layer, pages: number): void {
+    if (pages < layer.pageCount) {
+      for (const [page, held] of layer.written) {
+        if (page <= pages) continue;
+        layer.written.delete(page);
+        this.#free(held);
+      }
+    }
+    layer.kept = Math.min(layer.kept, pages);
+    layer.pageCount = pages;
   }
 
   commit(): void {
-    if (this.#open === null) return;
-    this.#committed = this.#open;
+    const open = this.#open;
+    if (open === null) return;
+    const committed = this.#committed;
+    this.#truncate(committed, open.kept);
+    for (const [page, held] of open.written) {
+      this.#free(committed.written.get(page));
+      committed.written.set(page, held);
+    }
+    committed.pageCount = open.pageCount;
     this.#open = null;
     this.epoch++;
   }
 
   abort(): void {
+    if (this.#open !== null) this.#truncate(this.#open, 0);
     this.#open = null;
   }
 
@@ -107,6 +153,10 @@ export class ScratchPages implements PageStore {
   }
 
   close(): void {
+    this.abort();
+    this.#truncate(this.#committed, 0);
+    this.#space?.release();
+    this.#space = undefined;
     this.#pin.release();
   }
 }

@@ -1,5 +1,5 @@
 /** Slot tables. A slot is one version of a page, with its epoch, predecessor and hash. */
-import { PAGE_SIZE, type PageNumber, PageStoreFull } from '../page-store.ts';
+import { PAGE_SIZE, type PageNumber, PageStoreFull, type ScratchSpace } from '../page-store.ts';
 
 const PAGES_PER_SLAB = 256;
 const FIRST_SLOTS = 1024;
@@ -72,13 +72,19 @@ export abstract class SlotTable {
 }
 
 /** Slots whose bytes are all in memory, in slabs of 1 MiB. */
-export class MemorySlots extends SlotTable {
+export class MemorySlots extends SlotTable implements ScratchSpace {
   readonly #slabs: Uint8Array[] = [];
   readonly #views: (Uint8Array | undefined)[] = [undefined];
 
   constructor(maxBytes: number) {
     super(maxBytes);
   }
+
+  take(): number {
+    return this.allocate(0);
+  }
+
+  release(): void {}
 
   bytes(slot: number): Uint8Array {
     return this.#views[slot] ?? this.#view(slot);

@@ -24,7 +24,7 @@ export class SwitchedPages extends ScratchPages {
   readonly #maxBytes: number;
 
   constructor(target: ScratchPages, maxBytes: number) {
-    super(NO_PAGES);
+    super({ ...NO_PAGES, openScratch: target.openScratch && (() => this.target.openScratch!()) });
     this.target = target;
     this.#maxBytes = maxBytes;
   }

@@ -23,6 +23,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   readonly pageSize: number = PAGE_SIZE;
   epoch = 0;
   pageCount = 0;
+  readonly openScratch: PageStore['openScratch'];
   protected readonly slots: Slots;
   /** Page → its newest slot, 0 for none. */
   #newest: Int32Array = new Int32Array(1024);
@@ -87,7 +88,9 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     assert(page >= 1 && page <= 0x7fffffff, () => `page ${page} was written`);
     this.#begin();
     const slot = this.#newVersion(page);
-    this.slots.room(slot).set(bytes);
+    // Deleting data zeroes its pages. They need no cache frame and no scratch space.
+    if ((hashLo | hashHi) === 0 && isZero(bytes)) this.slots.zero(slot);
+    else this.slots.room(slot).set(bytes);
     this.slots.lo[slot] = hashLo;
     this.slots.hi[slot] = hashHi;
     if (page > this.#pendingPages) this.#pendingPages = page;
@@ -159,6 +162,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     pinned.references++;
     return new StorePin(pinned, {
       slots: this.slots,
+      openScratch: this.openScratch,
       slotAt: (page, epoch) => this.slotAt(page, epoch),
       release: (released) => this.#release(released),
     });
@@ -304,6 +308,11 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     }
     this.#highest = this.pageCount;
   }
+}
+
+function isZero(bytes: Uint8Array): boolean {
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== 0) return false;
+  return true;
 }
 
 function corrupt(message: string): QuorliteError {

@@ -29,7 +29,8 @@ export class ReaderCache {
     const limitsText = JSON.stringify(limits);
     if (limitsText !== this.#limits) this.#drop();
     this.#limits = limitsText;
-    this.#readers ??= this.#engine.openReaders(this.#pages, this.#host, limits);
+    const spill = this.#pages.openScratch !== undefined;
+    this.#readers ??= this.#engine.openReaders(this.#pages, this.#host, limits, { spill });
     // Without a list of stale pages, the same epoch may belong to a different database.
     if (this.#reader === null || epoch !== this.#epoch || stale === null) {
       this.#reader?.close();

@@ -18,14 +18,18 @@ export class PagesGone extends Error {
   override readonly name = 'PagesGone';
 }
 
-/** Sends a page request. The response is in the slot once `CONTROL.answers` has changed. */
-export type RequestPages = (first: PageNumber, count: number) => void;
+/**
+ * Sends a page request. The response is in the slot once `CONTROL.answers` has changed. With
+ * `committed`, it ignores the thread's own writes.
+ */
+export type RequestPages = (first: PageNumber, count: number, committed?: boolean) => void;
 
 /** Implements only the part of `PageStore` that readers use. */
 export class RemotePages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
   epoch = 0;
   pageCount = 0;
+  openScratch: PageStore['openScratch'];
   readonly #slot: Uint8Array;
   readonly #sleeper: Sleeper;
   readonly #ask: RequestPages;

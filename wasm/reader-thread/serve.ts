@@ -1,6 +1,7 @@
 /** The main loop of a reader thread, which runs one read at a time. */
 import { assert } from '../../src/wire/assert.ts';
 import { type Engine, type Reader, SqlError, type Statement } from '../engine.ts';
+import type { PageStore } from '../page-store.ts';
 import { engineOfParts } from './engine-of-parts.ts';
 import type { FromThread, LoadMessage, ReadMessage, ThreadError, ToThread } from './protocol.ts';
 import { ReaderCache } from './reader-cache.ts';
@@ -21,6 +22,8 @@ export interface ThreadHost {
   send(message: FromThread): void;
   /** Returns a faster engine with the same read results. */
   speedUp?(engine: Engine): Promise<Engine>;
+  /** Scratch space on disk, if the thread has any. Large sorts need it. */
+  scratchFor?(engine: Engine): PageStore['openScratch'];
 }
 
 /** Returns the handler for the owner's messages. An exception from it terminates the thread. */
@@ -61,6 +64,7 @@ class ReadingThread {
     this.#sleeper = sleeper;
     const ask = (first: number, count: number): void => host.send({ op: 'pages', first, count });
     this.#pages = new RemotePages(slot, sleeper, ask, CACHE_PAGES);
+    this.#pages.openScratch = host.scratchFor?.(engine);
     this.#readerCache = new ReaderCache(engine, this.#pages, {
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),

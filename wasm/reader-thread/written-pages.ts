@@ -2,6 +2,7 @@
  * The page store of a thread that applies a log entry. Writes are sent in batches to the owner,
  * which publishes all or none of them. The thread sees its own writes.
  */
+import { assert } from '../../src/wire/assert.ts';
 import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
 import { RemotePages, type RequestPages } from './remote-pages.ts';
@@ -22,10 +23,14 @@ export class WrittenPages extends RemotePages {
   #batch: WriteBatch | null = null;
   /** The number of pages in `#batch`. */
   #gathered = 0;
-  /** The pages that the open transaction has written, or null outside a transaction. */
-  #pending: Set<PageNumber> | null = null;
-  /** The page count before that transaction. */
+  #isOpen = false;
+  /** The page count before the open transaction. */
   #pageCount = 0;
+  /** The owner's epoch, which a commit advances only when the entry is done. */
+  #ownerEpoch = 0;
+  /** The pages before the open transaction, which a spilling writer reads to roll back. */
+  #committed: RemotePages | null = null;
+  readonly #openCommitted: () => RemotePages;
 
   constructor(
     slot: SharedArrayBuffer,
@@ -36,21 +41,31 @@ export class WrittenPages extends RemotePages {
   ) {
     super(slot, sleeper, ask, cachePages);
     this.#sender = sender;
+    const askCommitted: RequestPages = (first, count) => ask(first, count, true);
+    this.#openCommitted = () => new RemotePages(slot, sleeper, askCommitted, 4 * SLOT_PAGES);
   }
 
   override switchTo(epoch: number, pageCount: number, stale: Int32Array | null): void {
     super.switchTo(epoch, pageCount, stale);
+    this.#ownerEpoch = epoch;
+    this.#isOpen = false;
     this.#batch = null;
     this.#gathered = 0;
   }
 
-  /** Always reads the open transaction's view, because this store has no other readers. */
-  override read(_epoch: number, offset: number, out: Uint8Array): boolean {
-    return super.read(this.epoch, offset, out);
+  /** Any finite `epoch` means the newest commit. */
+  override read(epoch: number, offset: number, out: Uint8Array): boolean {
+    if (epoch === Infinity || !this.#isOpen) return super.read(this.epoch, offset, out);
+    if (this.#committed === null) {
+      assert(this.epoch === this.#ownerEpoch, 'the owner has not published the last commit');
+      this.#committed = this.#openCommitted();
+      this.#committed.switchTo(this.epoch, this.#pageCount, null);
+    }
+    return this.#committed.read(this.epoch, offset, out);
   }
 
   override write(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {
-    this.#begin().add(page);
+    this.#begin();
     this.cache(page, bytes);
     if (page > this.pageCount) this.pageCount = page;
     this.#batch ??= this.#sender.open();
@@ -68,36 +83,33 @@ export class WrittenPages extends RemotePages {
   }
 
   override truncate(pages: number): void {
-    const pending = this.#begin();
-    for (let page = pages + 1; page <= this.pageCount; page++) {
-      this.evict(page);
-      pending.add(page);
-    }
+    this.#begin();
+    for (let page = pages + 1; page <= this.pageCount; page++) this.evict(page);
     this.pageCount = pages;
     this.flush();
     this.#sender.truncated(pages);
   }
 
   override commit(): void {
-    if (this.#pending === null) return;
+    if (!this.#isOpen) return;
     this.flush();
-    this.#pending = null;
+    this.#isOpen = false;
     this.epoch++;
   }
 
   override abort(): void {
-    if (this.#pending === null) return;
+    if (!this.#isOpen) return;
     this.#gathered = 0;
-    for (const page of this.#pending) this.evict(page);
-    this.#pending = null;
-    this.pageCount = this.#pageCount;
+    this.#isOpen = false;
+    // Evicts everything, because a list of the written pages would grow with the transaction.
+    super.switchTo(this.epoch, this.#pageCount, null);
     this.#sender.aborted();
   }
 
-  #begin(): Set<PageNumber> {
-    if (this.#pending !== null) return this.#pending;
+  #begin(): void {
+    if (this.#isOpen) return;
+    this.#isOpen = true;
     this.#pageCount = this.pageCount;
-    this.#pending = new Set();
-    return this.#pending;
+    this.#committed = null;
   }
 }

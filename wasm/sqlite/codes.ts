@@ -19,6 +19,7 @@ export const SQLITE = {
   ROW: 100,
   DONE: 101,
   CORRUPT_VTAB: 267,
+  IOERR_SHORT_READ: 522,
   CORRUPT_SEQUENCE: 523,
   IOERR_NOMEM: 3082,
 } as const;

@@ -7,6 +7,7 @@ import type {
   EngineId,
   EngineLimits,
   EngineParts,
+  InstanceOptions,
   ReaderHost,
   Writer,
 } from '../engine.ts';
@@ -102,10 +103,15 @@ export class HostedEngine implements Engine {
     return (this.#hasher ??= createPageHasher(this.#modules.trampolines));
   }
 
-  openWriter(store: PageStore, host: EngineHost, limits: EngineLimits): Writer {
+  openWriter(
+    store: PageStore,
+    host: EngineHost,
+    limits: EngineLimits,
+    options?: InstanceOptions,
+  ): Writer {
     this.#writers.get(store)?.supersede();
     store.abort();
-    const linked = this.#link(store, host, true, this.#takeSpare());
+    const linked = this.#link(store, host, true, options, this.#takeSpare());
     const { counters } = this.#probed;
     const writer = new WriterConnection(linked, store, limits, counters, (memory) => {
       if (this.#writers.get(store) === writer) this.#writers.delete(store);
@@ -115,8 +121,13 @@ export class HostedEngine implements Engine {
     return writer;
   }
 
-  openReaders(store: PageStore, host: EngineHost, limits: EngineLimits): ReaderHost {
-    const linked = this.#link(store, host, false);
+  openReaders(
+    store: PageStore,
+    host: EngineHost,
+    limits: EngineLimits,
+    options?: InstanceOptions,
+  ): ReaderHost {
+    const linked = this.#link(store, host, false, options);
     return new Readers(linked, () => new ReaderConnection(linked, limits));
   }
 
@@ -130,9 +141,10 @@ export class HostedEngine implements Engine {
     store: PageStore,
     host: EngineHost,
     writable: boolean,
+    options?: InstanceOptions,
     used?: WebAssembly.Memory,
   ): LinkedInstance {
-    const linked = new LinkedInstance(this.#modules, store, host, writable, used);
+    const linked = new LinkedInstance(this.#modules, store, host, writable, options, used);
     installWrapped(linked.instance, this.#probed.wrapped);
     installRowidFunction(linked.instance, this.#probed.rowid);
     return linked;

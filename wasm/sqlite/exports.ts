@@ -167,3 +167,19 @@ export const IO_METHODS: readonly string[] = [
   'xSectorSize',
   'xDeviceCharacteristics',
 ];
+
+/** The same for journals and temporary files. */
+export const TEMP_IO_METHODS: readonly string[] = [
+  'xClose',
+  'tempRead',
+  'tempWrite',
+  'tempTruncate',
+  'xSync',
+  'tempFileSize',
+  'xLock',
+  'xUnlock',
+  'xCheckReservedLock',
+  'tempFileControl',
+  'xSectorSize',
+  'xDeviceCharacteristics',
+];

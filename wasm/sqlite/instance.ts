@@ -38,6 +38,10 @@ export interface Callbacks {
   commit(): number;
   open(name: Pointer, file: Pointer, flags: number, out: Pointer): number;
   close(id: number): void;
+  tempRead(id: number, to: Pointer, bytes: number, offset: number): number;
+  tempWrite(id: number, from: Pointer, bytes: number, offset: number): number;
+  tempTruncate(id: number, bytes: number): void;
+  tempSize(id: number): number;
   /** `ahead` is the cost of a pattern match that is about to start. */
   expired(ahead: number): number;
   authorize(

@@ -3,7 +3,7 @@
  * SQL functions.
  */
 import { must } from '../../src/wire/assert.ts';
-import type { EngineHost } from '../engine.ts';
+import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import { ACTION, mayBeRefused, refuse, type StatementRights } from './authorizer.ts';
@@ -58,6 +58,7 @@ export class LinkedInstance {
     store: PageStore,
     host: EngineHost,
     writable: boolean,
+    options?: InstanceOptions,
     used?: WebAssembly.Memory,
   ) {
     this.host = host;
@@ -69,7 +70,7 @@ export class LinkedInstance {
       call: (fn, context, argc, argv) => must(this.functions[fn])(context, argc, argv),
     };
     this.instance = new Instance(modules, host, callbacks, used);
-    this.files = new PageFiles(this.instance, store, writable);
+    this.files = new PageFiles(this.instance, store, writable, options?.spill === true);
     this.instance.onDeath = () => this.files.detach();
   }
 

@@ -3,7 +3,7 @@
  * reset.
  */
 import { type EngineLimits, type Reader, type ReaderHost, SqlError } from '../engine.ts';
-import { PREPARE_BYTES, READER_CACHE_PAGES } from '../limits.ts';
+import { PREPARE_BYTES, READ_SPILL_FACTOR, READER_CACHE_PAGES } from '../limits.ts';
 import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
@@ -49,6 +49,7 @@ export class ReaderConnection extends Connection implements Reader {
     this.#timer = new ReadTimer(linked.host);
     this.applyTextLimits(limits);
     this.exec(`PRAGMA cache_size = ${cachePages}`);
+    if (linked.files.temp) this.exec('PRAGMA temp_store = FILE');
   }
 
   protected override compileLimit(used: number): number {
@@ -65,6 +66,8 @@ export class ReaderConnection extends Connection implements Reader {
 
   setMemoryLimit(bytes: number): void {
     this.#heapLimit = bytes >= 0xffffffff ? NO_HEAP_LIMIT : Math.max(0, Math.floor(bytes));
+    const { temp, databaseBytes } = this.linked.files;
+    if (temp) temp.maxBytes = bytes + READ_SPILL_FACTOR * databaseBytes;
   }
 
   epoch(): number {

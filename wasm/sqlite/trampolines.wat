@@ -51,6 +51,10 @@
   (import "host" "commit" (func $commit (result i32)))
   (import "host" "open" (func $open (param i32 i32 i32 i32) (result i32)))
   (import "host" "close" (func $close (param i32)))
+  (import "host" "tempRead" (func $temp_read (param i32 i32 i32 f64) (result i32)))
+  (import "host" "tempWrite" (func $temp_write (param i32 i32 i32 f64) (result i32)))
+  (import "host" "tempTruncate" (func $temp_truncate (param i32 f64)))
+  (import "host" "tempSize" (func $temp_size (param i32) (result f64)))
   (import "host" "random" (func $random (param i32 i32) (result i32)))
   (import "host" "now" (func $now (result f64)))
   (import "host" "expired" (func $expired (param i32) (result i32)))
@@ -257,6 +261,22 @@
   (func (export "xSectorSize") (param i32) (result i32) (i32.const 4096))
   ;; SUBPAGE_READ | POWERSAFE_OVERWRITE | UNDELETABLE_WHEN_OPEN
   (func (export "xDeviceCharacteristics") (param i32) (result i32) (i32.const 0x9800))
+
+  ;; ---- the methods in which journals and temporary files differ from the database (temp-files.ts)
+
+  (func (export "tempRead") (param $f i32) (param $to i32) (param $n i32) (param $offset i64) (result i32)
+    (call $temp_read (i32.load offset=4 (local.get $f)) (local.get $to) (local.get $n)
+      (f64.convert_i64_s (local.get $offset))))
+  (func (export "tempWrite") (param $f i32) (param $from i32) (param $n i32) (param $offset i64) (result i32)
+    (call $temp_write (i32.load offset=4 (local.get $f)) (local.get $from) (local.get $n)
+      (f64.convert_i64_s (local.get $offset))))
+  (func (export "tempTruncate") (param $f i32) (param $bytes i64) (result i32)
+    (call $temp_truncate (i32.load offset=4 (local.get $f)) (f64.convert_i64_s (local.get $bytes)))
+    (i32.const 0))
+  (func (export "tempFileSize") (param $f i32) (param $out i32) (result i32)
+    (i64.store (local.get $out) (i64.trunc_f64_s (call $temp_size (i32.load offset=4 (local.get $f)))))
+    (i32.const 0))
+  (func (export "tempFileControl") (param i32 i32 i32) (result i32) (i32.const 12)) ;; SQLITE_NOTFOUND
 
   ;; ---- sqlite3_vfs
 

@@ -1,18 +1,20 @@
 /**
- * The VFS: a single database file, `main.db`, backed by a page store. There are no journals or
- * temporary files. An instance has either one writer or any number of readers.
+ * The VFS: a single database file, `main.db`, backed by a page store. Only a spilling instance has
+ * journals and temporary files. An instance has either one writer or any number of readers.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert, must } from '../../src/wire/assert.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
 import { SQLITE } from './codes.ts';
 import { WORD } from './control.ts';
-import { IO_METHODS, type Pointer, VFS_METHODS } from './exports.ts';
+import { IO_METHODS, type Pointer, TEMP_IO_METHODS, VFS_METHODS } from './exports.ts';
 import type { Callbacks, Instance } from './instance.ts';
+import { TempFiles } from './temp-files.ts';
 
 export const DATABASE_NAME = 'main.db';
 
 const OPEN_READONLY = 0x1;
 const OPEN_MAIN_DB = 0x100;
+const OPEN_MAIN_JOURNAL = 0x800;
 const FILE_BYTES = 64;
 const FILE_LOCKED = 12;
 const FILE_EPOCH = 16;
@@ -23,9 +25,12 @@ interface ReaderFile {
 }
 
 export class PageFiles {
+  /** Null unless the instance spills. */
+  readonly temp: TempFiles | null;
   readonly #store: PageStore;
   readonly #instance: Instance;
   readonly #ioMethods: Pointer;
+  readonly #tempMethods: Pointer;
   readonly #readers = new Map<number, ReaderFile>();
   readonly #unsubscribe: (() => void)[] = [];
   readonly #writable: boolean;
@@ -33,12 +38,15 @@ export class PageFiles {
   #nextId = 1;
 
   /** Registers itself as the only VFS of `instance`. `writable` instances open the writer, others readers. */
-  constructor(instance: Instance, store: PageStore, writable: boolean) {
+  constructor(instance: Instance, store: PageStore, writable: boolean, spill: boolean) {
     assert(store.pageSize === PAGE_SIZE, () => `a page store of ${store.pageSize}-byte pages`);
     this.#instance = instance;
     this.#store = store;
     this.#writable = writable;
-    this.#ioMethods = this.#register();
+    this.#ioMethods = this.#methodTable(IO_METHODS);
+    this.#register();
+    this.temp = spill ? new TempFiles(store) : null;
+    this.#tempMethods = spill ? this.#methodTable(TEMP_IO_METHODS) : 0;
     if (writable) return;
     // Publish before subscribing, so that a store that throws here does not retain this instance.
     this.#publish();
@@ -52,7 +60,8 @@ export class PageFiles {
    */
   static callbacks(owner: {
     readonly files: PageFiles;
-  }): Pick<Callbacks, 'read' | 'write' | 'truncate' | 'size' | 'commit' | 'open' | 'close'> {
+  }): Omit<Callbacks, 'expired' | 'authorize' | 'call'> {
+    const view = (at: Pointer, bytes: number) => owner.files.#instance.u8.subarray(at, at + bytes);
     return {
       read: (to, bytes, offset, epoch) => owner.files.#read(to, bytes, offset, epoch),
       write: (from, bytes, offset, lo, hi) => {
@@ -72,6 +81,11 @@ export class PageFiles {
       },
       open: (name, file, flags, out) => owner.files.#open(name, file, flags, out),
       close: (id) => owner.files.#close(id),
+      tempRead: (id, to, bytes, offset) => must(owner.files.temp).read(id, offset, view(to, bytes)),
+      tempWrite: (id, from, bytes, offset) =>
+        must(owner.files.temp).write(id, offset, view(from, bytes)),
+      tempTruncate: (id, bytes) => must(owner.files.temp).truncate(id, bytes),
+      tempSize: (id) => must(owner.files.temp).size(id),
     };
   }
 
@@ -81,6 +95,12 @@ export class PageFiles {
     this.#unsubscribe.length = 0;
     for (const file of this.#readers.values()) file.pin?.release();
     this.#readers.clear();
+    this.temp?.closeAll();
+  }
+
+  /** Size of the newest commit. */
+  get databaseBytes(): number {
+    return this.#store.pageCount * PAGE_SIZE;
   }
 
   /** Epoch that the reader file at `pointer` shows: the one it is locked on, else the newest. */
@@ -95,16 +115,22 @@ export class PageFiles {
     return [...this.#readers.values()].at(-1)?.pointer ?? 0;
   }
 
-  #register(): Pointer {
+  /** Allocates a `sqlite3_io_methods` of version 1. */
+  #methodTable(methods: readonly string[]): Pointer {
     const instance = this.#instance;
-    const { x } = instance;
-    const io = instance.allocate(4 + 4 * IO_METHODS.length);
-    const name = instance.allocateText('pages').pointer;
-    const vfs = instance.allocate(24 + 4 * VFS_METHODS.length + 12);
+    const io = instance.allocate(4 + 4 * methods.length);
     instance.i32[io >> 2] = 1;
-    IO_METHODS.forEach((method, i) => {
+    methods.forEach((method, i) => {
       instance.i32[(io >> 2) + 1 + i] = instance.callback(method);
     });
+    return io;
+  }
+
+  #register(): void {
+    const instance = this.#instance;
+    const { x } = instance;
+    const name = instance.allocateText('pages').pointer;
+    const vfs = instance.allocate(24 + 4 * VFS_METHODS.length + 12);
     const head = [2, FILE_BYTES, 64, 0, name, 0];
     head.forEach((word, i) => {
       instance.i32[(vfs >> 2) + i] = word;
@@ -116,7 +142,6 @@ export class PageFiles {
       x.sqlite3_vfs_unregister(other);
     }
     assert(x.sqlite3_vfs_register(vfs, 1) === 0, 'the VFS was not registered');
-    return io;
   }
 
   #read(to: Pointer, bytes: number, offset: number, epoch: number): number {
@@ -129,22 +154,34 @@ export class PageFiles {
 
   #open(name: Pointer, file: Pointer, flags: number, out: Pointer): number {
     const reader = (flags & OPEN_READONLY) !== 0;
-    if ((flags & OPEN_MAIN_DB) === 0) return SQLITE.CANTOPEN;
+    if ((flags & OPEN_MAIN_DB) === 0) {
+      if (this.temp === null) return SQLITE.CANTOPEN;
+      const id = this.#initialize(file, this.#tempMethods, flags, out);
+      this.temp.open(id, (flags & OPEN_MAIN_JOURNAL) !== 0);
+      return SQLITE.OK;
+    }
     if (this.#instance.text(name) !== DATABASE_NAME) return SQLITE.CANTOPEN;
     if (reader === this.#writable || (!reader && this.#writerFile !== 0)) return SQLITE.CANTOPEN;
-    const id = this.#nextId++;
-    const { u8, i32 } = this.#instance;
-    u8.fill(0, file, file + FILE_BYTES);
-    i32[file >> 2] = this.#ioMethods;
-    i32[(file >> 2) + 1] = id;
-    i32[(file >> 2) + 2] = reader ? 1 : 0;
-    if (out !== 0) i32[out >> 2] = flags;
+    const id = this.#initialize(file, this.#ioMethods, flags, out);
+    this.#instance.i32[(file >> 2) + 2] = reader ? 1 : 0;
     if (reader) this.#readers.set(id, { pointer: file, pin: null });
     else this.#writerFile = id;
     return SQLITE.OK;
   }
 
+  /** Fills in a file object, and returns its id. */
+  #initialize(file: Pointer, methods: Pointer, flags: number, out: Pointer): number {
+    const id = this.#nextId++;
+    const { u8, i32 } = this.#instance;
+    u8.fill(0, file, file + FILE_BYTES);
+    i32[file >> 2] = methods;
+    i32[(file >> 2) + 1] = id;
+    if (out !== 0) i32[out >> 2] = flags;
+    return id;
+  }
+
   #close(id: number): void {
+    this.temp?.close(id);
     if (id === this.#writerFile) {
       this.#writerFile = 0;
       this.#store.abort();

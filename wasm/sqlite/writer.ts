@@ -31,6 +31,9 @@ const SETTINGS = `
   PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
   PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = ON;`;
 
+/** `RollbackJournal` relies on `TRUNCATE` and on `synchronous = OFF`. */
+const SPILL_SETTINGS = 'PRAGMA journal_mode = TRUNCATE; PRAGMA temp_store = FILE;';
+
 export class WriterConnection extends Connection implements Writer {
   readonly interruptKind = 'steps' as const;
   readonly #store: PageStore;
@@ -76,6 +79,7 @@ export class WriterConnection extends Connection implements Writer {
     };
     this.#onClose = onClose;
     this.exec(SETTINGS);
+    if (linked.files.temp) this.exec(SPILL_SETTINGS);
     this.setLimits(limits);
     this.#loadSchema();
     this.clearStatements();
@@ -204,8 +208,20 @@ export class WriterConnection extends Connection implements Writer {
     if (this.#cursorCounter > 0) this.instance.i32[this.#cursorCounter] = 0;
   }
 
+  /**
+   * SQLite draws a random number when it begins a journal file, but not for a journal in memory. A
+   * write that changes nothing begins it before the command, so that `random()` returns the same
+   * values on a spilling writer. Interactive transactions run on both kinds and compare results.
+   */
+  #beginJournal(): void {
+    if (this.autocommit()) return;
+    const version = this.queryInteger('PRAGMA user_version');
+    this.instance.withFixedSeed(() => this.exec(`PRAGMA user_version = ${version}`));
+  }
+
   beginCommand(budget: Budget): void {
     const { instance, linked } = this;
+    if (linked.files.temp?.hasJournal === false) this.#beginJournal();
     if (this.hasTransientStatements) this.dropTransientStatements();
     this.forgetHistory();
     const words = instance.i32;

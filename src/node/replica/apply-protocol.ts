@@ -32,8 +32,16 @@ export type ToApplier =
 
 export type FromApplier =
   | { readonly op: 'ready' }
-  /** The thread blocks until at least the first of these pages is served. */
-  | { readonly op: 'pages'; readonly first: number; readonly count: number }
+  /**
+   * The thread blocks until at least the first of these pages is served. With `committed`, they
+   * come from the newest commit instead of the open transaction.
+   */
+  | {
+      readonly op: 'pages';
+      readonly first: number;
+      readonly count: number;
+      readonly committed?: boolean | undefined;
+    }
   /** The next batch holds this many changed pages. */
   | { readonly op: 'written'; readonly count: number }
   | { readonly op: 'truncated'; readonly pages: number }

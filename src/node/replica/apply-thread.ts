@@ -151,7 +151,7 @@ class ApplyThread implements EntryThread {
     switch (message.op) {
       case 'pages':
         slot.answer(message.first, message.count, (page, out) =>
-          store.read(Number.POSITIVE_INFINITY, (page - 1) * PAGE_SIZE, out),
+          store.read(message.committed ? store.epoch : Infinity, (page - 1) * PAGE_SIZE, out),
         );
         return;
       case 'written':

@@ -7,6 +7,7 @@ import { WrittenPages } from '../../../wasm/reader-thread/written-pages.ts';
 import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.ts';
 import { applyWork } from '../../state-machine/database/offload-worker.ts';
 import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
+import { threadScratch } from './thread-scratch.ts';
 
 /** Size of the thread's page cache, in addition to the engine's own. */
 const CACHE_PAGES = 8192;
@@ -23,9 +24,9 @@ export async function openApplier(
   const sleeper = new Sleeper(control, () => performance.now());
   const { words } = sleeper;
   let batches = 0;
-  const ask = (first: number, count: number): void => {
+  const ask = (first: number, count: number, committed?: boolean): void => {
     pages.flush();
-    send({ op: 'pages', first, count });
+    send({ op: 'pages', first, count, committed });
   };
   const pages = new WrittenPages(slot, sleeper, ask, CACHE_PAGES, {
     open() {
@@ -37,6 +38,7 @@ export async function openApplier(
     truncated: (count) => send({ op: 'truncated', pages: count }),
     aborted: () => send({ op: 'aborted' }),
   });
+  pages.openScratch = threadScratch(engine);
   const runInView = openThreadView(engine, pages);
   return ({ id, work, epoch, pageCount, stale }) => {
     sleeper.begin(id);

@@ -20,7 +20,7 @@ import {
 import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { replaceFile } from '../../storage/file-io.ts';
-import { SCRATCH_FILE } from '../../storage/limits.ts';
+import { isScratchFile } from './thread-scratch.ts';
 
 /** Prefix of the directories that hold corrupt data. */
 const DAMAGED = 'damaged-';
@@ -54,7 +54,7 @@ function moveOut(folder: FileFolder): void {
   const target = readFileSync(join(folder.label, NOTE), 'utf8');
   for (const name of folder.list()) {
     if (name === NOTE) continue;
-    if (name === SCRATCH_FILE) folder.remove(name);
+    if (isScratchFile(name)) folder.remove(name);
     else renameSync(join(folder.label, name), join(folder.label, target, name));
   }
   folder.syncFolder();

@@ -12,6 +12,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './find-websocket.ts';
+import { withScratch } from './reader-threads.ts';
 
 export interface ObserverParts {
   readonly resolved: ResolvedConfig;
@@ -35,8 +36,8 @@ export async function openNodeObserver(
     engine,
     storage,
     logger,
-    openThreads: threadPoolOver(driver.threads),
-    openApplyThread: applyThreadOver(driver.threads),
+    openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
+    openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
   });
   return { core, observing: observingOf(core) };
 }

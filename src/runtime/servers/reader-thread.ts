@@ -11,6 +11,7 @@ import type { ToApplier } from '../../node/replica/apply-protocol.ts';
 import { must } from '../../wire/assert.ts';
 import { createSystemEntropy } from '../entropy.ts';
 import { openApplier } from './apply-thread.ts';
+import { threadScratch } from './thread-scratch.ts';
 
 const port = must(parentPort);
 const entropy = createSystemEntropy();
@@ -20,6 +21,7 @@ const read = createReaderThread({
   random: (out) => entropy.fill(out),
   send: (message) => port.postMessage(message),
   speedUp: (engine) => withFastReads(engine, loadFastModule),
+  scratchFor: threadScratch,
 });
 let apply: Awaited<ReturnType<typeof openApplier>>;
 

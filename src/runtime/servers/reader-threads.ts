@@ -2,7 +2,9 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { ReaderThread, ReaderThreads, ThreadEvents } from '../../platform/reader-threads.ts';
+import { newScratchPlace, removeScratch } from './thread-scratch.ts';
 
 /**
  * Returns undefined if the runtime cannot run the entry module, such as TypeScript source on Node
@@ -17,8 +19,17 @@ export async function openNodeThreads(): Promise<ReaderThreads | undefined> {
 export function createNodeThreads(entry: URL): ReaderThreads {
   return {
     processors: availableParallelism(),
-    start: (events) => startThread(entry, events),
+    start: (events, scratchDir) => startThread(entry, events, scratchDir),
   };
+}
+
+/** Lets a node's threads spill into its data directory, if it has one. */
+export function withScratch(
+  threads: ReaderThreads | undefined,
+  { storage, dataDir }: Pick<ResolvedConfig, 'storage' | 'dataDir'>,
+): ReaderThreads | undefined {
+  if (threads === undefined || storage === 'memory') return threads;
+  return { processors: threads.processors, start: (events) => threads.start(events, dataDir) };
 }
 
 async function findEntry(): Promise<URL | null> {
@@ -40,7 +51,8 @@ function entryBeside(): URL | null {
   return runsSources ? new URL('./reader-thread.ts', import.meta.url) : null;
 }
 
-function startThread(entry: URL, events: ThreadEvents): ReaderThread {
+function startThread(entry: URL, events: ThreadEvents, scratchDir?: string): ReaderThread {
+  const scratch = scratchDir === undefined ? undefined : newScratchPlace(scratchDir);
   let worker: Worker | null = null;
   let isStopped = false;
   function fail(error: Error): void {
@@ -57,13 +69,16 @@ function startThread(entry: URL, events: ThreadEvents): ReaderThread {
     }
   }
   attempt(() => {
-    worker = new Worker(entry, { name: 'quorlite reader' });
+    worker = new Worker(entry, { name: 'quorlite reader', workerData: scratch });
     worker.on('message', (message) => {
       if (!isStopped) events.message(message);
     });
     worker.on('error', fail);
     worker.on('messageerror', fail);
-    worker.on('exit', (code) => fail(new Error(`the thread exited with code ${code}`)));
+    worker.on('exit', (code) => {
+      if (scratch) removeScratch(scratch);
+      fail(new Error(`the thread exited with code ${code}`));
+    });
     worker.unref();
   });
   return {

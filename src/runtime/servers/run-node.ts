@@ -37,6 +37,7 @@ import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
 import { type OperationsOptions, setUpOperations } from './operations.ts';
 import { ProcessLog } from './process-log.ts';
+import { withScratch } from './reader-threads.ts';
 import { Reloader } from './reload.ts';
 import { environmentOf } from './request-connection.ts';
 import type { RunningNode } from './running-node.ts';
@@ -281,8 +282,8 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
     transport,
-    openThreads: threadPoolOver(driver.threads),
-    openApplyThread: applyThreadOver(driver.threads),
+    openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
+    openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
   });
   return { core, transport, observing: null };
 }

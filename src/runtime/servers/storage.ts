@@ -20,6 +20,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
 import { damageNote, finishMoving } from './move-aside.ts';
+import { isScratchFile } from './thread-scratch.ts';
 
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */
@@ -75,8 +76,8 @@ function storageIn(options: StorageOptions): OpenStorage {
   const { folder, resolved, checksPages } = options;
   const inMemory = resolved.storage === 'memory';
   if (!inMemory) finishMoving(folder);
-  // A killed process leaves its scratch file behind.
-  removeFileBacking(folder);
+  // A killed process leaves its scratch files behind.
+  for (const name of folder.list()) if (isScratchFile(name)) removeFileBacking(folder, name);
   return {
     folder,
     identity: createIdentityStore(folder),

@@ -9,7 +9,10 @@ import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import type { EntryTransaction } from './entry-transaction.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 
-/** VACUUM holds two copies in engine memory: the new database and the journal of the old one. */
+/**
+ * Unless the writer spills, VACUUM holds two copies in engine memory: the new database and the
+ * journal of the old one.
+ */
 const COPIES = 2;
 
 export interface VacuumJob {
@@ -18,6 +21,8 @@ export interface VacuumJob {
   readonly index: LogIndex;
   /** Limit on engine memory. */
   readonly memoryBytes: number;
+  /** Whether the transaction's writer spills, so that any size fits. */
+  readonly spills?: boolean | undefined;
   readonly attempt: (canonical: boolean) => OperationResult;
 }
 
@@ -25,7 +30,7 @@ export interface VacuumJob {
 export function vacuum(job: VacuumJob): CommandOutcome {
   const { store, index, memoryBytes } = job;
   const bytes = store.pageCount * PAGE_SIZE * COPIES;
-  if (bytes <= memoryBytes) return attempts(job);
+  if (job.spills || bytes <= memoryBytes) return attempts(job);
   const error = new QuorliteError(
     'TRANSACTION_TOO_LARGE',
     `VACUUM of ${store.pageCount} pages needs ${bytes} bytes of memory`,

@@ -20,6 +20,7 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
   return (work) => {
     if (work.opening !== null) {
       view.close();
+      pages?.close();
       pages = scratchOver(store);
     }
     if (pages === null) throw new Error('the thread running the transaction has exited');
@@ -34,11 +35,12 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
 }
 
 function scratchOver(store: PageStore): ScratchPages {
-  const { epoch, pageCount } = store;
+  const { epoch, pageCount, openScratch } = store;
   const bytes = new Uint8Array(PAGE_SIZE);
   return new ScratchPages({
     epoch,
     pageCount,
+    openScratch,
     page: (page) => (store.read(epoch, (page - 1) * PAGE_SIZE, bytes) ? bytes : null),
     release() {},
   });

@@ -60,14 +60,18 @@ interface Open {
 export interface Left {
   /** Whether its writes stayed in the pages, for the next transaction to build on. */
   readonly isKept: boolean;
-  /** Whether replicas may need more than `softSteps` for it. */
+  /** Whether replicas may need more than the soft limits for it. */
   readonly isSlow: boolean;
 }
 
 export class View {
   readonly #engine: Engine;
   readonly #pace: Pace;
-  #instance: { readonly context: ViewContext; readonly pages: SwitchedPages } | null = null;
+  #instance: {
+    readonly context: ViewContext;
+    readonly pages: SwitchedPages;
+    readonly spill: boolean;
+  } | null = null;
   #open: Open | null = null;
   /** The `schemaAt` of the loaded schema; null if that schema may have been rolled back. */
   #schemaAt: number | null = null;
@@ -131,16 +135,23 @@ export class View {
     }
   }
 
-  #contextOver({ settings, schemaAt }: Opening, target: ScratchPages): ViewContext {
-    if (this.#instance?.context.settings !== settings) this.close();
+  #contextOver(opening: Opening, target: ScratchPages): ViewContext {
+    const { settings, schemaAt } = opening;
+    // A transaction that can move to a thread spills only there.
+    const spill = opening.level >= 3 && !opening.mayLeave;
+    if (this.#instance?.context.settings !== settings || this.#instance.spill !== spill)
+      this.close();
     if (this.#instance === null) {
-      const pages = new SwitchedPages(target, settings.hardMemoryBytes);
+      const isOnDisk = opening.level >= 3 && target.openScratch !== undefined;
+      const pages = new SwitchedPages(target, isOnDisk ? Infinity : settings.hardMemoryBytes);
       const context = new ViewContext(new TableMarks(), this.#pace, () => MODULES);
       context.settings = settings;
-      context.writer = this.#engine.openWriter(pages, context.host, engineLimits(settings));
+      context.writer = this.#engine.openWriter(pages, context.host, engineLimits(settings), {
+        spill,
+      });
       // SQLite releases its lock with the next read.
       context.writer.exec('PRAGMA locking_mode = NORMAL; SELECT 1 FROM sqlite_schema LIMIT 1');
-      this.#instance = { context, pages };
+      this.#instance = { context, pages, spill };
       this.#schemaAt = schemaAt;
     }
     const { context, pages } = this.#instance;
@@ -172,9 +183,12 @@ export class View {
   leave(keep: boolean = false): Left {
     if (this.#open === null) return { isKept: false, isSlow: true };
     this.#open = null;
-    const { writer, keys, settings } = must(this.#instance).context;
+    const { context, pages } = must(this.#instance);
+    const { writer, keys, settings } = context;
     try {
-      const isSlow = writer.endCommand().steps > settings.softSteps / 2 || keys.mustCheck;
+      const isLarge = pages.target.bytesHeld > settings.softMemoryBytes / 2;
+      const isSlow =
+        writer.endCommand().steps > settings.softSteps / 2 || keys.mustCheck || isLarge;
       if (mayHaveOtherSchema(writer)) this.#schemaAt = null;
       const isKept =
         keep && !isSlow && this.#schemaAt !== null && !writer.deferredForeignKeysPending();

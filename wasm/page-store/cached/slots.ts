@@ -4,7 +4,7 @@
  * eviction. Committed versions never change, so any other frame can be evicted at any time.
  *
  * Every page read from disk is verified against its recorded hash, so a lost write causes an error
- * instead of wrong data.
+ * instead of wrong data. Slots of temporary data are hashed when they are written to the backing.
  */
 import { assert } from '../../../src/wire/assert.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
@@ -15,6 +15,7 @@ import {
   type PageHasher,
   type PageImages,
   type PageNumber,
+  type ScratchSpace,
 } from '../../page-store.ts';
 import { grown, SlotTable } from '../slots.ts';
 import { Frames } from './frames.ts';
@@ -29,6 +30,9 @@ export interface CachedSlotsOptions {
   /** Without it, pages read from disk are not verified. */
   readonly hash?: PageHasher | undefined;
 }
+
+/** The page number of slots that hold temporary data. */
+const TEMPORARY = 0;
 
 const FRAMES_MIN = 4;
 /** Maximum dirty frames per write to the backing, and frames scanned to find them. */
@@ -73,6 +77,17 @@ export class CachedSlots extends SlotTable {
     const slot = super.allocate(page);
     this.#page[slot] = page;
     return slot;
+  }
+
+  /** Slots for temporary data, which share the cache and the backing with the pages. */
+  scratch(release: () => void): ScratchSpace {
+    return {
+      take: () => this.allocate(TEMPORARY),
+      bytes: (slot) => this.bytes(slot),
+      room: (slot) => this.room(slot),
+      free: (slot) => this.free(slot),
+      release,
+    };
   }
 
   override free(slot: number): void {
@@ -150,7 +165,7 @@ export class CachedSlots extends SlotTable {
   /** Truncates the backing if at least half of it is free at the end. Throws `STORAGE_FAILED`. */
   trim(): void {
     const { end } = this.#places;
-    if (end === 0 || this.#places.trim() > end / 2) return;
+    if (this.#closed || end === 0 || this.#places.trim() > end / 2) return;
     this.#guarded(() => this.#backing.truncate(this.#places.end));
   }
 
@@ -235,13 +250,19 @@ export class CachedSlots extends SlotTable {
   #check(slot: number, bytes: Uint8Array): void {
     if (this.#hash === undefined) return;
     const page = this.#page[slot]!;
-    const { lo, hi } = this.#hash(page, bytes);
+    const { lo, hi } = this.#hash(Math.max(page, 1), bytes);
     if (lo === this.lo[slot] && hi === this.hi[slot]) return;
     const where = this.#file[slot] === SCRATCH ? 'the scratch file' : 'a checkpoint';
-    throw new QuorliteError('STORAGE_FAILED', `page ${page} read from ${where} is corrupt`, {
+    const what = page === TEMPORARY ? 'temporary data' : `page ${page}`;
+    throw new QuorliteError('STORAGE_FAILED', `${what} read from ${where} is corrupt`, {
       outcome: 'unknown',
       hint: 'the disk is losing or corrupting data; check it, then restart the node',
     });
+  }
+
+  #recordHash(slot: number, bytes: Uint8Array): void {
+    if (this.#hash === undefined) return;
+    ({ lo: this.lo[slot], hi: this.hi[slot] } = this.#hash(1, bytes));
   }
 
   #takeFrame(slot: number): number {
@@ -271,6 +292,7 @@ export class CachedSlots extends SlotTable {
       const slot = frames.slotOf[frame]!;
       if (slot === 0 || frames.used[frame] !== 0 || this.#file[slot] !== NOWHERE) continue;
       pages[slots.length] = frames.view(frame);
+      if (this.#page[slot] === TEMPORARY) this.#recordHash(slot, frames.view(frame));
       slots.push(slot);
     }
     const places = this.#batchPlaces;
@@ -285,6 +307,8 @@ export class CachedSlots extends SlotTable {
 
   #guarded(work: () => void): void {
     if (this.failure !== null) throw this.failure;
+    // Users of scratch space may outlive the store, whose successor has the backing's name.
+    if (this.#closed) throw this.fail(new Error('the page store is closed'));
     try {
       work();
     } catch (error) {

@@ -8,7 +8,7 @@
  * frees scratch space and older files.
  */
 import { assert } from '../../../src/wire/assert.ts';
-import type { PageImages, PageSource, PageStore } from '../../page-store.ts';
+import type { PageImages, PageSource, PageStore, ScratchSpace } from '../../page-store.ts';
 import { VersionedPageStore } from '../versions.ts';
 import { CachedSlots, type CachedSlotsOptions } from './slots.ts';
 
@@ -31,6 +31,12 @@ const INDEX_WORDS = 4;
 
 export function createCachedPageStore(options: CachedPageStoreOptions): PageStore {
   return new CachedPageStore(options);
+}
+
+/** Scratch space without a page store, for threads. Releasing it closes the backing. */
+export function openScratchSpace(options: CachedPageStoreOptions): ScratchSpace {
+  const slots = new CachedSlots({ ...options, maxBytes: options.maxBytes ?? Infinity });
+  return slots.scratch(() => slots.close());
 }
 
 /** A page store at epoch 1 with a copy of the pages of `source`. Throws `CORRUPT`, `PageStoreFull`, `STORAGE_FAILED`. */
@@ -74,6 +80,15 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
     const { maxBytes = Number.POSITIVE_INFINITY } = options;
     super(new CachedSlots({ ...options, maxBytes }));
   }
+
+  override readonly openScratch = (): ScratchSpace =>
+    this.slots.scratch(() => {
+      try {
+        this.slots.trim();
+      } catch (error) {
+        this.slots.fail(error);
+      }
+    });
 
   get failure(): Error | null {
     return this.slots.failure;
