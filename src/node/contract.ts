@@ -9,7 +9,7 @@ import type { ByteWriter } from '../wire/bytes.ts';
 import type { IdempotencyKey } from '../wire/command.ts';
 import type { DateForm } from '../wire/date-text.ts';
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { ErrorCode, QuorliteError } from '../wire/error.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
 import type { NumberBinding } from '../wire/number-binding.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
@@ -47,6 +47,8 @@ export interface WriteRequest {
   readonly trace?: string | undefined;
   /** The caller's token and the tables that it may access (`wire/scope.ts`). */
   readonly scope?: string | undefined;
+  /** Lowers the step budget of the write's trial run, if it turns out to be long. */
+  readonly maxSteps?: number | undefined;
   /**
    * After this long the write fails with `TIMEOUT`, whose outcome says whether it may still take
    * effect.
@@ -242,6 +244,10 @@ export interface LogCommand {
   readonly from: 'session' | 'key' | 'node';
   /** Null if it cannot be decoded, in which case every replica rejected it. */
   readonly operation: DecodedOperation | null;
+  /** Set for a long write. Its first attempt, in an earlier entry, had no effect. */
+  readonly long?: true | undefined;
+  /** Set for the record of a long write that failed on the leader. Its operation is a tick. */
+  readonly failed?: ErrorCode | undefined;
 }
 
 /** A decoded log entry. */

@@ -4,7 +4,13 @@
  * for every entry.
  */
 import { ByteReader, malformed } from '../wire/bytes.ts';
-import { type BatchHeader, CommandReader, readBatchHeader } from '../wire/command.ts';
+import {
+  type BatchHeader,
+  CommandReader,
+  type LongRun,
+  type Resolution,
+  readBatchHeader,
+} from '../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import {
@@ -15,6 +21,7 @@ import {
   Op,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
+import { isDeferred, isPostponed, postponed } from './deferral.ts';
 import type { KeyRecord, Keys } from './idempotency-keys.ts';
 import type { Session, Sessions } from './sessions/sessions.ts';
 import type { Settings } from './settings-state.ts';
@@ -42,6 +49,8 @@ export const Verdict = {
 /** The result of admission, as the database needs it. */
 export interface AdmittedEntry {
   readonly header: BatchHeader;
+  /** Set if the entry's only command is a long one. */
+  readonly long: LongRun | null;
   /** The entry's record. */
   readonly input: ByteReader;
   readonly count: number;
@@ -84,6 +93,7 @@ interface AdmissionDeps {
 
 export class Admission implements AdmittedEntry {
   header: BatchHeader = { wall: 0, elapsed: 0, seed: new Uint8Array(0), count: 0 };
+  long: LongRun | null = null;
   input: ByteReader = NO_INPUT;
   count = 0;
   runs = 0;
@@ -116,6 +126,7 @@ export class Admission implements AdmittedEntry {
     this.input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
     this.#index = index;
     this.count = 0;
+    this.long = null;
     this.runs = 0;
     this.calls = 0;
     this.skips = 0;
@@ -140,6 +151,7 @@ export class Admission implements AdmittedEntry {
       this.#keys[ordinal] = null;
       try {
         command.next(input);
+        if (command.extras !== undefined) this.#checkExtras(command.extras.resolution);
       } catch (error) {
         if (!(error instanceof QuorliteError)) throw error;
         // The framing is broken, so the remaining commands cannot be delimited. No client can cause this.
@@ -158,16 +170,26 @@ export class Admission implements AdmittedEntry {
     this.count = count;
   }
 
+  #checkExtras(resolution: Resolution | undefined): void {
+    if (this.#deps.settings.level < 3) throw malformed('command flags');
+    if (resolution === undefined || 'error' in resolution) return;
+    if (this.header.count !== 1) throw malformed('a long command that is not alone');
+    this.long = resolution;
+  }
+
   #admit(
     ordinal: number,
-    { session: id, sequence, acknowledged, key, scope }: Readonly<CommandReader>,
+    { session: id, sequence, acknowledged, key, scope, extras }: Readonly<CommandReader>,
   ): void {
-    const paused = this.pause?.refusal(this.input.bytes[this.starts[ordinal]!]!);
+    const op = this.input.bytes[this.starts[ordinal]!]!;
+    const paused = this.pause?.refusal(op);
+    const resolution = extras?.resolution;
+    let session: Session | undefined;
     try {
       if (id !== 0) {
-        const session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
+        session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
         const slot = session.at(sequence);
-        if (slot !== undefined) {
+        if (slot !== undefined && !mayReplace(slot, resolution)) {
           this.#markRetry(ordinal, slot);
           return;
         }
@@ -175,10 +197,12 @@ export class Admission implements AdmittedEntry {
         this.#sequences[ordinal] = sequence;
       }
       const record = key && this.#deps.keys.find(key);
-      if (record !== undefined) {
+      if (record !== undefined && !mayReplace(record.outcome, resolution)) {
         this.#markRetry(ordinal, record.outcome);
         return;
       }
+      if (op <= Op.migrate && !resolution && session?.hasDeferredBefore(sequence))
+        throw postponed();
       this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
@@ -187,10 +211,11 @@ export class Admission implements AdmittedEntry {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
     }
-    this.#sessions[ordinal]?.set(sequence, ordinal);
-    if (paused) {
+    if (session) this.#deps.sessions.begin(session, sequence, ordinal, resolution !== undefined);
+    const error = resolution && 'error' in resolution ? resolution.error : paused;
+    if (error) {
       this.verdicts[ordinal] = Verdict.answered;
-      this.outcomes[ordinal] = { ok: false, index: this.#index, error: paused };
+      this.outcomes[ordinal] = { ok: false, index: this.#index, error };
     } else this.#route(ordinal);
   }
 
@@ -301,6 +326,12 @@ export class Admission implements AdmittedEntry {
     this.count = 0;
     this.input = NO_INPUT;
   }
+}
+
+/** Whether a command takes the place of an earlier attempt, which had no effect. */
+function mayReplace(known: CommandOutcome | number, resolution: Resolution | undefined): boolean {
+  if (typeof known === 'number') return false;
+  return isPostponed(known) || (resolution !== undefined && isDeferred(known));
 }
 
 /** Only a `QuorliteError` is a valid outcome. Any other error is a bug and is rethrown. */

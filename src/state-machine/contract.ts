@@ -20,6 +20,7 @@ import type { Column, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { OutcomeListener } from './admission.ts';
 import type { EntryThread } from './database/offload.ts';
+import type { TrialEnd, TrialRequest } from './database/trial.ts';
 import type { DatabaseExport } from './export.ts';
 import type { Modules } from './modules.ts';
 import type { PendingRead } from './pending-read.ts';
@@ -164,6 +165,16 @@ export interface StateMachine {
    * fails or closes first.
    */
   whenStill(run: (open: boolean) => void): void;
+  /** Whether a trial would run in a thread. Otherwise it blocks the event loop for each statement. */
+  readonly hasThread: boolean;
+  /** Whether the entry that is being applied is a long command. */
+  readonly isApplyingLong: boolean;
+  /**
+   * Starts a trial run of a long write, between two entries. `done` may be called synchronously. A successful trial is
+   * adopted by the long command with the same seed. Returns a function that discards the trial.
+   */
+  trial(request: TrialRequest, done: (end: TrialEnd) => void): () => void;
+
   /** Checks size, shape and operation code before a command is proposed. Throws `QuorliteError`. Not needed for safety. */
   validate(body: Uint8Array): void;
   /** The next time (in `elapsed`) at which something expires, or Infinity: the leader proposes a tick then. */

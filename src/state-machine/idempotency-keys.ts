@@ -70,10 +70,21 @@ export class Keys implements StateModule {
     return undefined;
   }
 
-  /** Records a new key for command `ordinal` of the current entry. */
+  /** Records a key for command `ordinal` of the current entry. The key of a write that has not run yet keeps its age. */
   add({ scope, key, hash }: IdempotencyKey, now: number, ordinal: number): KeyRecord {
-    const record: KeyRecord = { scope, key, hash: hash.slice(), at: now, outcome: ordinal };
-    this.#insert(record);
+    const old = this.#map.get(mapKey(scope, key));
+    const record: KeyRecord = {
+      scope,
+      key,
+      hash: hash.slice(),
+      at: old?.at ?? now,
+      outcome: ordinal,
+    };
+    if (old === undefined) this.#insert(record);
+    else {
+      this.#retained.drop(old.outcome as CommandOutcome);
+      this.#map.set(mapKey(scope, key), record);
+    }
     return record;
   }
 
@@ -102,9 +113,10 @@ export class Keys implements StateModule {
     }
   }
 
-  #forget(record: KeyRecord): void {
-    const { scope, outcome } = record;
-    this.#map.delete(mapKey(scope, record.key));
+  #forget({ scope, key }: KeyRecord): void {
+    // `add` may have replaced the record.
+    const { outcome } = this.#map.get(mapKey(scope, key))!;
+    this.#map.delete(mapKey(scope, key));
     const left = this.#perScope.get(scope)! - 1;
     if (left === 0) this.#perScope.delete(scope);
     else this.#perScope.set(scope, left);

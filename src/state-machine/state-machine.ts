@@ -39,7 +39,10 @@ import type {
   StateMachineOptions,
 } from './contract.ts';
 import { Database } from './database/database.ts';
+import type { EntryThread } from './database/offload.ts';
+import { inProcessThread } from './database/offload-worker.ts';
 import { TableMarks } from './database/table-marks.ts';
+import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
 import { Keys } from './idempotency-keys.ts';
 import { Modules } from './modules.ts';
@@ -49,7 +52,7 @@ import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-state.ts';
 import { SkippedCommandLog } from './skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
-import { Pace, type Sliced } from './time-slicing.ts';
+import { type ApplyScheduler, Pace, type Sliced } from './time-slicing.ts';
 import { validateOperation } from './validate.ts';
 
 /**
@@ -100,6 +103,10 @@ class ReplicatedStateMachine implements StateMachine {
     whenStill: (run) => this.whenStill(() => run()),
   };
   readonly #pace: Pace;
+  readonly #turns: ApplyScheduler | null;
+  readonly #thread: EntryThread | undefined;
+  /** The latest trial, until an entry with SQL is applied. */
+  #trial: Trial | null = null;
   readonly skipped: SkippedCommandLog;
   /** The newest durable checkpoint. The log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
@@ -115,7 +122,9 @@ class ReplicatedStateMachine implements StateMachine {
 
   constructor(options: StateMachineOptions, store: PageStore) {
     const { engine, checkpoint, pages, turns, thread } = options;
-    this.#pace = new Pace(turns ?? null);
+    this.#turns = turns ?? null;
+    this.#pace = new Pace(this.#turns);
+    this.#thread = thread;
     this.#engine = engine;
     this.#store = store;
     const settings = () => this.#settings.current;
@@ -224,8 +233,10 @@ class ReplicatedStateMachine implements StateMachine {
       this.skipped.note(index, admission.verdicts, admission.count, Verdict.refused);
     }
 
-    const schemaChanged = yield* this.#database.apply(admission, index);
+    const trial = this.#trial !== null && admission.runs > 0 ? this.#takeTrial(this.#trial) : null;
+    const schemaChanged = yield* this.#database.apply(admission, index, 'auto', trial);
     if (this.acting?.pause) {
+      this.#trial?.discard();
       yield* this.acting.restore(admission, {
         database: this.#database,
         reads: this.#reads,
@@ -242,6 +253,34 @@ class ReplicatedStateMachine implements StateMachine {
     if (settingsChanged) this.#useSettings(index);
     // New readers pick up the new limits and statistics.
     if (settingsChanged || schemaChanged) this.#reads.pool.retire();
+  }
+
+  get hasThread(): boolean {
+    return this.#thread?.isUsable === true;
+  }
+
+  get isApplyingLong(): boolean {
+    return this.#pace.busy && this.#admission.long !== null;
+  }
+
+  trial(request: TrialRequest, done: (end: TrialEnd) => void): () => void {
+    assert(!this.#pace.busy, 'a trial starts between two entries');
+    this.#trial?.discard();
+    if (this.acting?.pause) {
+      done({ error: this.acting.refusal(request.body[0]!)!, steps: 0 });
+      return () => {};
+    }
+    const thread = this.hasThread ? this.#thread! : inProcessThread(this.#engine, this.#turns);
+    const trial = new Trial(thread, this.#store, request, done);
+    this.#trial = trial;
+    this.#database.reopen();
+    trial.start(this.#database.context, this.#index + 1);
+    return () => trial.discard();
+  }
+
+  #takeTrial(trial: Trial): ReturnType<Trial['take']> {
+    this.#trial = null;
+    return trial.take(this.#admission);
   }
 
   #expire(now: number): void {
@@ -262,6 +301,7 @@ class ReplicatedStateMachine implements StateMachine {
 
   /** Puts pending settings in force for the entries after `index`. */
   #useSettings(index: LogIndex): void {
+    this.#trial?.discard();
     this.#settings.commit();
     this.#expiryAt = -Infinity;
     const { current, level } = this.#settings;
@@ -381,6 +421,7 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   close(): void {
+    this.#trial?.discard();
     this.#pace.stop();
     this.#reads.close();
     this.#database.close();

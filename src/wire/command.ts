@@ -10,6 +10,7 @@
  *     u32   number of commands
  *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags,
  *           [key: text scope, text key, 16 B body hash], [text: see `scope.ts`],
+ *           [uint maximum steps | uint steps, uint wall, 32 B seed | error: see `Resolution`],
  *           u32 length, operation bytes
  *
  * An `execute` omits its SQL if it equals the last SQL in the entry (`FLAG_REPEATS_SQL`). Batches
@@ -17,7 +18,9 @@
  */
 import { ByteReader, ByteWriter, malformed, type Slabs, type SqlDeduplicator } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
+import type { QuorliteError } from './error.ts';
 import { FLAG_REPEATS_SQL, Op } from './operation.ts';
+import { readError, writeError } from './result.ts';
 
 export const SEED_BYTES = 32;
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
@@ -27,6 +30,10 @@ const TEXT_AT = 2;
 const FLAG_KEY = 1;
 /** Requires feature level 2. */
 export const FLAG_SCOPE = 2;
+// At most one of the following is set. They require feature level 3.
+const FLAG_MAX_STEPS = 4;
+const FLAG_LONG = 8;
+const FLAG_FAILED = 16;
 export const KEY_HASH_BYTES = 16;
 
 /** A client's idempotency key (HTTP). */
@@ -51,8 +58,29 @@ export interface CommandHeader {
   readonly key?: IdempotencyKey | undefined;
 }
 
+/** The inputs of a long command. They are those of the leader's trial run, so that every replica gets its result. */
+export interface LongRun {
+  /** The step budget. */
+  readonly steps: number;
+  readonly wall: number;
+  readonly seed: Uint8Array;
+}
+
+/**
+ * The leader's decision on a deferred write: a long command, which is alone in its entry, or the error of its trial,
+ * with a tick as its operation. It is part of the header, so a client cannot send one.
+ */
+export type Resolution = LongRun | { readonly error: QuorliteError };
+
+/** The optional end of a command's header. */
+export interface CommandExtras {
+  /** Lowers the step budget of a trial run. */
+  readonly maxSteps?: number | undefined;
+  readonly resolution?: Resolution | undefined;
+}
+
 /** A command as read from an entry; `body` is a view. */
-export interface Command extends CommandHeader {
+export interface Command extends CommandHeader, CommandExtras {
   /** The token and its allowed tables (see `scope.ts`). */
   readonly scope?: string | undefined;
   readonly body: Uint8Array;
@@ -106,6 +134,7 @@ export class BatchBuilder implements SqlDeduplicator {
     acknowledged: number,
     key?: IdempotencyKey,
     scope?: string,
+    extras?: CommandExtras,
   ): void {
     const { writer } = this;
     this.#commandAt = writer.length;
@@ -114,13 +143,14 @@ export class BatchBuilder implements SqlDeduplicator {
     writer.uint(session);
     writer.uint(sequence);
     writer.uint(acknowledged);
-    writer.u8((key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0));
+    writer.u8((key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0) | (extras ? flagOf(extras) : 0));
     if (key) {
       writer.text(key.scope);
       writer.text(key.key);
       writer.raw(key.hash);
     }
     if (scope) writer.text(scope);
+    if (extras) writeExtras(writer, extras);
     writer.u32(0);
     this.#bodyAt = writer.length;
   }
@@ -237,6 +267,42 @@ export class BatchBuilder implements SqlDeduplicator {
   }
 }
 
+export function flagOf({ maxSteps, resolution }: CommandExtras): number {
+  if (resolution !== undefined) return 'error' in resolution ? FLAG_FAILED : FLAG_LONG;
+  return maxSteps === undefined ? 0 : FLAG_MAX_STEPS;
+}
+
+export function writeExtras(out: ByteWriter, { maxSteps, resolution }: CommandExtras): void {
+  if (resolution === undefined) {
+    if (maxSteps !== undefined) out.uint(maxSteps);
+  } else if ('error' in resolution) writeError(out, resolution.error);
+  else {
+    out.uint(resolution.steps);
+    out.uint(resolution.wall);
+    out.raw(resolution.seed);
+  }
+}
+
+function readExtras(input: ByteReader, flags: number): CommandExtras {
+  switch (flags & ~(FLAG_KEY | FLAG_SCOPE)) {
+    case FLAG_MAX_STEPS:
+      return { maxSteps: input.uint() };
+    case FLAG_LONG:
+      // The seed is copied, because a view would take the whole entry along to a thread.
+      return {
+        resolution: {
+          steps: input.uint(),
+          wall: input.uint(),
+          seed: new Uint8Array(input.raw(SEED_BYTES)),
+        },
+      };
+    case FLAG_FAILED:
+      return { resolution: { error: readError(input) } };
+    default:
+      throw malformed(`command flags ${flags}`);
+  }
+}
+
 /**
  * Writes the length and bytes of the `execute` in `[start, end)`, restoring its omitted SQL from
  * `textAt`.
@@ -279,6 +345,7 @@ export class CommandReader implements CommandHeader {
   acknowledged = 0;
   key: IdempotencyKey | undefined = undefined;
   scope = '';
+  extras: CommandExtras | undefined = undefined;
   /** Offset of the operation. */
   start = 0;
 
@@ -288,12 +355,13 @@ export class CommandReader implements CommandHeader {
     this.sequence = input.uint();
     this.acknowledged = input.uint();
     const flags = input.u8();
-    if (flags > FLAG_KEY + FLAG_SCOPE) throw malformed(`command flags ${flags}`);
+
     this.key =
       flags & FLAG_KEY
         ? { scope: input.text(), key: input.text(), hash: input.raw(KEY_HASH_BYTES) }
         : undefined;
     this.scope = flags & FLAG_SCOPE ? input.text() : '';
+    this.extras = flags < FLAG_MAX_STEPS ? undefined : readExtras(input, flags);
     const length = input.u32();
     if (length === 0) throw malformed('no operation');
     this.start = input.at;
@@ -313,6 +381,7 @@ export function readCommand(input: ByteReader): Command {
     key,
     scope,
     body: input.bytes.subarray(start, input.at),
+    ...command.extras,
   };
 }
 

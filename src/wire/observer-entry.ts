@@ -12,7 +12,15 @@
 
 import { holdsSecrets } from '../modules/operations.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
-import { CommandReader, FLAG_SCOPE, SEED_BYTES, writeWithText } from './command.ts';
+import {
+  type CommandExtras,
+  CommandReader,
+  FLAG_SCOPE,
+  flagOf,
+  SEED_BYTES,
+  writeExtras,
+  writeWithText,
+} from './command.ts';
 import {
   ENTRY_HEADER_BYTES,
   ENTRY_SLOW,
@@ -103,7 +111,8 @@ class Stripper {
     if (skipped || !isForObservers(op)) {
       this.#writeTick();
     } else {
-      this.#begin(tablesPart(this.#reader.scope));
+      const { scope, extras } = this.#reader;
+      this.#begin(tablesPart(scope), { resolution: extras?.resolution });
       if (refers && this.#textAt !== this.#writtenTextAt) {
         // The command that contained its SQL was replaced by a tick.
         writeWithText(this.out, bytes, start, end, this.#textAt);
@@ -123,12 +132,13 @@ class Stripper {
 
   /**
    * Writes a header without session or key. The token's tables remain, because they decide whether
-   * the command fails.
+   * the command fails, and so do the inputs of a long command.
    */
-  #begin(tables: string): void {
+  #begin(tables: string, extras: CommandExtras = {}): void {
     for (let i = 0; i < 3; i++) this.out.u8(0);
-    this.out.u8(tables ? FLAG_SCOPE : 0);
+    this.out.u8((tables ? FLAG_SCOPE : 0) | flagOf(extras));
     if (tables) this.out.text(tables);
+    writeExtras(this.out, extras);
   }
 }
 

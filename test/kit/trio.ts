@@ -16,7 +16,7 @@
 import { expect } from 'vitest';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { WrongForecast } from '../../src/state-machine/database/module-forecast.ts';
-import { applyInThread, type EntryThread } from '../../src/state-machine/database/offload.ts';
+import type { EntryThread } from '../../src/state-machine/database/offload.ts';
 import { applyWork } from '../../src/state-machine/database/offload-worker.ts';
 import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
@@ -165,19 +165,16 @@ function sameThread(engine: Engine): EntryThread {
   return {
     isUsable: true,
     runInView: (_work, _store, done) => done(null),
-    apply: (...of) =>
-      applyInThread(
-        (work, store, done) => {
-          try {
-            done(structuredClone(applyWork(engine, store, structuredClone(work))));
-          } catch (error) {
-            if (!(error instanceof WrongForecast)) throw error;
-            store.abort();
-            done(null);
-          }
-        },
-        ...of,
-      ),
+    run(work, store, done) {
+      try {
+        done(structuredClone(applyWork(engine, store, structuredClone(work))));
+      } catch (error) {
+        if (!(error instanceof WrongForecast)) throw error;
+        store.abort();
+        done(null);
+      }
+    },
+    cancel() {},
     close() {},
   };
 }

@@ -47,6 +47,8 @@ export type FromApplier =
   | { readonly op: 'truncated'; readonly pages: number }
   /** Discards the pages written since the entry began. */
   | { readonly op: 'aborted' }
+  /** An estimate of the steps that a long command has taken. */
+  | { readonly op: 'progress'; readonly steps: number }
   | { readonly op: 'applied'; readonly result: EntryResult | ThreadResult }
   /** The thread could not apply the entry. */
   | { readonly op: 'failed'; readonly reason: string };

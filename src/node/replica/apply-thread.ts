@@ -8,12 +8,7 @@ import { CONTROL } from '../../../wasm/reader-thread/protocol.ts';
 import { OUTBOX_BYTES, WRITES_AHEAD, WriteBatch } from '../../../wasm/reader-thread/write-batch.ts';
 import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { ReaderThread, ReaderThreads } from '../../platform/reader-threads.ts';
-import {
-  applyInThread,
-  type EntryResult,
-  type EntryThread,
-  type EntryWork,
-} from '../../state-machine/database/offload.ts';
+import type { EntryResult, EntryThread, EntryWork } from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { PageSlot, staleSince } from '../reads/page-slot.ts';
@@ -42,7 +37,8 @@ interface Task {
   readonly work: EntryWork | ViewWork;
   readonly store: PageStore;
   /** The type of result matches the type of work. Null means that the thread failed. */
-  done(result: EntryResult | ThreadResult | null): void;
+  done(result: EntryResult | ThreadResult | null, reason?: string): void;
+  readonly progress?: ((steps: number) => void) | undefined;
 }
 
 interface Running {
@@ -73,8 +69,13 @@ class ApplyThread implements EntryThread {
     this.#options = options;
   }
 
-  apply(...of: Parameters<EntryThread['apply']>): ReturnType<EntryThread['apply']> {
-    return applyInThread((work, store, done) => this.#take({ work, store, done }), ...of);
+  run(...[work, store, done, progress]: Parameters<EntryThread['run']>): void {
+    this.#take({ work, store, done, progress });
+  }
+
+  cancel(): void {
+    this.#task?.store.abort();
+    this.close();
   }
 
   runInView(...[work, store, done]: Parameters<EntryThread['runInView']>): void {
@@ -169,29 +170,34 @@ class ApplyThread implements EntryThread {
         running.hasWritten = false;
         store.abort();
         return;
+      case 'progress':
+        task.progress?.(message.steps);
+        return;
       case 'applied':
-        // The caller commits the written pages, which advances the epoch.
-        running.epoch = store.epoch + Number(running.hasWritten);
+        // The caller commits the written pages, which advances the epoch. It may discard those of a trial.
+        running.epoch = task.progress ? null : store.epoch + Number(running.hasWritten);
         this.#finish(task, message.result);
         return;
       case 'failed':
         this.#options.logger.warn(
-          'apply thread failed on an entry: applying it on the main thread',
+          task.progress
+            ? 'apply thread failed on a long write'
+            : 'apply thread failed on an entry: applying it on the main thread',
           {
             index: 'index' in task.work ? task.work.index : undefined,
             reason: message.reason,
           },
         );
         running.epoch = null;
-        this.#finish(task, null);
+        this.#finish(task, null, message.reason);
     }
   }
 
-  #finish({ store, done }: Task, result: EntryResult | ThreadResult | null): void {
+  #finish({ store, done }: Task, result: EntryResult | ThreadResult | null, reason?: string): void {
     this.#task = null;
     this.#timer = this.#options.timers.after(IDLE_MS, () => this.#end());
     if (result === null) store.abort();
-    done(result);
+    done(result, reason);
   }
 
   /** The thread has exited or must be terminated. */
@@ -211,7 +217,7 @@ class ApplyThread implements EntryThread {
       });
     }
     task?.store.abort();
-    task?.done(null);
+    task?.done(null, error.message);
   }
 
   #end(): void {

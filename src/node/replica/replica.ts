@@ -180,6 +180,11 @@ export class Replica {
     return this.#applyQueue.applying;
   }
 
+  /** Whether a long write runs on this leader, or a long command is being applied here. */
+  get hasLongWrite(): boolean {
+    return this.proposals.hasLongWrite || this.stateMachine.isApplyingLong;
+  }
+
   /** Number of committed entries that wait to be applied. */
   get applyBacklog(): number {
     return this.#applyQueue.entries.length;
@@ -365,7 +370,7 @@ export class Replica {
     const onOutcome =
       writes &&
       ((ordinal: number, outcome: CommandOutcome): void => {
-        this.proposals.answer(writes[ordinal]!, outcome);
+        this.proposals.applied(writes[ordinal]!, outcome);
       });
     this.stateMachine.apply(entry, onOutcome, (error) => {
       done();

@@ -80,13 +80,20 @@ function readCommands(entry: Entry): Pick<LogEntry, 'wallMs' | 'commandCount' | 
     const command = tryTo(() => readCommand(input));
     // Replicas stop reading there, too.
     if (command === null) break;
-    const { session, key, body } = command;
+    const { session, key, body, resolution } = command;
     // Null for bytes that no replica could decode.
     let operation = tryTo(() => readOperation(new ByteReader(body), textAbove));
     if (operation?.op === 'execute') textAbove = operation.sql;
     if (operation?.op === 'call' && holdsSecrets(operation.code))
       operation = { ...operation, params: [] };
-    commands.push({ from: key ? 'key' : session === 0 ? 'node' : 'session', operation });
+    const resolved =
+      resolution &&
+      ('error' in resolution ? { failed: resolution.error.code } : { long: true as const });
+    commands.push({
+      from: key ? 'key' : session === 0 ? 'node' : 'session',
+      operation,
+      ...resolved,
+    });
   }
   return { wallMs: wall, commandCount: count, commands };
 }

@@ -1,7 +1,7 @@
 /**
- * The entry point of interactive transactions on the leader. It dispatches each step to its
- * transaction, deduplicates resent steps, and enforces `transactionIdleMs` and `transactionMs`. A
- * gate exists from the first step until leadership is lost or it has been unused for a while.
+ * The entry point of interactive transactions and long writes on the leader. It dispatches each step to its
+ * transaction, deduplicates resent steps, and enforces `transactionIdleMs` and `transactionMs`. A gate exists from the
+ * first step or deferred write until leadership is lost or it has been unused for a while.
  */
 import type { TimerHandle } from '../../platform/contract.ts';
 import { FLAG_SCRIPT, LOST_TRANSCRIPT } from '../../state-machine/interactive/transcript.ts';
@@ -9,7 +9,14 @@ import { endOfEncoded } from '../../state-machine/well-formed.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { type Command, decodeCommand, SEED_BYTES } from '../../wire/command.ts';
 import { asQuorliteError, badRequest, type QuorliteError } from '../../wire/error.ts';
-import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, isStep, Op } from '../../wire/operation.ts';
+import {
+  COMMIT_CODE,
+  FLAG_DISTINCT,
+  FLAG_SLOW,
+  isStep,
+  Op,
+  STEP_CODE,
+} from '../../wire/operation.ts';
 import {
   decodeStep,
   FLAG_BRIEF,
@@ -20,7 +27,13 @@ import {
 import type { NodeInside } from '../inside.ts';
 import { overloaded } from '../overloaded.ts';
 import { encodeCommand } from '../writes/encode-command.ts';
-import { commandBytes, type PendingWrite, type WriteGate } from '../writes/pending-write.ts';
+import {
+  commandBytes,
+  type LongWrite,
+  type PendingWrite,
+  type WriteGate,
+} from '../writes/pending-write.ts';
+import { describeWrite, LongWrites } from './long-writes.ts';
 import { OpenTransactions, outcomeOf } from './open-transactions.ts';
 import type { Transaction } from './transaction.ts';
 
@@ -36,10 +49,15 @@ const MAX_FINISHED = 1024;
  */
 const SLICE_MS = 5;
 const TICKET_BYTES = 6;
+/** The leader logs a write that makes others wait for this long. */
+const REPORT_MS = 1000;
 
 export class TransactionGate implements WriteGate {
   readonly #node: NodeInside;
   readonly #open: OpenTransactions;
+  readonly #long: LongWrites;
+  /** The id of the long write that was logged last. */
+  #reported = 0;
   readonly #byId = new Map<string, Transaction>();
   readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
   /** The original commands of commits whose transcripts are being proposed. */
@@ -52,8 +70,41 @@ export class TransactionGate implements WriteGate {
   constructor(node: NodeInside) {
     this.#node = node;
     this.#open = new OpenTransactions(node, ({ id, ticket }, why) => this.#ended(id, ticket, why));
+    this.#long = new LongWrites(node, this.#open.lock);
     this.#usedAt = node.now();
     this.#timer = node.options.platform.timers.after(CHECK_MS, () => this.#checkTimeouts());
+  }
+
+  get longWrite(): LongWrite | null {
+    const running = this.#longStatement;
+    if (running === null) return this.#long.current;
+    return (running.status ??= {
+      ...describeWrite(this.#node, running.command),
+      startedAt: running.since,
+    });
+  }
+
+  get hasLongWrite(): boolean {
+    return this.#long.isActive || this.#longStatement !== null;
+  }
+
+  /** The lock holder's statement, if it has been running for a while. */
+  get #longStatement(): Transaction['running'] {
+    const { running, snapshot } = this.#open.lock.holder ?? {};
+    return running && snapshot && this.#node.now() - running.since >= CHECK_MS ? running : null;
+  }
+
+  defer(write: PendingWrite, isLong: boolean): void {
+    this.#usedAt = this.#node.now();
+    if (isLong) this.#long.add(write);
+    else this.#long.postpone(write);
+  }
+
+  cancel(id: number, error: QuorliteError): boolean {
+    const { holder } = this.#open.lock;
+    if (holder?.running?.status?.id !== id) return this.#long.cancel(id, error);
+    this.#open.end(holder!, error);
+    return true;
   }
 
   holds(code: number): boolean {
@@ -63,6 +114,7 @@ export class TransactionGate implements WriteGate {
   take(write: PendingWrite): void {
     const { options, replica } = this.#node;
     const command = decodeCommand(commandBytes(write));
+    if (command.body[0] !== STEP_CODE && this.#long.join(write, command)) return;
     if (!isStep(command.body[0])) this.#open.lock.hold(write);
     else if (this.#isSliceUsedUp())
       options.platform.timers.soon(() => replica.proposals.route(write));
@@ -88,7 +140,7 @@ export class TransactionGate implements WriteGate {
   #step(write: PendingWrite, command: Command, step: Step): void {
     const { id, ticket, action } = step;
     const named = this.#byId.get(id);
-    const { scope = '' } = command;
+    const { scope = '', maxSteps = Infinity } = command;
     const transaction = named?.ticket === ticket && named.scope === scope ? named : undefined;
     const { proposals, stateMachine } = this.#node.replica;
     // The node that accepted the step may not know of a revocation yet. A commit is checked when it
@@ -109,12 +161,12 @@ export class TransactionGate implements WriteGate {
       case 'statement':
       case 'script':
         if (!transaction) proposals.answer(write, outcomeOf(undefined, this.#why(step) ?? gone()));
-        else this.#statement(write, step, transaction);
+        else this.#statement(write, command, step, transaction);
         return;
       default:
         if (named) this.#repeated(write, step, named);
         else if (this.#ends.has(id)) throw this.#ends.get(id)!.why ?? gone();
-        else this.#begin(write, step, action, scope);
+        else this.#begin(write, step, action, scope, maxSteps);
     }
   }
 
@@ -123,6 +175,7 @@ export class TransactionGate implements WriteGate {
     { id, number, flags }: Step,
     mode: TransactionMode,
     scope: string,
+    maxSteps: number,
   ): void {
     const { limits, platform } = this.#node.options;
     // Read-only transactions may use only half of the slots.
@@ -137,6 +190,7 @@ export class TransactionGate implements WriteGate {
       scope,
       slow: (flags & FLAG_SLOW) !== 0,
       isBrief: (flags & FLAG_BRIEF) !== 0,
+      maxSteps,
       seed: random.slice(0, SEED_BYTES),
       snapshot: null,
       holdsLock: false,
@@ -151,6 +205,7 @@ export class TransactionGate implements WriteGate {
       waiting: [write],
       answer: null,
       answerBytes: 0,
+      running: null,
       begunAt: Infinity,
       idleSince: Infinity,
     };
@@ -158,7 +213,7 @@ export class TransactionGate implements WriteGate {
     this.#open.begin(transaction);
   }
 
-  #statement(write: PendingWrite, step: Step, transaction: Transaction): void {
+  #statement(write: PendingWrite, command: Command, step: Step, transaction: Transaction): void {
     if (transaction.answer === null || transaction.numbers.has(step.number)) {
       this.#repeated(write, step, transaction);
       return;
@@ -171,6 +226,7 @@ export class TransactionGate implements WriteGate {
     transaction.waiting = [write];
     transaction.answer = null;
     transaction.idleSince = Infinity;
+    transaction.running = { command, since: this.#usedAt };
     const statement = {
       bytes,
       position:
@@ -195,17 +251,20 @@ export class TransactionGate implements WriteGate {
 
   #commit(write: PendingWrite, command: Command, step: Step, transaction?: Transaction): void {
     const mayLog = command.body[0] === COMMIT_CODE;
-    const propose = (operation: Uint8Array): void => {
+    const propose = (operation: Uint8Array, isLong: boolean): void => {
       this.#commits.set(write, commandBytes(write));
-      write.command = encodeCommand(command, operation, command.scope);
-      this.#node.replica.proposals.enqueue(write);
+      write.command = encodeCommand(command, operation, command.scope, command);
+      if (isLong) this.#long.add(write);
+      // Any SQL entry would discard the trial.
+      else if (transaction === undefined && this.#long.isActive) this.#open.lock.hold(write);
+      else this.#node.replica.proposals.enqueue(write);
     };
     if (transaction === undefined) {
       // Unless the transaction is known to have failed here, only the log can show whether an
       // earlier attempt committed.
       const why = this.#why(step);
       if (why !== null || !mayLog) throw why ?? gone();
-      propose(LOST_TRANSCRIPT);
+      propose(LOST_TRANSCRIPT, false);
     } else if (transaction.answer === null || (transaction.needsLog && !mayLog)) {
       const why = transactionEnded('the commit arrived before its last statement had finished');
       this.#open.end(transaction, why);
@@ -263,12 +322,32 @@ export class TransactionGate implements WriteGate {
       this.#open.end(transaction, why);
     }
     this.#open.lock.prune();
+    this.#long.check(now);
+    this.#report(now);
     for (const write of this.#commits.keys()) if (write.done === null) this.#commits.delete(write);
     this.#timer = options.platform.timers.after(CHECK_MS, () => this.#checkTimeouts());
+    if (this.#long.isActive) this.#usedAt = now;
     if (this.#byId.size === 0 && now - this.#usedAt > LINGER_MS) replica.proposals.closeGate();
   }
 
-  #overdue({ idleSince, begunAt }: Transaction, now: number): QuorliteError | null {
+  #report(now: number): void {
+    const write = this.longWrite;
+    if (write === null || write.id === this.#reported || now - write.startedAt < REPORT_MS) return;
+    const { id, token, sql, startedAt } = write;
+    this.#reported = id;
+    const ms = Math.round(now - startedAt);
+    this.#node.options.logger.info('long write is running: other SQL writes wait', {
+      id,
+      token,
+      sql,
+      ms,
+    });
+  }
+
+  #overdue(
+    { idleSince, begunAt, running, waiting }: Transaction,
+    now: number,
+  ): QuorliteError | null {
     const { transactionIdleMs, transactionMs } = this.#node.options.limits;
     if (now - idleSince > transactionIdleMs) {
       return transactionEnded(
@@ -276,7 +355,9 @@ export class TransactionGate implements WriteGate {
         'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
       );
     }
-    if (now - begunAt <= transactionMs) return null;
+    const isAwaited = running !== null && waiting.some(({ done }) => done !== null);
+    const until = isAwaited && this.#open.hasLongWrites ? running.since : now;
+    if (until - begunAt <= transactionMs) return null;
     return transactionEnded(
       `it was open for ${transactionMs} ms (limit transactionMs)`,
       'use shorter transactions, or raise that limit on all nodes',
@@ -288,7 +369,7 @@ export class TransactionGate implements WriteGate {
     // timestamps into its own.
     for (const [write, command] of this.#commits) write.command = command;
     this.#node.options.platform.timers.cancel(this.#timer);
-    const writes = this.#open.lock.close();
+    const writes = [...this.#long.close(), ...this.#open.lock.close()];
     for (const transaction of [...this.#byId.values()]) {
       // A transaction that has not begun is resent to the next leader.
       if (transaction.begunAt === Infinity) writes.push(...transaction.waiting.splice(0));

@@ -23,6 +23,8 @@ import { WriteLock } from './write-lock.ts';
 
 /** Bytes of an entry that are reserved for the headers around a transcript. */
 const HEADER_BYTES = 8192;
+/** A transaction that has written more might be deferred for its memory. */
+const LONG_PAGE_BYTES = 8 * 1024 * 1024;
 /** Timeout and polling interval for other nodes to resend their waiting steps (`recallWaiters`). */
 const RECALL = { ms: 1000, lookMs: 10 } as const;
 
@@ -48,6 +50,13 @@ export class OpenTransactions {
     this.#writing = new Views(node.options);
     this.#reading = new Views(node.options);
     this.#floor = node.replica.raft.lastIndex;
+  }
+
+  /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
+  get hasLongWrites(): boolean {
+    return (
+      this.#node.replica.stateMachine.level > 2 && this.#node.options.engine.capabilities.stepLimit
+    );
   }
 
   begin(transaction: Transaction): void {
@@ -114,12 +123,17 @@ export class OpenTransactions {
 
   /**
    * Commits a transaction with `needsLog`. `propose` receives its transcript before the lock is
-   * released.
+   * released. One that `isLong` must go straight to a trial: if it were deferred, the next writes would overtake it.
    */
-  commit(transaction: Transaction, propose: (operation: Uint8Array) => void): void {
+  commit(
+    transaction: Transaction,
+    propose: (operation: Uint8Array, isLong: boolean) => void,
+  ): void {
     const { isKept, isSlow } = must(this.#writing.leave(transaction, this.lock.hasSuccessor));
-    must(transaction.snapshot).ahead++;
-    propose(encodeTranscript(transaction.seed, transaction.transcript, isSlow));
+    const snapshot = must(transaction.snapshot);
+    snapshot.ahead++;
+    const isLong = this.hasLongWrites && (isSlow || snapshot.pages.bytesHeld > LONG_PAGE_BYTES);
+    propose(encodeTranscript(transaction.seed, transaction.transcript, isSlow), isLong);
     this.end(transaction, null, isKept);
   }
 
@@ -207,6 +221,9 @@ export class OpenTransactions {
     transaction.answer = this.#reserve(transaction, bytesOf(results)) ? outcome : notKept();
     transaction.waiting = [];
     transaction.idleSince = this.#node.now();
+    if (transaction.running !== null && this.hasLongWrites)
+      transaction.begunAt += transaction.idleSince - transaction.running.since;
+    transaction.running = null;
     for (const write of waiting) this.#node.replica.proposals.answer(write, outcome);
   }
 

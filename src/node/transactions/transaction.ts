@@ -2,9 +2,10 @@
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
+import type { Command } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
-import type { PendingWrite } from '../writes/pending-write.ts';
+import type { LongWrite, PendingWrite } from '../writes/pending-write.ts';
 
 /** The database at one log index, plus the writes of transactions on top of it. */
 export interface Snapshot {
@@ -37,6 +38,8 @@ export interface Transaction {
   readonly scope: string;
   readonly slow: boolean;
   readonly isBrief: boolean;
+  /** Its token's limit on the steps of all its statements together. */
+  readonly maxSteps: number;
   readonly seed: Uint8Array;
   /** Null before its first statement, and while it waits for the lock. */
   snapshot: Snapshot | null;
@@ -58,7 +61,12 @@ export interface Transaction {
   waiting: PendingWrite[];
   answer: CommandOutcome | null;
   answerBytes: number;
-  /** Monotonic times of the responses to its begin and its newest step; Infinity until then. */
+  /** The step that is running or waits for the lock, and its arrival time. `status` is set once it counts as long. */
+  running: { readonly command: Command; readonly since: number; status?: LongWrite } | null;
+  /**
+   * Monotonic times of the responses to its begin and its newest step; Infinity until then. `begunAt` moves forward by
+   * the time that does not count towards `transactionMs`.
+   */
   begunAt: number;
   idleSince: number;
 }

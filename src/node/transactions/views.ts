@@ -20,6 +20,7 @@ import { readLongOutcome } from '../../wire/long-result.ts';
 import { tablesPart } from '../../wire/scope.ts';
 import type { PartOptions } from '../part-options.ts';
 import { threadOf } from '../replica/open-machine.ts';
+import { longWriteSteps } from './long-writes.ts';
 import type { Transaction } from './transaction.ts';
 
 type Done = (result: ViewResult) => void;
@@ -86,10 +87,15 @@ class Lane {
   #opening(transaction: Transaction, mayLeave: boolean): Opening {
     const { seed, holdsLock } = transaction;
     const scope = tablesPart(transaction.scope);
-    const { settings, level, schemaAt } = must(transaction.snapshot);
+    const { settings, level, schemaAt, pages } = must(transaction.snapshot);
     const past = holdsLock ? transaction.transcript : transaction.settings;
     const slow = transaction.slow || this.#thread !== undefined;
-    const steps = transaction.isBrief ? settings.hardSteps : settings.slowSteps;
+    const mayBeLong = level > 2 && holdsLock && this.#thread !== undefined;
+    const longSteps = mayBeLong ? longWriteSteps(settings, pages.pageCount) : settings.slowSteps;
+    const steps = Math.min(
+      transaction.isBrief ? settings.hardSteps : longSteps,
+      transaction.maxSteps,
+    );
     return {
       steps,
       seed,

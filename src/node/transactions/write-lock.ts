@@ -1,6 +1,6 @@
 /**
- * The write lock of interactive transactions. Other SQL writes wait in the same FIFO queue. The
- * lock only avoids conflicts: the correctness of a commit never depends on it.
+ * The write lock of interactive transactions and long writes. Other SQL writes wait in the same FIFO queue. The lock
+ * only avoids conflicts: the correctness of a commit never depends on it.
  */
 import type { Replica } from '../replica/replica.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
@@ -18,10 +18,12 @@ export class WriteLock {
   readonly #replica: Replica;
   readonly #soon: (run: () => void) => void;
   /** In arrival order. A transaction maps to its callback, and a plain write to null. */
-  readonly #queue = new Map<Transaction | PendingWrite, (() => void) | null>();
+  #queue = new Map<Transaction | PendingWrite, (() => void) | null>();
   #holder: Transaction | null = null;
   /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
+  /** The callback of `reserve`, until `unreserve`. */
+  #reserved: (() => void) | null = null;
 
   constructor(replica: Replica, soon: (run: () => void) => void) {
     this.#replica = replica;
@@ -29,14 +31,20 @@ export class WriteLock {
   }
 
   get isHeld(): boolean {
-    return this.#holder !== null;
+    return this.#holder !== null || this.#reserved !== null;
+  }
+
+  get holder(): Transaction | null {
+    return this.#holder;
   }
 
   /** Whether the next waiter can inherit the holder's snapshot. */
   get hasSuccessor(): boolean {
     const [next] = this.#queue.values();
     const bytes = this.#holder?.snapshot?.pages.bytesHeld ?? Infinity;
-    return Boolean(next) && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
+    return (
+      Boolean(next) && this.#reserved === null && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES
+    );
   }
 
   get waiters(): Transaction[] {
@@ -50,8 +58,22 @@ export class WriteLock {
 
   /** Calls back when `transaction` has the lock and a snapshot with all earlier writes. */
   acquire(transaction: Transaction, granted: () => void): void {
-    if (this.#holder === null) this.#grant(transaction, null, granted);
-    else this.#queue.set(transaction, granted);
+    if (this.isHeld) this.#queue.set(transaction, granted);
+    else this.#grant(transaction, null, granted);
+  }
+
+  /**
+   * Takes the lock for long writes. They precede the queue, because they have already been in the log. Calls back when
+   * the holder has finished and all earlier writes are applied.
+   */
+  reserve(granted: () => void): void {
+    this.#reserved = granted;
+    if (this.#holder === null) this.#whenDrained(granted);
+  }
+
+  unreserve(): void {
+    this.#reserved = null;
+    this.#pass(null);
   }
 
   /**
@@ -70,6 +92,10 @@ export class WriteLock {
 
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
+    if (this.#reserved !== null) {
+      this.#whenDrained(this.#reserved);
+      return;
+    }
     for (const [next, granted] of this.#queue) {
       this.#queue.delete(next);
       if ('ticket' in next) {
@@ -95,6 +121,13 @@ export class WriteLock {
     this.#whenDrained(() =>
       stateMachine.whenStill((isOpen) => {
         if (transaction.hasEnded || !isOpen) return;
+        if (this.#reserved !== null) {
+          // One of the drained writes was deferred, and keeps its place before this transaction.
+          transaction.holdsLock = false;
+          this.#queue = new Map([[transaction, granted], ...this.#queue]);
+          this.#pass(null);
+          return;
+        }
         transaction.snapshot = takeSnapshot(stateMachine);
         granted();
       }),
@@ -120,6 +153,7 @@ export class WriteLock {
   close(): PendingWrite[] {
     const writes = [...this.#queue.keys()].filter((next) => 'done' in next);
     this.#queue.clear();
+    this.#reserved = null;
     return writes;
   }
 }

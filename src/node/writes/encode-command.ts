@@ -1,14 +1,19 @@
 /** Encodes single commands and operations, outside a batch. */
 import { ByteWriter } from '../../wire/bytes.ts';
-import { BatchBuilder, type CommandHeader } from '../../wire/command.ts';
+import { BatchBuilder, type CommandExtras, type CommandHeader } from '../../wire/command.ts';
 import type { WriteRequest } from '../contract.ts';
 
 /** Header of commands that need no deduplication, such as ticks and the opening of a session. */
 export const NO_SESSION: CommandHeader = { session: 0, sequence: 0, acknowledged: 0 };
 
-export function encodeCommand(header: CommandHeader, body: Uint8Array, scope?: string): Uint8Array {
+export function encodeCommand(
+  header: CommandHeader,
+  body: Uint8Array,
+  scope?: string,
+  extras?: CommandExtras,
+): Uint8Array {
   const builder = new BatchBuilder(body.length + 512);
-  builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope);
+  builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope, extras);
   builder.writer.raw(body);
   return builder.copy({ start: builder.end(), end: builder.bytes, textAt: 0 });
 }

@@ -166,8 +166,8 @@ export class NodeSession {
    */
   #expired(request: WriteRequest, write: PendingWrite, done: Done, handle: WriteHandle): void {
     if (write.own === this.#session) this.#session = null;
-    // `takeWaiters` may have set the deadline to Infinity.
-    const timeoutMs = Math.min(write.deadline - this.#node.now(), request.timeoutMs);
+    // The write did not time out while its entry was being applied.
+    const timeoutMs = write.isApplying ? request.timeoutMs : write.deadline - this.#node.now();
     if (write.attempts > 1 || handle.abandoned || timeoutMs <= 0) {
       const outcome = write.attempts > 1 ? 'unknown' : 'not-applied';
       const message = "the node's session expired during the write";

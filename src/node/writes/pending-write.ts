@@ -1,5 +1,6 @@
 /** The state of a write that waits for its outcome. */
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
+import type { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 /** A session of this node, as the header of its next command. */
@@ -12,11 +13,10 @@ export interface SessionCursor extends CommandHeader {
 export interface PendingWrite {
   /** Null once the write is completed or abandoned. */
   done: ((outcome: CommandOutcome) => void) | null;
-  /**
-   * Monotonic milliseconds. Infinity for a write that a follower forwarded, or whose entry is being
-   * applied.
-   */
+  /** Monotonic milliseconds. Infinity for a write that a follower forwarded. */
   deadline: number;
+  /** Its entry is being applied. It does not time out meanwhile, because its outcome is certain to arrive. */
+  isApplying: boolean;
   /** The session of this node that assigned `sequence`, if any. */
   readonly own: SessionCursor | null;
   readonly sequence: number;
@@ -42,8 +42,29 @@ export interface PendingWrite {
   next: PendingWrite | null;
 }
 
-/** Holds writes back from the leader's log while interactive transactions are open. */
+/** A write that runs on the leader and makes other SQL writes wait: a trial run, or a statement of the lock holder. */
+export interface LongWrite {
+  readonly id: number;
+  /** The start of its SQL, without values. */
+  readonly sql: string;
+  /** The name of its token; '' if it has none. */
+  readonly token: string;
+  /** Monotonic milliseconds. */
+  readonly startedAt: number;
+  /** An estimate of the steps that a trial has taken, and its budget. Both are 0 for a statement of a transaction. */
+  steps: number;
+  maxSteps: number;
+}
+
+/** Holds writes back from the leader's log while interactive transactions are open, or long writes run. */
 export interface WriteGate {
+  readonly longWrite: LongWrite | null;
+  /** Whether a long write runs, or waits for the write lock. */
+  readonly hasLongWrite: boolean;
+  /** Takes over a write whose outcome is deferred or, without `isLong`, postponed. */
+  defer(write: PendingWrite, isLong: boolean): void;
+  /** Stops the long write with this id. Returns false if there is none, or it is too late. */
+  cancel(id: number, error: QuorliteError): boolean;
   /** Whether operations with this code must wait. */
   holds(code: number): boolean;
   /** Takes over a write that must wait, or a step of a transaction. */

@@ -3,17 +3,19 @@
  *
  * 1. `submit` checks the node's limits and encodes the write into the open batch.
  * 2. `flush` runs in the replica's loop. A leader proposes each batch as one log entry; a follower forwards the writes.
- * 3. When the entry is applied, the replica calls `takeWaiters`, and then `answer` for each write.
+ * 3. When the entry is applied, the replica calls `takeWaiters`, and then `applied` for each write.
  *
  * Every command carries a session and a sequence number. A write that is in doubt after a leader change is therefore
  * resent, and still takes effect once (rules C1 to C3).
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Raft } from '../../raft/contract.ts';
+import { isDeferred, isPostponed } from '../../state-machine/deferral.ts';
+import { malformed } from '../../wire/bytes.ts';
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import { ENTRY_SLOW, EntryKind, type LogIndex, type Term } from '../../wire/entry.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
-import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
@@ -24,6 +26,7 @@ import { Forwarding, type ForwardingOptions } from './forwarding.ts';
 import {
   bodyOf,
   commandBytes,
+  type LongWrite,
   type PendingWrite,
   type SessionCursor,
   type WriteGate,
@@ -89,6 +92,8 @@ export class Proposals {
   #inFlight = 0;
   /** Writes of the entry that is being applied, or was applied last. */
   #applying: readonly PendingWrite[] = [];
+  /** Those writes are also queued for the next leader. */
+  #applyingRequeued = false;
   /** Writes that wait for a leader, or to be resent. */
   #unsent: PendingWrite[] = [];
   /** `#unsent` may contain abandoned writes. */
@@ -123,6 +128,24 @@ export class Proposals {
     return this.#stamper!.wall();
   }
 
+  /** The write that makes other SQL writes wait on this leader, if any. */
+  get longWrite(): LongWrite | null {
+    return this.#gate?.longWrite ?? null;
+  }
+
+  /** Whether a long write runs on this leader, or waits for the write lock. */
+  get hasLongWrite(): boolean {
+    return this.#gate?.hasLongWrite === true;
+  }
+
+  /** Stops a long write, which then fails with `error`. Returns false if it has finished or is already proposed. */
+  cancelLongWrite(id: number, error?: QuorliteError): boolean {
+    const why =
+      error ??
+      new QuorliteError('ABORTED', 'an operator stopped this write, and nothing was applied');
+    return this.#gate?.cancel(id, why) === true;
+  }
+
   // Step 1: accepting writes.
 
   /**
@@ -135,7 +158,9 @@ export class Proposals {
     const batch = this.#batches.open();
     const { builder } = batch;
     const { writer } = builder;
-    builder.begin(header.session, header.sequence, header.acknowledged, header.key, request.scope);
+    const { scope, maxSteps } = request;
+    const extras = maxSteps !== undefined && options.level() > 2 ? { maxSteps } : undefined;
+    builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope, extras);
     const bodyAt = writer.length;
     try {
       this.#encode(builder, request);
@@ -215,6 +240,7 @@ export class Proposals {
     const write: PendingWrite = {
       done,
       deadline,
+      isApplying: false,
       own,
       sequence,
       attempts: 0,
@@ -245,7 +271,8 @@ export class Proposals {
       return;
     }
     try {
-      const { body, session, sequence } = decodeCommand(command);
+      const { body, session, sequence, resolution } = decodeCommand(command);
+      if (resolution !== undefined) throw malformed('a forwarded resolution');
       this.#checkCapacity(body[0]!);
       const original = this.#findApplying(command, session, sequence);
       if (original !== null) {
@@ -308,6 +335,14 @@ export class Proposals {
     this.#options.wake();
   }
 
+  /** Proposes a command of this leader in its own entry, bypassing the gate. It is never resent to another leader. */
+  proposeAlone(command: Uint8Array, slow: boolean, done: Done): void {
+    const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, 0, command.length);
+    write.command = command;
+    this.#batches.push(write, slow, true);
+    this.#options.wake();
+  }
+
   // Step 2: proposing or forwarding.
 
   /** Proposes or forwards the queued writes. */
@@ -361,9 +396,25 @@ export class Proposals {
     }
     // A different term means that our entry was truncated. Its writes are already queued for the next leader.
     const writes = proposed && proposed.term === term ? proposed.writes : null;
-    if (writes !== null) for (const write of writes) write.deadline = Number.POSITIVE_INFINITY;
+    if (writes !== null) for (const write of writes) write.isApplying = true;
+    this.#applyingRequeued = proposed?.requeued === true;
     this.#applying = writes ?? [];
     return writes;
+  }
+
+  /** Receives a write's outcome from the state machine. A write that has not run yet goes to the leader's gate. */
+  applied(write: PendingWrite, outcome: CommandOutcome): void {
+    if (outcome.ok || !(isDeferred(outcome) || isPostponed(outcome))) {
+      this.answer(write, outcome);
+      return;
+    }
+    write.isApplying = false;
+    if (this.#applyingRequeued) return;
+    // This attempt has had no effect, and never will.
+    write.attempts--;
+    if (this.#isLeader && !this.#closed)
+      (this.#gate ??= this.#options.openGate!()).defer(write, isDeferred(outcome));
+    else this.#requeue(write);
   }
 
   /** Completes a write. Later calls for the same write are ignored. */
@@ -466,7 +517,11 @@ export class Proposals {
    * Returns the milliseconds until `due`, or `Infinity` if there is nothing to wait for.
    */
   tickWhenDue(due: number): number {
-    if (!this.#isLeader || this.#closed || this.pending > 0) return Infinity;
+    // Writes that wait for a long write do not advance it.
+    const isAdvancing = this.hasLongWrite
+      ? this.#inFlight > 0 || this.hasQueuedWrites
+      : this.pending > 0;
+    if (!this.#isLeader || this.#closed || isAdvancing) return Infinity;
     const remainingMs = due - this.#stamper!.elapsed();
     if (remainingMs > 0) return remainingMs;
     this.tick(() => {});
@@ -502,7 +557,7 @@ export class Proposals {
     const now = this.#options.clock.now();
     for (let write = this.#head; write; ) {
       const { next } = write;
-      if (write.deadline <= now)
+      if (write.deadline <= now && !write.isApplying)
         this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome));
       write = next;
     }

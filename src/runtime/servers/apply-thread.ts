@@ -40,12 +40,14 @@ export async function openApplier(
   });
   pages.openScratch = threadScratch(engine);
   const runInView = openThreadView(engine, pages);
+  const progress = (steps: number): void => send({ op: 'progress', steps });
   return ({ id, work, epoch, pageCount, stale }) => {
     sleeper.begin(id);
     batches = 0;
     if (!('statement' in work) || work.opening !== null) pages.switchTo(epoch, pageCount, stale);
     try {
-      const result = 'statement' in work ? runInView(work) : applyWork(engine, pages, work);
+      const result =
+        'statement' in work ? runInView(work) : applyWork(engine, pages, work, progress);
       send({ op: 'applied', result }, [result.outcomes.buffer as ArrayBuffer]);
     } catch (error) {
       send({ op: 'failed', reason: error instanceof Error ? error.message : String(error) });

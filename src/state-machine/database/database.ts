@@ -4,8 +4,11 @@
  * Each command first runs under the soft limits. If it reaches one, the result may depend on the connection's history,
  * so it runs again on a fresh engine instance under the hard limits. That attempt is *canonical*: every replica gets
  * the same result from it. An entry that would block the event loop moves to a thread.
+ *
+ * From feature level 3 on, a command that reaches a hard limit is *deferred*. It returns as a *long* command, with the
+ * budget of the leader's trial run (`trial.ts`), and then runs on a fresh spilling writer.
  */
-import { type Budget, type Engine, SqlError } from '../../../wasm/engine.ts';
+import { type Budget, type Engine, SqlError, type StatementWatch } from '../../../wasm/engine.ts';
 import { hardStepLimit, PREPARE_BYTES } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { malformed } from '../../wire/bytes.ts';
@@ -14,6 +17,7 @@ import { Op, operationIsSlow } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Capture } from '../capture/capture.ts';
+import { deferred, postponed } from '../deferral.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { Maintenance } from '../sql-text.ts';
 import { type Pace, runToCompletion, type Sliced } from '../time-slicing.ts';
@@ -23,7 +27,7 @@ import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './er
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
 import { runMigrate } from './migrations.ts';
 import { startCalls } from './module-calls.ts';
-import type { EntryThread } from './offload.ts';
+import { adopt, applyInThread, type EntryThread, type Prepared } from './offload.ts';
 import { PartialFailures } from './partial-failure.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import type { TableMarks } from './table-marks.ts';
@@ -35,6 +39,8 @@ const LONG_ENTRY_BYTES = 4 * 1024 * 1024;
 /** A database with more pages is vacuumed in a thread, if there is one. */
 const VACUUM_PAGES = 256;
 
+/** From feature level 3 on, the VACUUM of a database with more pages is deferred without an attempt. */
+const ORDINARY_VACUUM_PAGES = 2048;
 /** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
 /**
@@ -64,6 +70,10 @@ export class Database {
   readonly store: PageStore;
   readonly tables: TableMarks;
   readonly context: CommandContext;
+  /** Observes the steps of a long command. It must not interrupt them. */
+  watch: StatementWatch | undefined;
+  /** The largest number of steps that an attempt at a long command has taken. */
+  longSteps = 0;
   readonly #transaction: EntryTransaction;
   readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
   readonly #partialFailures = new PartialFailures();
@@ -72,6 +82,10 @@ export class Database {
   #schemaChanged = false;
   /** Set after a failed COMMIT: see `#runCarefully`. */
   #careful = false;
+  /** Set once a command of this entry is deferred. Later ones are postponed, which keeps each session's order. */
+  #hasDeferred = false;
+  /** False for an engine without limits, which runs every write directly. */
+  readonly #hasLimits: boolean;
   readonly #thread: EntryThread | undefined;
   /** The store's epoch before the entry. */
   #epoch = 0;
@@ -88,6 +102,7 @@ export class Database {
     thread?: EntryThread,
   ) {
     this.#thread = thread;
+    this.#hasLimits = engine.capabilities.stepLimit;
     this.store = store;
     this.tables = tables;
     this.context = new CommandContext(this.tables, pace, modules);
@@ -109,26 +124,36 @@ export class Database {
 
   /**
    * Runs the admitted commands in one transaction and writes their outcomes. Returns whether the schema or the
-   * statistics changed. Throws `CannotApply` if the node must stop.
+   * statistics changed. Throws `CannotApply` if the node must stop. `trial` is the leader's run of the entry.
    */
-  *apply(admission: AdmittedEntry, index: number, mode: ApplyMode = 'auto'): Sliced<boolean> {
+  *apply(
+    admission: AdmittedEntry,
+    index: number,
+    mode: ApplyMode = 'auto',
+    trial?: Prepared | null,
+  ): Sliced<boolean> {
     const { context } = this;
+    const { long } = admission;
+    const { wall, seed } = long ?? admission.header;
     this.#admission = admission;
     this.#schemaChanged = false;
     this.#careful = false;
     context.begin(admission.input);
     context.index = index;
-    context.wall = context.host.wall = admission.header.wall;
-    context.host.entropy.seed(admission.header.seed);
+    context.wall = context.host.wall = wall;
+    context.host.entropy.seed(seed);
     context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
     this.#transaction.start();
     this.tables.begin();
+    if (trial && (yield* adopt(trial, this.store, context, admission)))
+      return trial.result.schemaChanged;
     try {
       if (admission.runs === 0) {
         if (admission.calls > 0) yield* this.#runCommands(admission);
-      } else if (context.mayOffload && admission.input.bytes.length >= LONG_ENTRY_BYTES) {
+      } else if (context.mayOffload && (long || admission.input.bytes.length >= LONG_ENTRY_BYTES)) {
         throw new OffloadRequired();
       } else {
+        if (long) this.#transaction.setSpills(true);
         const maintenance = this.#loneMaintenance(admission);
         context.alone = maintenance !== null;
         // PRAGMA optimize depends on the connection's history, so every replica clears it first.
@@ -136,13 +161,14 @@ export class Database {
         if (maintenance === 'vacuum') this.#vacuum(admission);
         else {
           this.#epoch = this.store.epoch;
-          if (mode === 'fresh' || !this.#begin()) yield* this.#transaction.renew();
+          if (mode === 'fresh' || long || !this.#begin()) yield* this.#transaction.renew();
           for (;;) {
             yield* this.#runCommands(admission);
             const failure = this.#commit();
             if (failure === null || (yield* this.#commitFailed(admission, failure))) break;
           }
         }
+        if (long) this.#transaction.setSpills(false);
       }
     } catch (error) {
       if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
@@ -158,6 +184,7 @@ export class Database {
 
   *#runCommands(admission: AdmittedEntry): Sliced<void> {
     const { count, verdicts, outcomes, starts, ends, input, calls } = admission;
+    this.#hasDeferred = false;
     if (calls > 0) this.context.modules().restart();
     for (let ordinal = 0; ordinal < count; ordinal++) {
       if (verdicts[ordinal] !== Verdict.run) continue;
@@ -170,7 +197,7 @@ export class Database {
       }
       const isShort = ends[ordinal]! - start < LONG_BYTES;
       const single = isShort && input.bytes[start] === Op.execute && !this.#careful;
-      const attempt = single ? this.#attemptShort(ordinal) : null;
+      const attempt = single && !this.#hasDeferred ? this.#attemptShort(ordinal) : null;
       outcomes[ordinal] =
         attempt !== null && 'ok' in attempt
           ? attempt
@@ -191,6 +218,7 @@ export class Database {
    * made.
    */
   *#runWithRetries(ordinal: number, failed: FailedAttempt | null): Sliced<CommandOutcome> {
+    if (this.#hasDeferred) return { ok: false, index: this.context.index, error: postponed() };
     const transaction = this.#transaction;
     const failedParts = new Map<number, QuorliteError>();
     const maxReruns = this.context.level > 1 ? RERUNS_MAX : Infinity;
@@ -215,7 +243,7 @@ export class Database {
         yield* this.#undo(canonical);
       } else {
         const failure =
-          reruns < maxReruns ? publicError(error) : tooManyRollbacks(failedParts.size);
+          reruns < maxReruns ? this.#failureOf(error) : tooManyRollbacks(failedParts.size);
         if (
           isLimit(error) ||
           this.#leftChanges(before, error) ||
@@ -229,6 +257,17 @@ export class Database {
         return { ok: false, index: this.context.index, error: failure };
       }
     }
+  }
+
+  /** The result of a final attempt that threw `error`. */
+  #failureOf(error: unknown): QuorliteError {
+    if (!isLimit(error) || !this.#mayDefer) return publicError(error);
+    this.#hasDeferred = true;
+    return deferred(publicError(error));
+  }
+
+  get #mayDefer(): boolean {
+    return this.context.level > 2 && this.#hasLimits && this.#admission!.long === null;
   }
 
   *#attempt(
@@ -304,8 +343,13 @@ export class Database {
   /** Also called after a failure, because the migrations before a failed one stay applied. */
   #endAttempt(): void {
     const { writer } = this.#transaction;
-    writer.endCommand();
+    this.#endCommand();
     if (writer.schemaOrStatisticsChanged()) this.#schemaChanged = true;
+  }
+
+  #endCommand(): void {
+    const { steps } = this.#transaction.writer.endCommand();
+    if (this.#admission!.long !== null) this.longSteps = Math.max(this.longSteps, steps);
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
@@ -357,20 +401,21 @@ export class Database {
   }
 
   #budgetOf(ordinal: number, canonical: boolean): Budget {
-    const { starts, input } = this.#admission!;
+    const { starts, input, long } = this.#admission!;
     const { softSteps, hardSteps, slowSteps } = this.context.settings;
     const body = input.bytes;
     const start = starts[ordinal]!;
     const budget = this.#budget;
-    const slow =
-      (body[start] === Op.migrate || body[start + 1] !== 0) && operationIsSlow(body, start);
-    if (slow) budget.steps = canonical ? hardStepLimit(slowSteps) : slowSteps;
+    // From feature level 3 on, the flag matters only to a leader without threads.
+    const slow = this.context.level < 3 && operationIsSlow(body, start);
+    if (long) budget.steps = long.steps;
+    else if (slow) budget.steps = canonical ? hardStepLimit(slowSteps) : slowSteps;
     else budget.steps = canonical ? hardSteps : softSteps;
     budget.memoryBytes = this.#transaction.memoryLeft(canonical);
     budget.prepareBytes = canonical ? PREPARE_BYTES.hard : PREPARE_BYTES.soft;
     const mayLeave = this.context.mayOffload && !canonical;
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
-    budget.watch = mayLeave ? this.context.pace : undefined;
+    budget.watch = mayLeave ? this.context.pace : this.watch;
     return budget;
   }
 
@@ -422,7 +467,7 @@ export class Database {
     // The instance's page cache is about to become stale.
     this.#transaction.dropInstance();
     this.tables.revert();
-    const result = yield* this.#thread!.apply(this.store, this.context, admission);
+    const result = yield* applyInThread(this.#thread!, this.store, this.context, admission);
     if (result === null) return yield* this.apply(admission, index, 'local');
     this.#offloadedEntries++;
     return result.schemaChanged;
@@ -502,6 +547,11 @@ export class Database {
 
   #vacuum(admission: AdmittedEntry): void {
     const { index, mayOffload: mayLeave } = this.context;
+    if (this.#mayDefer && this.store.pageCount > ORDINARY_VACUUM_PAGES) {
+      const limit = new QuorliteError('TRANSACTION_TOO_LARGE', 'VACUUM is a long write');
+      admission.outcomes[0] = { ok: false, index, error: deferred(limit) };
+      return;
+    }
     if (mayLeave && this.store.pageCount > VACUUM_PAGES) throw new OffloadRequired();
     this.#schemaChanged = true;
     admission.outcomes[0] = vacuum({
@@ -509,6 +559,7 @@ export class Database {
       store: this.store,
       index,
       memoryBytes: this.context.settings.hardMemoryBytes,
+      spills: admission.long !== null,
       attempt: (canonical) => this.#attemptVacuum(canonical),
     });
   }
@@ -516,15 +567,20 @@ export class Database {
   #attemptVacuum(canonical: boolean): OperationResult {
     const { writer, host } = this.#transaction;
     host.entropy.start(0);
-    writer.beginCommand({ ...this.#budgetOf(0, canonical), memoryBytes: Infinity });
+    const isLong = this.#admission!.long !== null;
+    const budget = this.#budgetOf(0, canonical || isLong);
+    writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
     try {
       return runToCompletion(this.#run(0));
+    } catch (error) {
+      // The first attempt of a long command is already canonical.
+      throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;
     } finally {
-      writer.endCommand();
+      this.#endCommand();
     }
   }
 
-  /** Drops the writer after pages were changed directly in the store. */
+  /** Drops the writer, because pages are changed directly in the store. */
   reopen(): void {
     this.#transaction.dropInstance();
   }

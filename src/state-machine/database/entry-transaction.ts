@@ -12,6 +12,7 @@
  * pages, so the resulting pages are equal.
  */
 import type { Engine, Writer } from '../../../wasm/engine.ts';
+import { memoryMargin } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { assert } from '../../wire/assert.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -23,6 +24,12 @@ import type { CommandContext, EntryHost } from './executor.ts';
 
 /** The budget of commands that are known to terminate. */
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
+
+/**
+ * From feature level 3 on, the soft memory limit of a write that can be deferred is at most this. Every replica wastes
+ * that memory, and the time to fill it, before the write is deferred.
+ */
+const ORDINARY_MEMORY_BYTES = 40 * 1024 * 1024;
 
 /** A command that ran since BEGIN and left the transaction open. A redo repeats it. */
 export interface FinishedCommand {
@@ -54,6 +61,7 @@ export class EntryTransaction {
    */
   pristine = false;
   #settings: ClusterSettings;
+  #spills = false;
   #heapAtBegin = 0;
   /** The value of `#finished` at the last crash, or -1 if there was none in this entry. */
   #crashedAfter = -1;
@@ -88,6 +96,12 @@ export class EntryTransaction {
     this.#writer?.setLimits(engineLimits(settings));
   }
 
+  /** Switches between the ordinary writer and the spilling writer of a long command. */
+  setSpills(spills: boolean): void {
+    this.#spills = spills;
+    this.dropInstance();
+  }
+
   /** Resets the state for a new entry. */
   start(): void {
     this.#finishedCommands.length = 0;
@@ -104,9 +118,17 @@ export class EntryTransaction {
 
   /** Memory available to the next command. All commands of the transaction share one allowance. */
   memoryLeft(canonical: boolean): number {
-    const { softMemoryBytes, hardMemoryBytes } = this.#settings;
     const used = (this.writer.heapBytes?.() ?? 0) - this.#heapAtBegin;
-    return Math.max(0, (canonical ? hardMemoryBytes : softMemoryBytes) - used);
+    return Math.max(0, this.#memoryLimit(canonical) - used);
+  }
+
+  #memoryLimit(canonical: boolean): number {
+    const { softMemoryBytes, hardMemoryBytes } = this.#settings;
+    if (this.#spills) return hardMemoryBytes;
+    if (this.#context.level < 3) return canonical ? hardMemoryBytes : softMemoryBytes;
+    if (!canonical) return Math.min(softMemoryBytes, ORDINARY_MEMORY_BYTES);
+    const margin = memoryMargin(engineLimits(this.#settings));
+    return Math.min(hardMemoryBytes, ORDINARY_MEMORY_BYTES + margin);
   }
 
   /** Records a finished command that a redo must repeat. */
@@ -196,7 +218,8 @@ export class EntryTransaction {
 
   #open(): Writer {
     this.#drop();
-    const writer = this.#engine.openWriter(this.#store, this.host, engineLimits(this.#settings));
+    const limits = engineLimits(this.#settings);
+    const writer = this.#engine.openWriter(this.#store, this.host, limits, { spill: this.#spills });
     this.#writer = writer;
     this.#context.writer = writer;
     this.#context.capture?.attach(writer);

@@ -176,7 +176,9 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
       context.writer.exec(yield* rowOf(context, migration));
     });
   } catch (error) {
-    if (isCrash(error) || (isLimit(error) && !context.canonical)) throw error;
+    // From feature level 3 on a limit undoes all files, so that the command can be deferred.
+    if (isCrash(error) || (isLimit(error) && (!context.canonical || context.level > 2)))
+      throw error;
     if (!isLimit(error) && !context.writer.autocommit()) throw error;
     throw new PartFailed(position, publicError(error));
   }

@@ -1,6 +1,6 @@
 /** The apply thread's side of `offload.ts`: applies one long entry on a temporary `Database`. */
 
-import type { Engine } from '../../../wasm/engine.ts';
+import type { Engine, StatementWatch } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
@@ -13,35 +13,126 @@ import type { Block } from '../capture/items.ts';
 import { runTranscript } from '../interactive/replay.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { runImport } from '../staging/run-import.ts';
-import { Pace, runToCompletion } from '../time-slicing.ts';
+import { type ApplyScheduler, Pace, runToCompletion, type Sliced } from '../time-slicing.ts';
 import { Database } from './database.ts';
 import { forecastModules } from './module-forecast.ts';
-import type { EntryResult, EntryWork } from './offload.ts';
+import type { EntryResult, EntryThread, EntryWork } from './offload.ts';
 import { TableMarks } from './table-marks.ts';
 
+/** Steps between two reports of progress. */
+const PROGRESS_STEPS = 1000;
+
+type Progress = ((steps: number) => void) | undefined;
+
 /** Applies an entry on the pages of `store`. Throws when the engine fails, as `Database.apply` does, and `WrongForecast`. */
-export function applyWork(engine: Engine, store: PageStore, work: EntryWork): EntryResult {
-  const { index, level, settings } = work;
-  const tables = new TableMarks();
-  for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const modules = { ...forecastModules(work.forecast), runImport, runTranscript, enforceScope };
-  const database = new Database(engine, store, tables, settings, new Pace(null), () => modules);
-  const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
-  database.setSettings(settings, level, capture);
-  const entry = entryOf(work);
+export function applyWork(
+  engine: Engine,
+  store: PageStore,
+  work: EntryWork,
+  progress?: Progress,
+): EntryResult {
+  const database = openDatabase(engine, store, work, new Pace(null), progress);
   try {
-    const schemaChanged = runToCompletion(database.apply(entry, index, 'fresh'));
-    const blocks: Block[] = [];
-    capture?.give((block) => blocks.push({ ...block, items: block.items.slice() }));
-    return {
-      outcomes: encode(entry),
-      changedTables: tables.changedIn(index),
-      schemaChanged,
-      blocks,
-    };
+    return runToCompletion(runWork(database, work));
   } finally {
     database.close();
   }
+}
+
+/** An `EntryThread` that runs entries on the calling thread, in time slices. It runs the trials of a leader without threads. */
+export function inProcessThread(engine: Engine, turns: ApplyScheduler | null): EntryThread {
+  let stop: ((keepsPages: boolean) => void) | null = null;
+  const cancel = (): void => stop?.(false);
+  return {
+    isUsable: true,
+    run(work, store, done, progress) {
+      const pace = new Pace(turns);
+      const database = openDatabase(engine, unpublished(store), work, pace, progress);
+      let result: EntryResult | null = null;
+      function* run(): Sliced<void> {
+        result = yield* runWork(database, work);
+      }
+      stop = (keepsPages) => {
+        stop = null;
+        pace.stop();
+        database.reopen();
+        if (!keepsPages) store.abort();
+      };
+      pace.run(run(), (error) => {
+        stop!(error === null);
+        done(result, (error as Error | null)?.message);
+      });
+    },
+    cancel,
+    runInView: (_work, _store, done) => done(null),
+    close: cancel,
+  };
+}
+
+/** `store` as a writer's own: its commit leaves the pages in the open transaction, for the owner to publish. */
+function unpublished(store: PageStore): PageStore {
+  let isCommitted = false;
+  const overrides: Partial<PageStore> = {
+    get epoch() {
+      return store.epoch + Number(isCommitted);
+    },
+
+    commit() {
+      isCommitted = true;
+    },
+    abort() {
+      if (!isCommitted) store.abort();
+    },
+  };
+  return new Proxy(store, {
+    get(target, name: keyof PageStore) {
+      const value = overrides[name] ?? target[name];
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+function openDatabase(
+  engine: Engine,
+  store: PageStore,
+  work: EntryWork,
+  pace: Pace,
+  progress: Progress,
+): Database {
+  const { level, settings } = work;
+  const tables = new TableMarks();
+  for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
+  const modules = { ...forecastModules(work.forecast), runImport, runTranscript, enforceScope };
+  const database = new Database(engine, store, tables, settings, pace, () => modules);
+  const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
+  database.setSettings(settings, level, capture);
+  if (work.long !== null && progress) database.watch = watchOf(progress);
+  return database;
+}
+
+function watchOf(progress: (steps: number) => void): StatementWatch {
+  let steps = 0;
+  return {
+    begin() {},
+    isOver() {
+      if (++steps % PROGRESS_STEPS === 0) progress(steps);
+      return false;
+    },
+  };
+}
+
+function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
+  const entry = entryOf(work);
+  const schemaChanged = yield* database.apply(entry, work.index, 'fresh');
+  const blocks: Block[] = [];
+  database.context.capture?.give((block) => blocks.push({ ...block, items: block.items.slice() }));
+  return {
+    outcomes: encode(entry),
+    changedTables: database.tables.changedIn(work.index),
+    schemaChanged,
+    steps: database.longSteps,
+    blocks,
+  };
 }
 
 function entryOf({ bytes, forecast: { verdicts }, ...columns }: EntryWork): AdmittedEntry {

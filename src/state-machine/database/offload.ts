@@ -4,10 +4,11 @@
  * ones.
  */
 import type { PageStore } from '../../../wasm/page-store.ts';
-import { ByteReader } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
-import type { CommandOutcome } from '../../wire/result.ts';
+import { type CommandOutcome, writeStatement } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Block } from '../capture/items.ts';
 import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
@@ -18,7 +19,10 @@ import { type Forecast, runModules } from './module-forecast.ts';
 
 /** The thread's input. It must survive a structured clone. */
 export interface EntryWork
-  extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts' | 'scopes'> {
+  extends Pick<
+    AdmittedEntry,
+    'long' | 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts' | 'scopes'
+  > {
   readonly index: LogIndex;
   readonly forecast: Forecast;
   readonly level: number;
@@ -35,6 +39,8 @@ export interface EntryResult {
   readonly outcomes: Uint8Array;
   readonly changedTables: readonly string[];
   readonly schemaChanged: boolean;
+  /** The largest number of steps that an attempt at a long command took. */
+  readonly steps: number;
   /** For the change feed, if it is on. */
   readonly blocks?: readonly Block[] | undefined;
 }
@@ -42,12 +48,19 @@ export interface EntryResult {
 export interface EntryThread {
   /** False once it is known that no thread can be used. */
   readonly isUsable: boolean;
-  /** Calls `applyInThread` with this thread. */
-  apply(
+  /**
+   * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written pages are in the
+   * store's open transaction. The result is null if the thread failed; the store is then unchanged. `progress` receives
+   * an estimate of a long command's steps.
+   */
+  run(
+    work: EntryWork,
     store: PageStore,
-    context: CommandContext,
-    entry: AdmittedEntry,
-  ): Sliced<EntryResult | null>;
+    done: (result: EntryResult | null, reason?: string) => void,
+    progress?: (steps: number) => void,
+  ): void;
+  /** Stops `run` and discards its pages, without calling `done`. */
+  cancel(): void;
   /**
    * Runs a statement of an interactive transaction without changing `store`. The result is null if
    * no thread is available.
@@ -56,42 +69,70 @@ export interface EntryThread {
   close(): void;
 }
 
-/**
- * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written
- * pages are in the store's open transaction. The result is null if no thread is available; the
- * store is then unchanged.
- */
-export type DoWork = (
-  work: EntryWork,
-  store: PageStore,
-  done: (result: EntryResult | null) => void,
-) => void;
+/** An entry whose pages are in the store's open transaction, and the module results that its SQL saw. */
+export interface Prepared {
+  readonly result: EntryResult;
+  readonly forecast: Forecast;
+}
 
 /** Bytes copied between two clock checks. */
 const COPY_BYTES = 1024 * 1024;
 
 /** Returns null if the entry must be applied locally. */
 export function* applyInThread(
-  doWork: DoWork,
+  thread: EntryThread,
   store: PageStore,
   context: CommandContext,
   entry: AdmittedEntry,
 ): Sliced<EntryResult | null> {
-  const { pace, index, tables } = context;
+  const { pace } = context;
   const forecast = yield* runModules(context, entry, () => true);
   const work = workOf(context, entry, forecast, yield* copied(entry.input.bytes, pace));
-  const result = yield* pace.until<EntryResult | null>((done) => doWork(work, store, done));
-  if (result === null) return null;
+  const result = yield* pace.until<EntryResult | null>((done) => thread.run(work, store, done));
+  if (result !== null) yield* commit({ result, forecast }, store, context, entry);
+  return result;
+}
+
+/** Commits a trial as the result of `entry`. If its module operations now have other results, discards it and returns false. */
+export function* adopt(
+  trial: Prepared,
+  store: PageStore,
+  context: CommandContext,
+  entry: AdmittedEntry,
+): Sliced<boolean> {
+  const forecast = yield* runModules(context, entry, () => true);
+  const isValid = equalBytes(encodeAnswers(forecast), encodeAnswers(trial.forecast));
+  if (isValid) yield* commit(trial, store, context, entry);
+  else store.abort();
+  return isValid;
+}
+
+function encodeAnswers({ verdicts, answers }: Forecast): Uint8Array {
+  const out = new ByteWriter();
+  out.u8(verdicts[0]!);
+  for (const answer of answers.get(0) ?? []) if (answer) writeStatement(out, answer);
+  return out.view();
+}
+
+function* commit(
+  { result, forecast }: Prepared,
+  store: PageStore,
+  context: CommandContext,
+  entry: AdmittedEntry,
+): Sliced<void> {
+  const { pace, index, tables } = context;
   const input = new ByteReader(result.outcomes);
   for (const [ordinal, verdict] of forecast.verdicts.entries()) {
-    if (verdict === Verdict.run) entry.outcomes[ordinal] = yield* readOutcome(input, pace);
+    // A trial does not know the index of its entry.
+    if (verdict === Verdict.run)
+      entry.outcomes[ordinal] = { ...(yield* readOutcome(input, pace)), index };
   }
   const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
   if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
   tables.changed(result.changedTables, index);
   if (context.capture) context.capture.fromThread = result.blocks;
+  if (result.schemaChanged) context.schema++;
   store.commit();
-  return result;
 }
 
 /** Copies in slices, because first touching the new memory is slow. */
@@ -104,13 +145,13 @@ function* copied(bytes: Uint8Array, pace: Pace): Sliced<Uint8Array> {
   return copy;
 }
 
-function workOf(
+export function workOf(
   { index, level, settings, tables }: CommandContext,
   entry: AdmittedEntry,
   forecast: Forecast,
   bytes: Uint8Array,
 ): EntryWork {
-  const { count, runs, calls, starts, ends, texts } = entry;
+  const { long, count, runs, calls, starts, ends, texts } = entry;
   const ofCommands = (column: readonly number[]): number[] => column.slice(0, count);
   return {
     index,
@@ -118,6 +159,7 @@ function workOf(
     settings,
     bytes,
     tables: tables.all(),
+    long,
     count,
     runs,
     calls,

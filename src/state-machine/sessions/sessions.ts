@@ -8,6 +8,7 @@ import { VersionedMap } from '../../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
+import { isDeferred } from '../deferral.ts';
 import { IdleQueue } from '../idle-queue.ts';
 import type { RetainedResults } from '../result-sizes.ts';
 import type { ClusterSettings } from '../settings.ts';
@@ -104,12 +105,29 @@ export class Sessions implements StateModule {
   }
 
   /**
+   * Marks a slot as running. A resolution also empties the earlier deferred slots: the leader resolves writes in order,
+   * so their senders are gone, and they would hold up the session until it acknowledges them.
+   */
+  begin(session: Session, sequence: number, ordinal: number, isResolution: boolean): void {
+    this.#replace(session, sequence, ordinal);
+    while (isResolution && session.hasDeferredBefore(sequence))
+      this.#replace(session, session.deferredFrom, undefined);
+  }
+
+  #replace(session: Session, sequence: number, slot: Slot): void {
+    const old = session.at(sequence);
+    if (typeof old === 'object') this.#retained.drop(old);
+    session.set(sequence, slot);
+  }
+
+  /**
    * Retains a command's outcome, unless its session was closed or the command acknowledged
    * meanwhile.
    */
   settle(session: Session, sequence: number, outcome: CommandOutcome): void {
     if (!session.open || sequence < session.base) return;
     session.set(sequence, this.#retained.keep(outcome, this.#settings.current));
+    if (isDeferred(outcome)) session.deferredFrom = Math.min(session.deferredFrom, sequence);
   }
 
   expire(now: number): void {
@@ -205,6 +223,8 @@ export class Session {
    * checkpoint.
    */
   readonly generation: number;
+  /** No slot before this sequence is deferred. It only caches what the slots show. */
+  deferredFrom: number = Infinity;
   /** Power-of-two length; the slot of a sequence is `sequence & (length − 1)`. */
   #ring: Slot[] = [];
 
@@ -218,6 +238,7 @@ export class Session {
   clone(generation: number): Session {
     const copy = new Session(this.id, this.used, generation);
     copy.base = this.base;
+    copy.deferredFrom = this.deferredFrom;
     copy.#ring = this.#ring.slice();
     return copy;
   }
@@ -240,6 +261,19 @@ export class Session {
   set(sequence: number, slot: Slot): void {
     if (sequence - this.base >= this.#ring.length) this.#grow(sequence - this.base + 1);
     this.#ring[sequence & (this.#ring.length - 1)] = slot;
+  }
+
+  /** Whether an earlier command is deferred. If so, `deferredFrom` is the first. */
+  hasDeferredBefore(sequence: number): boolean {
+    if (sequence <= this.deferredFrom) return false;
+    for (let at = Math.max(this.deferredFrom, this.base); at < this.#end(); at++) {
+      const slot = this.at(at);
+      if (typeof slot !== 'object' || !isDeferred(slot)) continue;
+      this.deferredFrom = at;
+      return at < sequence;
+    }
+    this.deferredFrom = Infinity;
+    return false;
   }
 
   /** Discards the outcomes below `acknowledged`, and passes each to `drop`. */
@@ -297,6 +331,7 @@ export class Session {
     const base = input.uint();
     const session = new Session(id, input.f64(), generation);
     session.base = base;
+    session.deferredFrom = base;
     for (let step = input.uint(); step !== 0; step = input.uint()) {
       session.set(base + step - 1, readOutcome(input));
     }

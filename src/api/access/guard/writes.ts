@@ -49,6 +49,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       key: key && { ...key, scope: holder.id },
       trace: given.trace,
       scope,
+      maxSteps: given.maxSteps,
       timeoutMs,
     } satisfies WriteRequest & Record<keyof WriteRequest, unknown>;
   }

@@ -1,0 +1,319 @@
+/**
+ * Resolves deferred writes on the leader (decision 0045).
+ *
+ * 1. A write exceeds the ordinary budget in the log, and is deferred. `add` takes it over, and reserves the write lock.
+ * 2. When the log is drained, the state machine makes a trial run. Until it finishes, the write can be cancelled.
+ * 3. The leader proposes the resolution: a long command if the trial succeeded, and otherwise only its error.
+ * 4. After the last one, the postponed writes are proposed again and the lock is released.
+ */
+
+import { hardStepLimit } from '../../../wasm/limits.ts';
+import { tokens } from '../../modules/tokens/state.ts';
+import { randomId } from '../../platform/contract.ts';
+import type { TrialEnd } from '../../state-machine/database/trial.ts';
+import type { ClusterSettings } from '../../state-machine/settings.ts';
+import { shapeOf } from '../../telemetry/sql-shape.ts';
+import { statementOf } from '../../telemetry/statement-text.ts';
+import {
+  type Command,
+  type CommandHeader,
+  decodeCommand,
+  type LongRun,
+  type Resolution,
+  SEED_BYTES,
+} from '../../wire/command.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { Op, operationIsSlow } from '../../wire/operation.ts';
+import { tablesPart } from '../../wire/scope.ts';
+import type { NodeInside } from '../inside.ts';
+import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
+import { commandBytes, type LongWrite, type PendingWrite } from '../writes/pending-write.ts';
+import type { WriteLock } from './write-lock.ts';
+
+/** A long write in a thread may take `slowSteps` for each this many pages of the database: 100 MB. */
+const BUDGET_PAGES = 25_000;
+const SQL_CHARACTERS = 200;
+const TICK = Uint8Array.of(Op.tick);
+
+/** The step budget of a long write in a thread. It only has to stop endless ones, so it grows with the database. */
+export function longWriteSteps({ slowSteps }: ClusterSettings, pages: number): number {
+  return Math.ceil(slowSteps * Math.max(1, pages / BUDGET_PAGES));
+}
+
+/** Describes an operation or a transaction step that starts now. */
+export function describeWrite(
+  node: NodeInside,
+  { body, scope = '', key }: Pick<Command, 'body' | 'scope' | 'key'>,
+): LongWrite {
+  const { acting, elapsed } = node.replica.stateMachine;
+  const tokenId = scope.slice(0, scope.length - tablesPart(scope).length);
+  const token = acting?.recordsIfAny(tokens)?.committed(tokenId, elapsed)?.name ?? key?.scope ?? '';
+  const statement = statementOf({ operation: body }, true, String);
+  const sql = shapeOf(statement?.sql ?? '').slice(0, SQL_CHARACTERS) || `(${statement?.op})`;
+  return {
+    id: randomId(node.options.platform.entropy),
+    sql,
+    token,
+    startedAt: node.now(),
+    steps: 0,
+    maxSteps: 0,
+  };
+}
+
+interface Job {
+  readonly command: Command;
+  /** The write and its retries. */
+  writes: PendingWrite[];
+  /** Set when it is the job's turn. */
+  status: LongWrite | null;
+  cancelledWith: QuorliteError | null;
+  isResolved: boolean;
+}
+
+export class LongWrites {
+  readonly #node: NodeInside;
+  readonly #lock: WriteLock;
+
+  /** In log order. The first is the one that runs. */
+  #jobs: Job[] = [];
+  #postponed: PendingWrite[] = [];
+  #hasLock = false;
+  #isClosed = false;
+  #renewedAt: number;
+  /** Discards the current trial. */
+  #discard: (() => void) | null = null;
+
+  constructor(node: NodeInside, lock: WriteLock) {
+    this.#node = node;
+    this.#lock = lock;
+    this.#renewedAt = node.now();
+  }
+
+  /** Whether long writes hold the write lock, or wait for it. */
+  get isActive(): boolean {
+    return this.#hasLock;
+  }
+
+  get current(): LongWrite | null {
+    return this.#jobs[0]?.status ?? null;
+  }
+
+  /** Takes over a write that needs a trial. If it was abandoned, its resolution is an error. */
+  add(write: PendingWrite): void {
+    const command = decodeCommand(commandBytes(write));
+    if (this.join(write, command)) return;
+    this.#jobs.push({
+      command,
+      writes: [write],
+      status: null,
+      cancelledWith: null,
+      isResolved: false,
+    });
+    this.#reserve();
+  }
+
+  /** Takes over a write that must follow a deferred one. */
+  postpone(write: PendingWrite): void {
+    this.#postponed.push(write);
+    this.#reserve();
+  }
+
+  /** Lets a retry wait for the outcome of its original. Returns false for any other write. */
+  join(write: PendingWrite, header: CommandHeader): boolean {
+    const job = this.#find(header);
+    if (job === undefined) return false;
+    if (job.isResolved) write.attempts++;
+    job.writes = [...job.writes.filter(isWaiting), write];
+    return true;
+  }
+
+  #find({ session, sequence, key }: CommandHeader): Job | undefined {
+    return this.#jobs.find(({ command }) => {
+      if (session !== 0 && command.session === session && command.sequence === sequence)
+        return true;
+      if (key === undefined || command.key === undefined) return false;
+      return (
+        command.key.scope === key.scope &&
+        command.key.key === key.key &&
+        equalBytes(command.key.hash, key.hash)
+      );
+    });
+  }
+
+  /** Stops the current write. Returns false if it has another id, or its resolution is already proposed. */
+  cancel(id: number, error: QuorliteError): boolean {
+    const job = this.#jobs[0];
+    if (job?.status?.id !== id || job.isResolved) return false;
+    job.cancelledWith ??= error;
+    this.#discard?.();
+    return true;
+  }
+
+  /** Called periodically. Stops a trial for which no caller waits any longer. */
+  check(now: number): void {
+    const job = this.#jobs[0];
+    if (job && !job.isResolved && errorOf(job) !== null) this.#discard?.();
+    const { proposals, stateMachine } = this.#node.replica;
+    if (job && now - this.#renewedAt < stateMachine.settings()['sessionMs']! / 4) return;
+    this.#renewedAt = now;
+    // The sessions must not expire before their resolutions. Sequence number 0 renews a session and takes no slot.
+    for (const {
+      command: { session },
+    } of this.#jobs)
+      if (session !== 0)
+        proposals.proposeAlone(encodeCommand({ ...NO_SESSION, session }, TICK), false, () => {});
+  }
+
+  #reserve(): void {
+    if (this.#hasLock) return;
+    this.#hasLock = true;
+    this.#lock.reserve(() => {
+      if (this.#isClosed) return;
+      // The write that these follow was not resent to this leader. Resolving the first of them unblocks its session.
+      this.#postponed = this.#postponed.filter(isWaiting);
+      if (this.#jobs.length === 0 && this.#postponed.length > 0) this.add(this.#postponed.shift()!);
+      this.#next();
+    });
+  }
+
+  /** Runs when all earlier SQL writes are applied. */
+  #next(): void {
+    if (this.#isClosed) return;
+    const { proposals, stateMachine } = this.#node.replica;
+    const job = this.#jobs[0];
+    if (job === undefined) {
+      this.#hasLock = false;
+      for (const write of this.#postponed.splice(0)) proposals.enqueue(write);
+      this.#lock.unreserve();
+      return;
+    }
+    job.status ??= describeWrite(this.#node, job.command);
+    const start = (): void =>
+      stateMachine.whenStill((isOpen) => {
+        if (isOpen && !this.#isClosed) this.#try(job, job.status!);
+      });
+    if (stateMachine.hasThread || errorOf(job) !== null) start();
+    // The trial will block heartbeats. A slow entry makes the followers suspend their elections (rule T6).
+    else proposals.proposeAlone(encodeCommand(NO_SESSION, TICK), true, () => this.#soon(start));
+  }
+
+  #soon(run: () => void): void {
+    this.#node.options.platform.timers.soon(run);
+  }
+
+  #try(job: Job, status: LongWrite): void {
+    const error = errorOf(job);
+    if (error !== null) {
+      this.#resolve(job, { error });
+      return;
+    }
+    const { proposals, stateMachine } = this.#node.replica;
+    const { body, scope = '' } = job.command;
+    const seed = new Uint8Array(SEED_BYTES);
+    this.#node.options.platform.entropy.fill(seed);
+    status.maxSteps = this.#budgetOf(job.command);
+    const run = { steps: status.maxSteps, wall: proposals.wall(), seed };
+    const progress = (steps: number): void => {
+      status.steps = steps;
+    };
+    // The trial may end in the middle of an entry, or before it has been returned.
+    this.#discard = stateMachine.trial({ ...run, body, scope, progress }, (end) =>
+      this.#soon(() => this.#tried(job, run, end)),
+    );
+  }
+
+  #budgetOf({ body, maxSteps = Infinity }: Command): number {
+    const { stateMachine } = this.#node.replica;
+    const settings = stateMachine.settings() as ClusterSettings;
+    if (stateMachine.hasThread)
+      return Math.min(maxSteps, longWriteSteps(settings, stateMachine.stats()['pages']!));
+    return Math.min(
+      maxSteps,
+      operationIsSlow(body) ? hardStepLimit(settings.slowSteps) : settings.hardSteps,
+    );
+  }
+
+  #tried(job: Job, run: LongRun, end: TrialEnd): void {
+    if (this.#isClosed) return;
+    if (end === null) {
+      this.#next();
+      return;
+    }
+    job.status!.steps = end.steps;
+    const error = errorOf(job) ?? (end.error && this.#explain(end.error, end.steps, job));
+    // Replicas take the same steps as the trial, unless its module operations have other results by then.
+    this.#resolve(job, error ? { error } : { ...run, steps: hardStepLimit(end.steps) });
+  }
+
+  /** Replaces the advice to use `slow` where that would not help. */
+  #explain(error: QuorliteError, steps: number, { command, status }: Job): QuorliteError {
+    const { maxSteps } = status!;
+    const isTokenLimit = maxSteps === command.maxSteps;
+    if (error.code !== 'SQL_TIMEOUT' || steps < maxSteps) return error;
+    if (
+      !isTokenLimit &&
+      !this.#node.replica.stateMachine.hasThread &&
+      !operationIsSlow(command.body)
+    )
+      return error;
+    const remedy = isTokenLimit
+      ? 'use a token with a higher limit'
+      : 'raise the cluster setting slowSteps';
+    return new QuorliteError(
+      'SQL_TIMEOUT',
+      `the write was stopped after ${maxSteps} steps, and nothing was applied`,
+      {
+        sqliteCode: error.sqliteCode,
+        hint: `check it for endless recursion or a missing join condition, send it in smaller pieces, or ${remedy}`,
+      },
+    );
+  }
+
+  #resolve(job: Job, resolution: Resolution): void {
+    const { proposals } = this.#node.replica;
+    const { command } = job;
+    const isLong = !('error' in resolution);
+    job.isResolved = true;
+    if (isLong) for (const write of job.writes) write.attempts++;
+    else this.#discard?.();
+    const encoded = isLong
+      ? encodeCommand(command, command.body, command.scope, { resolution })
+      : encodeCommand(command, TICK, undefined, { resolution });
+    proposals.proposeAlone(encoded, isLong, (outcome) => {
+      // Leadership is lost or the node stops, and `close` follows.
+      if (outcome.index === 0) return;
+      for (const write of job.writes) proposals.answer(write, outcome);
+      if (this.#isClosed) return;
+      const { id, token, sql, steps, startedAt } = job.status!;
+      const ms = Math.round(this.#node.now() - startedAt);
+      const result = outcome.ok ? 'applied' : outcome.error.code;
+      this.#node.options.logger.info('long write finished', { id, token, sql, ms, steps, result });
+      // The trial is still there if the command was refused.
+      this.#discard?.();
+      this.#discard = null;
+      this.#jobs.shift();
+      this.#soon(() => this.#next());
+    });
+  }
+
+  /** Discards the trial, and returns the writes for the next leader. */
+  close(): PendingWrite[] {
+    this.#isClosed = true;
+    this.#discard?.();
+    return [...this.#jobs.splice(0).flatMap(({ writes }) => writes), ...this.#postponed.splice(0)];
+  }
+}
+
+function isWaiting({ done }: PendingWrite): boolean {
+  return done !== null;
+}
+
+/** Why the write must not be committed; null if it may be. */
+function errorOf({ cancelledWith, writes }: Job): QuorliteError | null {
+  if (cancelledWith !== null || writes.some(isWaiting)) return cancelledWith;
+  return new QuorliteError(
+    'ABORTED',
+    'the caller aborted this long write or timed out, and nothing was applied',
+  );
+}

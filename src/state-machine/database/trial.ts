@@ -1,0 +1,142 @@
+/**
+ * The leader's trial run of a long write. It writes into the page store's open transaction, and becomes visible only if
+ * its long command is committed and adopts it. Entries without SQL are applied meanwhile. Anything else that uses the
+ * open transaction, or could change the result, discards the trial first.
+ */
+import type { PageStore } from '../../../wasm/page-store.ts';
+import { ByteReader } from '../../wire/bytes.ts';
+import { BatchBuilder, type LongRun } from '../../wire/command.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { hasCalls, Op } from '../../wire/operation.ts';
+import { decodeOutcome } from '../../wire/result.ts';
+import { tablesPart } from '../../wire/scope.ts';
+import { type AdmittedEntry, Verdict } from '../admission.ts';
+import { runToCompletion } from '../time-slicing.ts';
+import type { CommandContext } from './executor.ts';
+import { type Forecast, runModules } from './module-forecast.ts';
+import { type EntryResult, type EntryThread, type Prepared, workOf } from './offload.ts';
+
+export interface TrialRequest extends LongRun {
+  /** The encoded operation. */
+  readonly body: Uint8Array;
+  readonly scope: string;
+  /** Receives an estimate of the steps taken so far. */
+  progress(steps: number): void;
+}
+
+/**
+ * `error` is null if the write had an effect and must be committed. `steps` is the largest count of any attempt. A
+ * trial that was discarded before it finished ends with null, and may be repeated.
+ */
+export type TrialEnd = { readonly error: QuorliteError | null; readonly steps: number } | null;
+
+export class Trial {
+  readonly #thread: EntryThread;
+  readonly #store: PageStore;
+  readonly #request: TrialRequest;
+  /** Null once the trial has ended. */
+  #done: ((end: TrialEnd) => void) | null;
+  /** Set while the pages of a successful trial are in the open transaction. */
+  #prepared: Prepared | null = null;
+
+  constructor(
+    thread: EntryThread,
+    store: PageStore,
+    request: TrialRequest,
+    done: (end: TrialEnd) => void,
+  ) {
+    this.#thread = thread;
+    this.#store = store;
+    this.#request = request;
+    this.#done = done;
+  }
+
+  /** Runs between two entries, while the store has no writer. `index` is the next log index. */
+  start(context: CommandContext, index: LogIndex): void {
+    const entry = entryOf(this.#request);
+    const forecast = runToCompletion(runModules(context, entry, () => true));
+    if (entry.calls > 0) context.modules().restart();
+    const refusal = entry.outcomes[0];
+    if (refusal?.ok === false) {
+      this.#end({ error: refusal.error, steps: 0 });
+      return;
+    }
+    this.#thread.run(
+      { ...workOf(context, entry, forecast, entry.input.bytes), index },
+      this.#store,
+      (result, reason) => {
+        if (result !== null) this.#ran(result, forecast);
+        else this.#end(this.#thread.isUsable ? { error: cannotRun(reason), steps: 0 } : null);
+      },
+      this.#request.progress,
+    );
+  }
+
+  #ran(result: EntryResult, forecast: Forecast): void {
+    // A successful outcome may be large, and is decoded in slices when it is adopted.
+    const outcome = result.outcomes[0] === 1 ? null : decodeOutcome(result.outcomes);
+    // The migrations before a failed one stay applied.
+    const error =
+      outcome?.ok === false && outcome.error.outcome !== 'applied' ? outcome.error : null;
+    if (error === null) this.#prepared = { result, forecast };
+    else this.#store.abort();
+    this.#end({ error, steps: result.steps });
+  }
+
+  #end(end: TrialEnd): void {
+    const done = this.#done;
+    this.#done = null;
+    done?.(end);
+  }
+
+  /** Called before an entry runs SQL. Hands the result over if that is this trial's command, and discards it otherwise. */
+  take({ long }: AdmittedEntry): Prepared | null {
+    const prepared =
+      long !== null && equalBytes(long.seed, this.#request.seed) ? this.#prepared : null;
+    if (prepared === null) this.discard();
+    this.#prepared = null;
+    return prepared;
+  }
+
+  /** Idempotent. It has no effect after `take`. */
+  discard(): void {
+    if (this.#done !== null) this.#thread.cancel();
+    else if (this.#prepared !== null) this.#store.abort();
+    this.#prepared = null;
+    this.#end(null);
+  }
+}
+
+function entryOf({ body, scope, steps, wall, seed }: TrialRequest): AdmittedEntry {
+  const builder = new BatchBuilder(body.length + 256);
+  builder.begin(0, 0, 0);
+  const start = builder.bytes;
+  builder.writer.raw(body);
+  builder.end();
+  const bytes = builder.finish(wall, 0, seed);
+  return {
+    header: { wall, elapsed: 0, seed, count: 1 },
+    long: { steps, wall, seed },
+    input: new ByteReader(bytes),
+    count: 1,
+    runs: 1,
+    calls: Number(hasCalls(body, 0)),
+    verdicts: [Verdict.run],
+    starts: [start],
+    ends: [bytes.length],
+    texts: [body[0] === Op.execute ? start + 2 : 0],
+    scopes: [tablesPart(scope)],
+    outcomes: [],
+    hasCalls: (at) => hasCalls(bytes, at),
+  };
+}
+
+function cannotRun(reason: string = 'unknown'): QuorliteError {
+  return new QuorliteError(
+    'TRANSACTION_TOO_LARGE',
+    `the leader could not run this long write, and nothing was applied: ${reason}`,
+    { hint: "check the leader's free disk space and memory, or send the write in smaller pieces" },
+  );
+}
