@@ -40,6 +40,7 @@ import { restoreRoutes } from './routes/restore.ts';
 import { settingsRoutes } from './routes/settings.ts';
 import { snapshotRoutes } from './routes/snapshot.ts';
 import { sqlRoutes } from './routes/sql.ts';
+import { statementRoutes } from './routes/statements.ts';
 import { streamRoutes } from './routes/stream.ts';
 import { transactionRoutes } from './routes/transactions.ts';
 import { admitOrigin, type Serve, serveRoute } from './serve-route.ts';
@@ -89,6 +90,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...backupRoutes,
   ...importRoutes,
   ...restoreRoutes,
+  ...statementRoutes,
   ...logRoutes,
   ...healthRoutes,
   ...metricsRoutes,

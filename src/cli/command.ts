@@ -52,6 +52,8 @@ export interface Command {
   /** Command lines that work verbatim. */
   readonly examples?: readonly string[];
   readonly commands?: readonly CommandEntry[];
+  /** The subcommand that runs if the first argument is missing, a flag or a URL. */
+  readonly defaultCommand?: string;
   /** Resolves to the exit code; undefined means 0. */
   run?(invocation: Invocation): Promise<number | undefined>;
 }

@@ -93,6 +93,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./top/top.ts')).topCommand,
     },
     {
+      name: 'statements',
+      summary: 'List and cancel running statements and open transactions',
+      load: async () => (await import('./statements.ts')).statementsCommand,
+    },
+    {
       name: 'bench',
       summary: 'Benchmark a cluster: throughput, latency, CPU time and network traffic',
       load: async () => (await import('./bench/bench.ts')).benchCommand,

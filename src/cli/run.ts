@@ -21,6 +21,7 @@ export async function runCommandLine(
   try {
     let rest = args;
     while (command.commands !== undefined) {
+      rest = withDefaultCommand(command, rest);
       const name = rest.find((arg) => !arg.startsWith('-'));
       if (name === undefined) return runGroup(command, path, rest, output);
       const at = rest.indexOf(name);
@@ -46,6 +47,16 @@ export async function runCommandLine(
     }
     return exitCodeOf(error);
   }
+}
+
+function withDefaultCommand(
+  { defaultCommand, commands }: Command,
+  args: readonly string[],
+): readonly string[] {
+  const explicit = ['help', '--help', '-h', ...commands!.map(({ name }) => name)];
+  if (defaultCommand === undefined || args.some((arg) => explicit.includes(arg))) return args;
+  // Any other word is reported as an unknown command.
+  return /^-|:\/\//.test(args[0] ?? '-') ? [defaultCommand, ...args] : args;
 }
 
 function runGroup(command: Command, path: string, args: readonly string[], output: Output): number {

@@ -12,6 +12,7 @@ import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { RestoreRequest } from '../node/restore-contract.ts';
+import { badRequest } from '../wire/error.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
 import type { Backups, CallOptions, Client, IntegerMode } from './contract.ts';
 import { Dates } from './dates.ts';
@@ -113,6 +114,13 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
       transfer: async (to, options) => {
         if (to !== undefined) checkMember(to);
         return driver.admin({ op: 'transfer', to }, callLimits(options));
+      },
+    },
+    statements: {
+      list: async (options) => driver.statements({}, callLimits(options)),
+      async cancel(id, options) {
+        if (typeof id !== 'string') throw badRequest('a statement ID must be a string');
+        return (await driver.statements({ cancel: id }, callLimits(options))).statements[0]!;
       },
     },
     snapshot: async (options) => {

@@ -11,6 +11,7 @@ import type { Topics } from '../modules/topics/client.ts';
 import type { ModulePart } from '../modules/transaction-parts.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { BackupEntry } from '../node/backup-contract.ts';
+import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 import type { ClusterStatus, Metric } from '../node/contract.ts';
 import type {
   RestoreRequest,
@@ -423,6 +424,25 @@ export interface Client extends ChangeFeed, Topics {
     promote(id: number, options?: CallOptions): Promise<ClusterStatus>;
     /** Transfers leadership to node `to`, or by default to the most up-to-date voter. */
     transfer(to?: number, options?: CallOptions): Promise<ClusterStatus>;
+  };
+  /** The statements that are running in the cluster. Requires admin rights. */
+  readonly statements: {
+    /**
+     * Lists the long reads, streams, interactive transactions and long writes of all nodes, oldest first.
+     *
+     * @example
+     * const { statements } = await db.statements.list();
+     * for (const { id, ageMs, sql } of statements) console.log(id, ageMs, sql);
+     */
+    list(options?: CallOptions): Promise<StatementList>;
+    /**
+     * Cancels a statement or rolls back a transaction, and returns it as it was. Nothing of it is applied. Fails with
+     * `NOT_FOUND` if it has finished, and with `CONFLICT` if it is a write that is already committed.
+     *
+     * @example
+     * await db.statements.cancel('2-9f3a1c07');
+     */
+    cancel(id: string, options?: CallOptions): Promise<RunningStatement>;
   };
   /** Writes a checkpoint on the responding node, and returns its log index. */
   snapshot(options?: CallOptions): Promise<{ index: number }>;

@@ -5,6 +5,7 @@
 
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
+import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { ExportForm } from '../wire/export-format.ts';
@@ -93,6 +94,7 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   settings(limits: CallLimits): Promise<{ readonly [name: string]: number }>;
   metrics(limits: CallLimits): Promise<readonly Metric[]>;
   admin(request: DriverAdmin, limits: CallLimits): Promise<ClusterStatus>;
+  statements(request: StatementsRequest, limits: CallLimits): Promise<StatementList>;
   backup<T>(request: BackupRequest, limits: CallLimits): Promise<T>;
   snapshot(limits: CallLimits): Promise<{ readonly index: number }>;
   /** Sleeps, for example between two attempts. */

@@ -170,6 +170,11 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
         service.admin(request, limits.timeoutMs, finish);
         return undefined;
       }),
+    statements: (request, limits) =>
+      call(limits, 'unknown', (finish) => {
+        service.statements(request, limits.timeoutMs, finish);
+        return undefined;
+      }),
     backup: (request, limits) =>
       call(limits, 'unknown', (finish) => {
         askBackups(service, request, limits.timeoutMs, finish);

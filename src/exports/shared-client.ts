@@ -89,6 +89,7 @@ export type {
   Verification,
   VerifyRequest,
 } from '../node/restore-contract.ts';
+export type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 export type { Expectation } from '../wire/expectation.ts';

@@ -17,6 +17,7 @@ import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
 import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import type { Watchers } from './watchers.ts';
 
 /**
@@ -96,6 +97,8 @@ export interface QueryRequest extends FreshRequest {
   readonly deadlineMs?: number | undefined;
   /** Clients get equal shares of the node, however many reads each sends. */
   readonly client?: ReadClient | undefined;
+  /** The name of the caller's token, for the list of running statements. */
+  readonly token?: string | undefined;
 }
 
 export interface QueryResult {
@@ -361,6 +364,8 @@ export interface NodeService {
   settings(): { readonly [name: string]: number };
   /** Completes within `timeoutMs`. After a `TIMEOUT` the change may still take effect. */
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void;
+  /** Lists the running statements of all members, or cancels one. */
+  statements(request: StatementsRequest, timeoutMs: number, done: Callback<StatementList>): void;
   /** Takes a checkpoint now. After a `TIMEOUT` the checkpoint may still complete. */
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>, timeoutMs?: number): void;
   /**

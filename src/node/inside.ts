@@ -15,6 +15,7 @@ import type { NodeIdentity } from './recovery/node-identity.ts';
 import type { CatchUp } from './replica/catch-up.ts';
 import type { Replica } from './replica/replica.ts';
 import type { Timing } from './replica/timing.ts';
+import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { Watchers } from './watchers.ts';
 
@@ -28,6 +29,8 @@ export interface NodeInside {
   readonly arrival: CatchUp;
   readonly invitations: Invitations;
   readonly requests: PeerRequests;
+  /** The statements that are running on this node. */
+  readonly statements: { handle(request: StatementsRequest): StatementList };
   readonly memory: NodeIdentity;
   readonly identity: Identity;
   /** Null until volatile caches are first used. */

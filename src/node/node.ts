@@ -37,6 +37,7 @@ import { formatId } from './reports/format-id.ts';
 import { notReadyReason } from './reports/not-ready-reason.ts';
 import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
+import { LocalStatements, runningOnMember } from './running-statements.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
 import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
@@ -67,6 +68,7 @@ export class Node implements NodeParts {
   readonly features: FeatureLevels = new FeatureLevels(this);
   #membership: MembershipManager | null = null;
   readonly requests: PeerRequests;
+  readonly statements: LocalStatements;
   peering: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
   volatile: VolatilePart | null = null;
   readonly backups: BackupPart | undefined;
@@ -121,6 +123,7 @@ export class Node implements NodeParts {
       (to, id, request) => this.peering?.traffic.ask(to, id, request) === true,
       now,
     );
+    this.statements = new LocalStatements(options.node, platform, () => runningOnMember(this));
     this.invitations = new Invitations(now, () => this.#updatePeers());
     this.sleepers = new HibernatingLearners(this);
     this.lostMajority = new LostMajority(this);

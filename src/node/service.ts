@@ -41,7 +41,9 @@ import { formatId } from './reports/format-id.ts';
 import { readLogPage } from './reports/log-page.ts';
 import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
+import { askMembers } from './running-statements.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
+import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import { operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
 import { codeOf } from './writes/proposals.ts';
@@ -305,6 +307,10 @@ class Service implements NodeService {
 
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
     this.#node.admin.run(request, this.#node.now() + timeoutMs, done);
+  }
+
+  statements(request: StatementsRequest, timeoutMs: number, done: Callback<StatementList>): void {
+    askMembers(this.#node, request, timeoutMs, done);
   }
 
   checkpoint(done: Callback<{ index: number; bytes: number }>, timeoutMs?: number): void {

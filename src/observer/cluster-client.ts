@@ -131,7 +131,7 @@ export class ClusterClient {
     timeoutMs: number,
     done: Callback<unknown>,
   ): () => void {
-    const repeatable = method !== 'admin';
+    const repeatable = method !== 'admin' && !('cancel' in argument);
     const call = new JsonCall(method, JSON.stringify(argument), repeatable, translated(done));
     return this.#submit(call, timeoutMs);
   }

@@ -29,6 +29,13 @@ import { ReadGate } from '../node/reads/read-gate.ts';
 import type { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
 import { machineNumbers, toMetrics } from '../node/reports/machine-metrics.ts';
+import {
+  cancelFailure,
+  LocalStatements,
+  merged,
+  runningReads,
+} from '../node/running-statements.ts';
+import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import { Watchers } from '../node/watchers.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
@@ -71,6 +78,7 @@ class Service implements ObserverService, ObserverDeps {
   readonly #options: ObserverOptions;
   readonly #observer: Observer;
   readonly #gate: ReadGate;
+  readonly #statements: LocalStatements;
   readonly #moduleReads: ModuleReads;
   readonly #freshness: Freshness;
   readonly #listeners: AppliedListeners;
@@ -105,6 +113,7 @@ class Service implements ObserverService, ObserverDeps {
       lagMs: () => observer.lag.lagMs(now()),
       history: () => observer.history(),
     });
+    this.#statements = new LocalStatements(this.id, platform, () => runningReads(this.#gate));
     this.#moduleReads = new ModuleReads({
       gate: this.#gate,
       watchers: this.#watchers,
@@ -300,6 +309,32 @@ class Service implements ObserverService, ObserverDeps {
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
     this.#cluster.call('admin', request, timeoutMs, (error, status) =>
       done(error, status as ClusterStatus | null),
+    );
+  }
+
+  /** Adds its own reads, which no member knows of, to the cluster's list. */
+  statements(
+    { cancel }: StatementsRequest,
+    timeoutMs: number,
+    done: Callback<StatementList>,
+  ): void {
+    if (cancel?.startsWith(`${this.id}-`)) {
+      const own = this.#statements.handle({ cancel });
+      const failure = cancelFailure(cancel, own);
+      done(failure, failure ? null : own);
+      return;
+    }
+    this.#cluster.call(
+      'statements',
+      cancel === undefined ? {} : { cancel },
+      timeoutMs,
+      (error, value) => {
+        const list = value as StatementList | null;
+        done(
+          error,
+          list && cancel === undefined ? merged([list, this.#statements.handle({})]) : list,
+        );
+      },
     );
   }
 

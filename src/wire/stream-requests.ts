@@ -140,6 +140,7 @@ export const STREAM_METHODS = [
   'export',
   'backup',
   'whoami',
+  'statements',
 ] as const;
 export type StreamMethod = (typeof STREAM_METHODS)[number];
 

@@ -106,6 +106,7 @@ const HTTP: readonly Row[] = [
     POST /v1/config/reload, GET /v1/webhooks, PUT /v1/webhooks/x, DELETE /v1/webhooks/x, GET /v1/tokens,
     POST /v1/tokens, DELETE /v1/tokens/x, POST /db/load, POST /boot, DELETE /remove, POST /snapshot`,
   ),
+  ...rows('admin', 'GET /v1/statements, DELETE /v1/statements/1-00000000'),
   ['admin', 'POST /v1/cluster/transfer', { to: 9 }],
   ['admin', 'POST /leader', { id: '9' }],
   ['read', 'POST /v1/query', { sql: SELECT }],
@@ -158,6 +159,8 @@ const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<un
   ['admin', (db) => db.tokens.list()],
   ['admin', (db) => db.webhooks.list()],
   ['admin', (db) => db.snapshot()],
+  ['admin', (db) => db.statements.list()],
+  ['admin', (db) => db.statements.cancel('1-00000000')],
   ['admin', (db) => db.backups.list()],
   ['admin', (db) => db.cluster.promote(9)],
 ];

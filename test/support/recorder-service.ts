@@ -89,6 +89,7 @@ export function createRecorder(): Recorder {
       recorder.admins.push(request);
       done(null, STATUS);
     },
+    statements: (_request, _timeoutMs, done) => done(null, { statements: [], missing: [] }),
     checkpoint: (done) => done(null, { index: 40, bytes: 8192 }),
     onApplied: () => () => {},
     openExport: () => ({

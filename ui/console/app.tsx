@@ -30,6 +30,7 @@ const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] 
   counters: ['Counters', 'plus'],
   locks: ['Locks', 'lock'],
   topics: ['Topics', 'waves'],
+  statements: ['Statements', 'wait'],
   log: ['Log', 'log'],
   metrics: ['Metrics', 'chart'],
   backup: ['Backup', 'disk'],
@@ -106,6 +107,7 @@ function CurrentView({ view }: { readonly view: View }): JSX.Element {
       {view === 'caches' && <LazyView name="CachesView" />}
       {view === 'locks' && <LazyView name="LocksView" />}
       {view === 'topics' && <LazyView name="TopicsView" />}
+      {view === 'statements' && <LazyView name="StatementsView" />}
       {view === 'log' && <LogView />}
       {view === 'metrics' && <MetricsView />}
       {view === 'backup' && <LazyView name="BackupView" />}

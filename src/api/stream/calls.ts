@@ -1,11 +1,12 @@
 /**
- * The `call` frames of the client protocol: status, settings, metrics, checkpoints, backups and
- * membership changes.
+ * The `call` frames of the client protocol: status, settings, metrics, checkpoints, backups,
+ * running statements and membership changes.
  */
 
 import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
+import type { StatementsRequest } from '../../node/statements-contract.ts';
 import { settingsAtLevel } from '../../state-machine/settings.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -56,6 +57,9 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
     case 'admin':
       service.admin(readAdmin(argument), call.timeoutMs, respond);
       return;
+    case 'statements':
+      service.statements(readStatements(argument), call.timeoutMs, respond);
+      return;
     default:
       throw new QuorliteError('NOT_SUPPORTED', `unknown method '${call.method}'`);
   }
@@ -102,6 +106,11 @@ function readAdmin(argument: JsonObject): AdminRequest {
   if (typeof voter !== 'boolean')
     throw new QuorliteError('BAD_REQUEST', 'voter must be true or false');
   return { op: 'addMember', id, url, voter };
+}
+
+function readStatements({ cancel }: JsonObject): StatementsRequest {
+  if (cancel === undefined || typeof cancel === 'string') return { cancel };
+  throw new QuorliteError('BAD_REQUEST', 'a statement ID must be a string');
 }
 
 function nodeId(value: unknown): number {

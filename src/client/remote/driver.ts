@@ -122,6 +122,7 @@ export function createRemoteDriver(
     settings: (limits) => json<{ [name: string]: number }>('settings', { all: true }, true, limits),
     metrics: (limits) => json<Metric[]>('metrics', {}, true, limits),
     admin: (request, limits) => json<ClusterStatus>('admin', request, false, limits),
+    statements: (request, limits) => json('statements', request, !request.cancel, limits),
     backup: (request, limits) =>
       json('backup', request, /^(create|flush|list)$/.test(request.op), limits),
     snapshot: (limits) => json<{ index: number }>('snapshot', {}, true, limits),

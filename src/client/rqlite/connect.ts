@@ -85,6 +85,7 @@ function driverOf(address: Address, options: RqliteOptions): Driver {
     settings: reject,
     metrics: reject,
     admin: reject,
+    statements: reject,
     backup: reject,
     snapshot: reject,
     pause: reject,

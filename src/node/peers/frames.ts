@@ -53,6 +53,8 @@ export type PeerRequest =
       readonly until?: number | undefined;
     }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
+  /** Sent only to peers that support feature level 3. */
+  | { readonly op: 'statements'; readonly cancel?: string | undefined }
   | { readonly op: 'status' };
 
 export interface PeerError {

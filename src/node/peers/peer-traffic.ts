@@ -260,6 +260,9 @@ export class PeerTraffic {
           ?.ask(request.request, request.timeoutMs, true)
           .then((answer) => reply(null, answer), reply);
         return;
+      case 'statements':
+        reply(null, this.#node.statements.handle(request));
+        return;
       case 'status':
         reply(null, clusterStatus(this.#node));
     }

@@ -8,7 +8,7 @@ import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { overdue } from './pooled-read.ts';
-import type { LongReadDeps } from './read-deps.ts';
+import type { LongReadDeps, RunningRead } from './read-deps.ts';
 import { ReadSlots, type Slot } from './read-slots.ts';
 import type { Hold, ReadStreams } from './read-streams.ts';
 import type { ThreadPool } from './thread-pool.ts';
@@ -23,14 +23,18 @@ export class LongReads {
   readonly slots: ReadSlots;
   readonly #deps: LongReadDeps;
   readonly #streams: ReadStreams;
-  /** The abort function of each running read. */
-  readonly #running = new Set<(error: QuorliteError) => void>();
+  /** The running reads, by their abort functions. */
+  readonly #running = new Map<RunningRead['end'], RunningRead>();
   #closed: QuorliteError | null = null;
 
   constructor(deps: LongReadDeps, streams: ReadStreams) {
     this.#deps = deps;
     this.#streams = streams;
     this.slots = new ReadSlots(deps);
+  }
+
+  get running(): Iterable<RunningRead> {
+    return this.#running.values();
   }
 
   /** Runs a read when it gets a slot. Returns a cancel function. */
@@ -108,7 +112,7 @@ export class LongReads {
       handle.stop();
       done(error, null);
     };
-    this.#running.add(end);
+    this.#running.set(end, { query, openedAt: this.#deps.now(), end });
     const request = this.#deps.readOf(query);
     const handle = threads.run({
       request,
@@ -175,7 +179,7 @@ export class LongReads {
         } else finish(asQuorliteError(error, 'not-applied'));
       }
     };
-    this.#running.add(finish);
+    this.#running.set(finish, { query: request, openedAt: this.#deps.now(), end: finish });
     this.#deps.scheduler.after(slice);
     return () => {
       if (this.#running.delete(finish)) cursor.close();
@@ -210,7 +214,7 @@ export class LongReads {
   }
 
   endRunning(error: QuorliteError): void {
-    for (const end of [...this.#running]) end(error);
+    for (const end of [...this.#running.keys()]) end(error);
   }
 
   /** Fails all queued, running and future reads. */

@@ -1,6 +1,7 @@
 /** The dependencies of the read path. */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
+import type { QuorliteError } from '../../wire/error.ts';
 import type { QueryRequest } from '../contract.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { ThreadPool } from './thread-pool.ts';
@@ -23,6 +24,17 @@ export interface ReadDeps {
   history(): string;
   /** Whether this is a single-node database, where no other node could serve the read. */
   isAlone?(): boolean;
+}
+
+/** A long read or an open stream. */
+export interface RunningRead {
+  readonly query: QueryRequest;
+  /** Monotonic milliseconds. */
+  readonly openedAt: number;
+  /** Set for a stream: whether its consumer is waiting for rows. */
+  readonly waiting?: boolean;
+  /** Aborts it with `error`. */
+  end(error: QuorliteError): void;
 }
 
 /** Additional dependencies of long reads and streams. */

@@ -22,7 +22,7 @@ import type {
 import { overloaded } from '../overloaded.ts';
 import { InlineReads } from './inline-reads.ts';
 import { LongReads } from './long-reads.ts';
-import type { LongReadDeps, ReadDeps } from './read-deps.ts';
+import type { LongReadDeps, ReadDeps, RunningRead } from './read-deps.ts';
 import type { ReadSlots } from './read-slots.ts';
 import { ReadStreams } from './read-streams.ts';
 import { SliceScheduler } from './slice-scheduler.ts';
@@ -94,6 +94,10 @@ export class ReadGate {
 
   get threads(): ThreadPool | undefined {
     return this.#deps.threads;
+  }
+
+  get running(): RunningRead[] {
+    return [...this.#long.running, ...this.streams.running];
   }
 
   get pending(): number {
@@ -308,7 +312,7 @@ export class ReadGate {
       // Both readers see the same state, because nothing is applied in between.
       const detached = this.threads?.isUsable ? machine.detachRead!(read) : null;
       try {
-        done(null, this.streams.open(machine.openRead(read), read, detached));
+        done(null, this.streams.open(request, machine.openRead(read), read, detached));
       } catch (error) {
         detached?.release();
         throw error;

@@ -10,9 +10,9 @@ import type { DetachedRead, ReadCursor, ReadRequest } from '../../state-machine/
 import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { QueryStream } from '../contract.ts';
+import type { QueryRequest, QueryStream } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
-import type { LongReadDeps } from './read-deps.ts';
+import type { LongReadDeps, RunningRead } from './read-deps.ts';
 import type { ThreadRows } from './thread-rows.ts';
 
 /** A registered snapshot pin. */
@@ -46,6 +46,10 @@ export class ReadStreams {
     return this.#open;
   }
 
+  get running(): RunningRead[] {
+    return [...this.#held].filter((held) => held instanceof RowStream);
+  }
+
   /** Throws `OVERLOADED` when no more may be opened. */
   admit(): void {
     if (this.#open < this.#deps.limits.maxOpenStreams) return;
@@ -53,9 +57,14 @@ export class ReadStreams {
   }
 
   /** Wraps a cursor in a stream. `detached` is the same read on the same snapshot, for a thread. */
-  open(cursor: ReadCursor, request: ReadRequest, detached: DetachedRead | null): QueryStream {
+  open(
+    query: QueryRequest,
+    cursor: ReadCursor,
+    request: ReadRequest,
+    detached: DetachedRead | null,
+  ): QueryStream {
     this.#open++;
-    const stream = new RowStream(this.#deps, cursor, request, detached, () => {
+    const stream = new RowStream(this.#deps, query, cursor, request, detached, () => {
       this.#open--;
       this.#held.delete(stream);
     });
@@ -116,7 +125,8 @@ function endless(pinMs: number): QuorliteError {
   return ranTooLong(`the statement returned no row within ${pinMs} ms (limit pinMs)`);
 }
 
-class RowStream implements QueryStream, Held {
+class RowStream implements QueryStream, Held, RunningRead {
+  readonly query: QueryRequest;
   readonly columns: QueryStream['columns'];
   readonly index: QueryStream['index'];
   readonly openedAt: number;
@@ -137,11 +147,13 @@ class RowStream implements QueryStream, Held {
 
   constructor(
     deps: LongReadDeps,
+    query: QueryRequest,
     cursor: ReadCursor,
     request: ReadRequest,
     detached: DetachedRead | null,
     closed: () => void,
   ) {
+    this.query = query;
     this.columns = cursor.columns;
     this.index = cursor.index;
     this.openedAt = deps.now();

@@ -36,7 +36,7 @@ export class ApplyQueue {
   #bytes = 0;
   /** The queue holds a membership change or a slow command, which must not be delayed. */
   #urgent = false;
-  #applying = false;
+  #applying: Entry | null = null;
   /** Total time spent applying, which estimates the cost of replaying the same entries. */
   spentMs = 0;
   /** The last clock reading while applying. */
@@ -56,7 +56,12 @@ export class ApplyQueue {
   }
 
   get applying(): boolean {
-    return this.#applying;
+    return this.#applying !== null;
+  }
+
+  /** The entry that is being applied in slices or in a thread, and the monotonic time of its start. */
+  get inProgress(): { readonly entry: Entry; readonly startedAt: number } | null {
+    return this.#applying && { entry: this.#applying, startedAt: this.#now };
   }
 
   push(entry: Entry): void {
@@ -129,9 +134,9 @@ export class ApplyQueue {
 
   #next(): void {
     const from = this.#now;
-    this.#applying = true;
-    this.#options.apply(this.entries.shift()!, () => {
-      this.#applying = false;
+    this.#applying = this.entries.shift()!;
+    this.#options.apply(this.#applying, () => {
+      this.#applying = null;
       this.#now = this.#options.clock.monotonicMs();
       this.spentMs += this.#now - from;
       this.#options.durations?.observe(this.#now - from);

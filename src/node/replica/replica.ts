@@ -185,6 +185,10 @@ export class Replica {
     return this.proposals.hasLongWrite || this.stateMachine.isApplyingLong;
   }
 
+  get entryInProgress(): ApplyQueue['inProgress'] {
+    return this.#applyQueue.inProgress;
+  }
+
   /** Number of committed entries that wait to be applied. */
   get applyBacklog(): number {
     return this.#applyQueue.entries.length;

@@ -135,6 +135,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     ...(service.feed && { feed: service.feed.bind(service) }),
     settings: () => service.settings(),
     admin: (request, timeoutMs, done) => service.admin(request, timeoutMs, done),
+    statements: (request, timeoutMs, done) => service.statements(request, timeoutMs, done),
     checkpoint: (done, timeoutMs) => service.checkpoint(done, timeoutMs),
     openExport: () => service.openExport(),
     tablesRead: (sql) => service.tablesRead(sql),

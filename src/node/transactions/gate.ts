@@ -26,6 +26,7 @@ import {
 } from '../../wire/transaction-steps.ts';
 import type { NodeInside } from '../inside.ts';
 import { overloaded } from '../overloaded.ts';
+import type { Running } from '../statements-contract.ts';
 import { encodeCommand } from '../writes/encode-command.ts';
 import {
   commandBytes,
@@ -33,7 +34,7 @@ import {
   type PendingWrite,
   type WriteGate,
 } from '../writes/pending-write.ts';
-import { describeWrite, LongWrites } from './long-writes.ts';
+import { describeWrite, LongWrites, tokenName } from './long-writes.ts';
 import { OpenTransactions, outcomeOf } from './open-transactions.ts';
 import type { Transaction } from './transaction.ts';
 
@@ -49,6 +50,7 @@ const MAX_FINISHED = 1024;
  */
 const SLICE_MS = 5;
 const TICKET_BYTES = 6;
+const LISTED_SQL_BYTES = 8192;
 /** The leader logs a write that makes others wait for this long. */
 const REPORT_MS = 1000;
 
@@ -105,6 +107,39 @@ export class TransactionGate implements WriteGate {
     if (holder?.running?.status?.id !== id) return this.#long.cancel(id, error);
     this.#open.end(holder!, error);
     return true;
+  }
+
+  *running(): Iterable<Running> {
+    const { lock } = this.#open;
+    const waitingWriters = lock.waiting + this.#long.waiting;
+    const queued = new Set(lock.waiters);
+    for (const transaction of this.#byId.values()) {
+      const isBusy = transaction.answer === null;
+      yield {
+        key: transaction,
+        kind: 'transaction',
+        state: queued.has(transaction) ? 'waiting' : isBusy ? 'running' : 'idle',
+        token: tokenName(this.#node, transaction.scope) ?? null,
+        sql: newestSql(transaction),
+        startedAt: transaction.arrivedAt,
+        ...(transaction === lock.holder && { waitingWriters }),
+        cancel: () => this.#open.end(transaction, cancelledByOperator()),
+      };
+    }
+    const long = this.#long.running;
+    if (long === null) return;
+    const { id, token, sql, startedAt, steps, maxSteps } = long.status;
+    yield {
+      key: long.status,
+      kind: 'write',
+      state: long.isProposed ? 'committed' : 'running',
+      token: token || null,
+      sql,
+      startedAt,
+      waitingWriters,
+      ...(maxSteps > 0 && { progress: { steps, maxSteps } }),
+      cancel: (error) => this.#long.cancel(id, error),
+    };
   }
 
   holds(code: number): boolean {
@@ -206,6 +241,7 @@ export class TransactionGate implements WriteGate {
       answer: null,
       answerBytes: 0,
       running: null,
+      arrivedAt: this.#usedAt,
       begunAt: Infinity,
       idleSince: Infinity,
     };
@@ -385,6 +421,21 @@ function writes(statement: Uint8Array): boolean {
   const input = new ByteReader(statement);
   const head = input.raw(Math.min(input.uint(), 16));
   return /^\s*(?:insert|update|delete|replace)\s/i.test(String.fromCharCode(...head));
+}
+
+/** A read-only transaction does not retain the statements that have finished. */
+function newestSql({ running, transcript, mode }: Transaction): string {
+  const bytes = running ? decodeStep(running.command.body).statement : transcript.at(-1)?.bytes;
+  if (bytes === undefined) return `BEGIN ${mode.toUpperCase()}`;
+  const input = new ByteReader(bytes);
+  return new TextDecoder().decode(input.raw(Math.min(input.uint(), LISTED_SQL_BYTES)));
+}
+
+function cancelledByOperator(): QuorliteError {
+  return transactionEnded(
+    'an operator cancelled it, and nothing was applied',
+    'ask the operator before you retry it',
+  );
 }
 
 function gone(): QuorliteError {

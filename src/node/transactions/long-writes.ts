@@ -41,14 +41,19 @@ export function longWriteSteps({ slowSteps }: ClusterSettings, pages: number): n
   return Math.ceil(slowSteps * Math.max(1, pages / BUDGET_PAGES));
 }
 
+/** The name of the stored token in a command's scope. */
+export function tokenName(node: NodeInside, scope: string): string | undefined {
+  const { acting, elapsed } = node.replica.stateMachine;
+  const id = scope.slice(0, scope.length - tablesPart(scope).length);
+  return acting?.recordsIfAny(tokens)?.committed(id, elapsed)?.name;
+}
+
 /** Describes an operation or a transaction step that starts now. */
 export function describeWrite(
   node: NodeInside,
   { body, scope = '', key }: Pick<Command, 'body' | 'scope' | 'key'>,
 ): LongWrite {
-  const { acting, elapsed } = node.replica.stateMachine;
-  const tokenId = scope.slice(0, scope.length - tablesPart(scope).length);
-  const token = acting?.recordsIfAny(tokens)?.committed(tokenId, elapsed)?.name ?? key?.scope ?? '';
+  const token = tokenName(node, scope) ?? key?.scope ?? '';
   const statement = statementOf({ operation: body }, true, String);
   const sql = shapeOf(statement?.sql ?? '').slice(0, SQL_CHARACTERS) || `(${statement?.op})`;
   return {
@@ -67,7 +72,8 @@ interface Job {
   writes: PendingWrite[];
   /** Set when it is the job's turn. */
   status: LongWrite | null;
-  cancelledWith: QuorliteError | null;
+  /** Set when it is cancelled, or resolved with an error. */
+  failure: QuorliteError | null;
   isResolved: boolean;
 }
 
@@ -99,6 +105,18 @@ export class LongWrites {
     return this.#jobs[0]?.status ?? null;
   }
 
+  /** The number of deferred and postponed writes, apart from the current one. */
+  get waiting(): number {
+    return this.#jobs.length + this.#postponed.length - Number(this.current !== null);
+  }
+
+  /** The current write, unless it is known to fail. `isProposed` means that it is too late to cancel it. */
+  get running(): { readonly status: LongWrite; readonly isProposed: boolean } | null {
+    const job = this.#jobs[0];
+    if (!job?.status || job.failure !== null) return null;
+    return { status: job.status, isProposed: job.isResolved };
+  }
+
   /** Takes over a write that needs a trial. If it was abandoned, its resolution is an error. */
   add(write: PendingWrite): void {
     const command = decodeCommand(commandBytes(write));
@@ -107,7 +125,7 @@ export class LongWrites {
       command,
       writes: [write],
       status: null,
-      cancelledWith: null,
+      failure: null,
       isResolved: false,
     });
     this.#reserve();
@@ -145,7 +163,7 @@ export class LongWrites {
   cancel(id: number, error: QuorliteError): boolean {
     const job = this.#jobs[0];
     if (job?.status?.id !== id || job.isResolved) return false;
-    job.cancelledWith ??= error;
+    job.failure ??= error;
     this.#discard?.();
     return true;
   }
@@ -275,6 +293,7 @@ export class LongWrites {
     const { command } = job;
     const isLong = !('error' in resolution);
     job.isResolved = true;
+    job.failure = isLong ? null : resolution.error;
     if (isLong) for (const write of job.writes) write.attempts++;
     else this.#discard?.();
     const encoded = isLong
@@ -310,8 +329,8 @@ function isWaiting({ done }: PendingWrite): boolean {
 }
 
 /** Why the write must not be committed; null if it may be. */
-function errorOf({ cancelledWith, writes }: Job): QuorliteError | null {
-  if (cancelledWith !== null || writes.some(isWaiting)) return cancelledWith;
+function errorOf({ failure, writes }: Job): QuorliteError | null {
+  if (failure !== null || writes.some(isWaiting)) return failure;
   return new QuorliteError(
     'ABORTED',
     'the caller aborted this long write or timed out, and nothing was applied',

@@ -41,6 +41,8 @@ export interface Transaction {
   /** Its token's limit on the steps of all its statements together. */
   readonly maxSteps: number;
   readonly seed: Uint8Array;
+  /** Monotonic time at which its begin arrived. */
+  readonly arrivedAt: number;
   /** Null before its first statement, and while it waits for the lock. */
   snapshot: Snapshot | null;
   holdsLock: boolean;

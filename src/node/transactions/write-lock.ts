@@ -51,6 +51,11 @@ export class WriteLock {
     return [...this.#queue.keys()].filter((next) => 'ticket' in next);
   }
 
+  /** The number of writes and transactions in the queue. */
+  get waiting(): number {
+    return this.#queue.size;
+  }
+
   /** Queues a plain write. */
   hold(write: PendingWrite): void {
     this.#queue.set(write, null);

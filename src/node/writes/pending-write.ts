@@ -2,6 +2,7 @@
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import type { Running } from '../statements-contract.ts';
 
 /** A session of this node, as the header of its next command. */
 export interface SessionCursor extends CommandHeader {
@@ -65,6 +66,8 @@ export interface WriteGate {
   defer(write: PendingWrite, isLong: boolean): void;
   /** Stops the long write with this id. Returns false if there is none, or it is too late. */
   cancel(id: number, error: QuorliteError): boolean;
+  /** The open transactions and the long write, for operators. */
+  running(): Iterable<Running>;
   /** Whether operations with this code must wait. */
   holds(code: number): boolean;
   /** Takes over a write that must wait, or a step of a transaction. */

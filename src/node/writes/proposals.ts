@@ -133,6 +133,11 @@ export class Proposals {
     return this.#gate?.longWrite ?? null;
   }
 
+  /** Null unless this node leads, and has recently had a transaction or a long write. */
+  get gate(): WriteGate | null {
+    return this.#gate;
+  }
+
   /** Whether a long write runs on this leader, or waits for the write lock. */
   get hasLongWrite(): boolean {
     return this.#gate?.hasLongWrite === true;

@@ -80,6 +80,7 @@ export function isOffered(view: View): boolean {
       return !isRestricted(grant()) && !isBounded;
     case 'backup':
       return hasTables && !isBounded;
+    case 'statements':
     case 'tokens':
       return may('admin');
   }

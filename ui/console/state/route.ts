@@ -12,6 +12,7 @@ export const VIEWS = [
   'counters',
   'locks',
   'topics',
+  'statements',
   'log',
   'metrics',
   'backup',

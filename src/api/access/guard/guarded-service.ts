@@ -10,7 +10,7 @@ import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
 import { selectAllOf } from '../../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Caller, Holder, Lifetime } from '../contract.ts';
-import type { AuditAction } from './audit.ts';
+import type { AuditAction, AuditLevel } from './audit.ts';
 import { Guard, type GuardContext } from './guard.ts';
 import { guardedQuery, guardedStream } from './reads.ts';
 import { forbiddenWhenRestricted } from './rights.ts';
@@ -83,6 +83,13 @@ function guardedService(guard: Guard): EveryCall {
         service.admin(request, timeoutMs, then),
       );
     },
+    statements(request, timeoutMs, done) {
+      const { cancel } = request;
+      const run = (then: typeof done): void => service.statements(request, timeoutMs, then);
+      // The console polls the list, so it is audited like a read.
+      if (cancel === undefined) asAdmin(guard, { op: 'statements.list' }, done, run, 'all');
+      else asAdmin(guard, { op: 'statements.cancel', on: cancel }, done, run);
+    },
     checkpoint: (done, timeoutMs) =>
       asAdmin(guard, { op: 'snapshot' }, done, (then) => service.checkpoint(then, timeoutMs)),
     backups: service.backups && guardedBackups(guard, service.backups),
@@ -120,9 +127,10 @@ function asAdmin<T>(
   action: AuditAction,
   done: Callback<T>,
   run: (done: Callback<T>) => void,
+  level: AuditLevel = 'admin',
 ): void {
   const finish: Callback<T> = (error, value) => {
-    guard.audit('admin', action, error);
+    guard.audit(level, action, error);
     done(error, value);
   };
   guard.whenAllowed('admin', (error) => (error ? finish(error, null) : run(finish)));

@@ -92,6 +92,7 @@ function read<T>(
       timeoutMs,
       client: share ?? given.client,
       scope: guard.readScope,
+      token: share ? guard.holder.name : undefined,
       deadlineMs: limits.timeMs,
       maxRows: limits.rows
         ? Math.min(limits.rows, given.maxRows ?? defaults.maxReadRows)

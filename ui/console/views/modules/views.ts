@@ -1,5 +1,6 @@
 /** The lazily loaded views, which share one chunk. */
 export { BackupView } from '../backup/backup-view.tsx';
+export { StatementsView } from '../statements-view.tsx';
 export { TablesView } from '../tables/tables-view.tsx';
 export { TokensView } from '../tokens/tokens-view.tsx';
 export { CachesView } from './caches-view.tsx';

@@ -1,0 +1,84 @@
+/** `/v1/statements`: lists and cancels the running statements of the cluster. */
+import type { StatementList, StatementsRequest } from '../../node/statements-contract.ts';
+import type { Call } from '../context.ts';
+import { jsonResponse, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { described } from '../shape.ts';
+
+const statementSchema = described('RunningStatement', {
+  type: 'object',
+  required: ['id', 'node', 'kind', 'state', 'token', 'ageMs', 'sql'],
+  properties: {
+    id: { type: 'string', description: 'Statement ID, such as 2-9f3a1c07' },
+    node: { type: 'integer', description: 'ID of the node that runs it; 0 for an observer' },
+    kind: { type: 'string', enum: ['read', 'stream', 'transaction', 'write'] },
+    state: {
+      type: 'string',
+      enum: ['running', 'waiting', 'idle', 'committed'],
+      description: 'A committed write cannot be cancelled',
+    },
+    token: { type: ['string', 'null'], description: 'Name of the token of the caller' },
+    ageMs: { type: 'integer' },
+    sql: { type: 'string', description: 'Start of the SQL, with ? for every value' },
+    waitingWriters: {
+      type: 'integer',
+      description: 'Number of writers that wait, if the statement holds the write lock',
+    },
+    progress: {
+      type: 'object',
+      description: 'Steps that a long write has used, and its budget',
+      properties: { steps: { type: 'integer' }, maxSteps: { type: 'integer' } },
+    },
+  },
+});
+
+const listSchema = described('StatementList', {
+  type: 'object',
+  required: ['statements', 'missing'],
+  properties: {
+    statements: { type: 'array', items: statementSchema, description: 'Oldest first' },
+    missing: {
+      type: 'array',
+      description: 'Nodes whose statements are missing from the list, completely or in part',
+      items: {
+        type: 'object',
+        properties: { node: { type: 'integer' }, reason: { type: 'string' } },
+      },
+    },
+  },
+});
+
+function ask(call: Call, request: StatementsRequest): StatementList | Promise<StatementList> {
+  const timeoutMs = timeoutOf(call, timeoutQuery(call));
+  return untilDone<StatementList>(call, (resolve, reject) => {
+    call.api.service.statements(request, timeoutMs, (error, list) => {
+      if (error === null) resolve(list!);
+      else reject(error);
+    });
+    return () => {};
+  });
+}
+
+export const statementRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/statements',
+    summary: 'List the long reads, streams, transactions and long writes of all nodes',
+    access: 'admin',
+    query: { timeoutMs: 'Request timeout in milliseconds' },
+    response: listSchema,
+    handle: async (call) => jsonResponse(call.api, JSON.stringify(await ask(call, {}))),
+  }),
+  route({
+    method: 'DELETE',
+    path: '/v1/statements/:id',
+    summary: 'Cancel a running statement, or roll back a transaction',
+    access: 'admin',
+    query: { timeoutMs: 'Request timeout in milliseconds' },
+    response: statementSchema,
+    async handle(call) {
+      const { statements } = await ask(call, { cancel: call.path['id'] ?? '' });
+      return jsonResponse(call.api, JSON.stringify(statements[0]));
+    },
+  }),
+];

@@ -1,0 +1,53 @@
+/** The list of running statements, as operators see it. */
+import type { QuorliteError } from '../wire/error.ts';
+
+/** A statement or interactive transaction that is running on a node. */
+export interface RunningStatement {
+  /** The node id and a random suffix, such as `2-9f3a1c07`. */
+  readonly id: string;
+  /** The node that runs it; 0 for an observer. */
+  readonly node: number;
+  /**
+   * `read`: a query that needs more than one time slice. `stream`: an open row stream. `transaction`: an open
+   * interactive transaction. `write`: a long write.
+   */
+  readonly kind: 'read' | 'stream' | 'transaction' | 'write';
+  /**
+   * `waiting`: for the write lock. `idle`: for its client. `committed`: the write is in the log, and cannot be
+   * cancelled.
+   */
+  readonly state: 'running' | 'waiting' | 'idle' | 'committed';
+  /** The name of the caller's token, or null if the node does not know of one. */
+  readonly token: string | null;
+  /** Milliseconds since it started on this node. */
+  readonly ageMs: number;
+  /** The start of its SQL, with `?` for every value. For a transaction, its newest statement. */
+  readonly sql: string;
+  /** Present if it holds the write lock: the number of writes and transactions that wait for it. */
+  readonly waitingWriters?: number | undefined;
+  /** For a long write: the steps that it has used, and the budget at which it fails with `SQL_TIMEOUT`. */
+  readonly progress?: { readonly steps: number; readonly maxSteps: number } | undefined;
+}
+
+/** The running statements of a cluster. */
+export interface StatementList {
+  /** Oldest first. */
+  readonly statements: readonly RunningStatement[];
+  /** The nodes whose statements are missing from the list, completely or in part. */
+  readonly missing: readonly { readonly node: number; readonly reason: string }[];
+}
+
+/** Lists all statements, or with `cancel`, cancels the one with that id and lists only it. */
+export interface StatementsRequest {
+  readonly cancel?: string | undefined;
+}
+
+/** A running statement inside its node. `sql` may still contain values. */
+export interface Running extends Omit<RunningStatement, 'id' | 'node' | 'ageMs'> {
+  /** The same object for as long as it runs. */
+  readonly key: object;
+  /** Monotonic milliseconds. */
+  readonly startedAt: number;
+  /** It has no effect on a committed write. */
+  readonly cancel?: ((error: QuorliteError) => void) | undefined;
+}

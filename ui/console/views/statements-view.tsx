@@ -1,0 +1,74 @@
+/** The statements view: what is running on every node, with a button to cancel it. */
+import type { JSX } from 'preact';
+import type { RunningStatement, StatementList } from '../../../src/node/statements-contract.ts';
+import { count, duration, plural } from '../../kit/format.ts';
+import { useJson } from '../state/watch.ts';
+import { Table } from './modules/lists.tsx';
+import { Head, useRemovals } from './modules/parts.tsx';
+
+const POLL_MS = 1000;
+
+export function StatementsView(): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  const { value, problem } = useJson<StatementList>('v1/statements', version, POLL_MS);
+  return (
+    <div class="view module statements">
+      <Head title="Running statements">
+        Long reads, streams, open transactions and long writes on all nodes. Values are not shown.
+      </Head>
+      {value?.missing.map(({ node, reason }) => (
+        <p key={node} class="notice-box doubt">
+          The list is incomplete for node {node}: {reason}.
+        </p>
+      ))}
+      <Table<RunningStatement>
+        label="Statements"
+        none="No long statements are running."
+        value={value?.statements ?? null}
+        problem={problem}
+        keyOf={({ id }) => id}
+        columns={{
+          ID: ({ id }) => <span class="mono">{id}</span>,
+          Node: ({ node }) => node || 'observer',
+          Kind: ({ kind }) => kind,
+          State,
+          Token: ({ token }) => <span class={token ? 'name' : 'soft'}>{token ?? '–'}</span>,
+          Age: ({ ageMs }) => duration(ageMs),
+          SQL: ({ sql }) => <span class="mono name">{sql}</span>,
+          '': ({ id, kind, state }) =>
+            state === 'committed' ? (
+              <span class="soft">cannot be stopped</span>
+            ) : (
+              button({
+                action: 'Stop',
+                name: `${kind} ${id}`,
+                consequence: `Cancels the ${kind}. Nothing of it is applied, and its caller gets an error that says so.`,
+                path: `v1/statements/${encodeURIComponent(id)}`,
+              })
+            ),
+        }}
+      />
+      {dialog}
+    </div>
+  );
+}
+
+function State({ state, progress, waitingWriters }: RunningStatement): JSX.Element {
+  return (
+    <div>
+      <div>{state}</div>
+      {progress && (
+        <div class="soft" title={`${count(progress.steps)} of ${count(progress.maxSteps)} steps`}>
+          {Math.floor((100 * progress.steps) / progress.maxSteps)}% of its budget
+        </div>
+      )}
+      {waitingWriters !== undefined && (
+        <div class={waitingWriters > 0 ? 'doubt-text' : 'soft'}>
+          {waitingWriters > 0
+            ? `blocks ${plural(waitingWriters, 'writer')}`
+            : 'holds the write lock'}
+        </div>
+      )}
+    </div>
+  );
+}
