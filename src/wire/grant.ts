@@ -35,6 +35,7 @@ export const TOKEN_LIMITS = [
   'transactions',
 ] as const;
 
+/** The name of a list that restricts a token, such as `tables`. */
 export type ScopeName = keyof typeof SCOPES;
 
 /** Rate limits and quotas of a token, by name. Each is a positive integer, and each node enforces it separately. */

@@ -11,6 +11,7 @@ import { type Params, writeParams } from './value.ts';
 
 /** A transaction takes the write lock at its first write, immediately, or never. */
 export const MODES = ['deferred', 'immediate', 'readonly'] as const;
+/** The locking mode of an interactive transaction. */
 export type TransactionMode = (typeof MODES)[number];
 
 /** A begin is encoded as its mode. Append only. */

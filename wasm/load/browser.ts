@@ -15,7 +15,10 @@ import { SQLITE_HASH } from './sqlite-hash.ts';
 export interface SqliteUrls {
   /** The URL of `sqlite3-hot.wasm`, which contains all of SQLite. */
   readonly hot: string | URL;
-  /** @deprecated Ignored. `sqlite3-cold.wasm` is an empty module that is never loaded. */
+  /**
+   * The URL of `sqlite3-cold.wasm`, an empty module that is never loaded.
+   * @deprecated It is ignored.
+   */
   readonly cold?: string | URL | undefined;
   /** The URL of `trampolines.wasm`, through which SQLite calls JavaScript functions. */
   readonly trampolines: string | URL;

@@ -8,7 +8,9 @@ import { createRemoteDriver } from './driver.ts';
 import { DEFAULT_REMOTE_LIMITS } from './limits.ts';
 import { webRuntime } from './web-runtime.ts';
 
+/** Options of `overHttp`. */
 export interface HttpOptions {
+  /** The URLs of the nodes. */
   readonly urls: readonly string[];
   /** The API secret or a token. It is sent with every request. */
   readonly token: string | undefined;

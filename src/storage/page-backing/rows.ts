@@ -10,6 +10,7 @@
 import { PAGE_SIZE, type PageBacking } from '../../../wasm/page-store.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 
+/** A value that can be bound to a statement of the row storage. */
 export type RowParam = number | string | Uint8Array;
 
 /** Runs a statement synchronously and returns its rows as objects. */
