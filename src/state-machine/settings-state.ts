@@ -11,6 +11,7 @@ import { FIRST_LEVELS, type LevelChange, requireLevel } from '../wire/feature-le
 import {
   type ClusterSettings,
   DEFAULT_SETTINGS,
+  SERVER_VALUE_BYTES,
   SETTINGS,
   type SettingName,
   settingsAtLevel,
@@ -55,9 +56,12 @@ export class Settings implements StateModule {
   }
 
   /** Raises the feature level; it never falls. Throws `NOT_SUPPORTED` when this release cannot apply it. */
-  raise({ level, founding }: LevelChange): void {
+  raise({ level, founding, onServers }: LevelChange): void {
     requireLevel(level, 'the cluster');
     if (level <= this.level) return;
+    // A value that an operator has changed stays.
+    if (onServers && this.level < 3 && this.next.valueBytes === DEFAULT_SETTINGS.valueBytes)
+      this.next = { ...this.next, valueBytes: SERVER_VALUE_BYTES };
     this.level = level;
     this.#version++;
     this.#digest = '';

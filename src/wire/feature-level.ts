@@ -10,7 +10,8 @@
  * guards that see through every join, module operations, feature levels |
  * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only,
  * `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU
- * cache eviction, cache reservations |
+ * cache eviction, cache reservations, UPDATE and DELETE with LIMIT, TEMP objects, writes to
+ * `sqlite_sequence`, larger values on servers |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
@@ -39,21 +40,26 @@ export interface LevelChange {
   readonly level: number;
   /** The entry is part of the bootstrap, so the default settings for new clusters apply too. */
   readonly founding: boolean;
+  /** All members keep their pages on disk, so the default settings for servers apply too. From level 3. */
+  readonly onServers?: boolean | undefined;
 }
 
 const FLAG_FOUNDING = 1;
+const FLAG_ON_SERVERS = 2;
 
-export function encodeLevelChange({ level, founding }: LevelChange): Uint8Array {
+export function encodeLevelChange({ level, founding, onServers }: LevelChange): Uint8Array {
   const out = new ByteWriter(8);
   out.uint(level);
-  out.u8(founding ? FLAG_FOUNDING : 0);
+  out.u8((founding ? FLAG_FOUNDING : 0) | (onServers && level > 2 ? FLAG_ON_SERVERS : 0));
   return out.take();
 }
 
 /** Trailing bytes are ignored: only a level that this release rejects anyway can have them. */
 export function decodeLevelChange(payload: Uint8Array): LevelChange {
   const input = new ByteReader(payload);
-  return { level: input.uint(), founding: (input.u8() & FLAG_FOUNDING) !== 0 };
+  const [level, flags] = [input.uint(), input.u8()];
+  const founding = (flags & FLAG_FOUNDING) !== 0;
+  return { level, founding, ...((flags & FLAG_ON_SERVERS) !== 0 && { onServers: true }) };
 }
 
 /** Throws `NOT_SUPPORTED` when this release cannot apply `level`. */

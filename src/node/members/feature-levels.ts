@@ -64,7 +64,7 @@ export class FeatureLevels {
     if (!raft.ready) return;
     const level = this.#common();
     if (level === null || level <= this.coming || this.#isMembershipChanging()) return;
-    const payload = encodeLevelChange({ level, founding: false });
+    const payload = encodeLevelChange({ level, founding: false, onServers: this.#isOnServers() });
     const { bytes } = makeEntry(0, 0, EntryKind.level, payload);
     const entry = this.#node.replica.withRaft((core) => core.propose(bytes, EntryKind.level));
     if (typeof entry === 'string') return;
@@ -100,10 +100,21 @@ export class FeatureLevels {
   }
 
   #rangeOf(replica: ReplicaId): LevelRange | null {
-    const { self, peers, sleepers } = this.#node;
-    if (replica === self) return ownLevels(this.#node);
-    const hello = peers.connected(replica)?.peer.hello ?? sleepers.helloOf(replica);
+    if (replica === this.#node.self) return ownLevels(this.#node);
+    const hello = this.#helloOf(replica);
     return hello === undefined ? null : levelsOf(hello);
+  }
+
+  #isOnServers(): boolean {
+    const { self, options, replica } = this.#node;
+    return replica.raft.membership.members.every(
+      (member) => (member.replica === self ? options : this.#helloOf(member.replica))?.large,
+    );
+  }
+
+  #helloOf(replica: ReplicaId): Hello | undefined {
+    const { peers, sleepers } = this.#node;
+    return peers.connected(replica)?.peer.hello ?? sleepers.helloOf(replica);
   }
 
   /** Adds the nodes that block an upgrade to a `NOT_SUPPORTED` error. */
