@@ -167,6 +167,14 @@ export interface Connection {
 
 /** The one connection that changes the pages. */
 export interface Writer extends Connection {
+  /** The feature level whose SQL is accepted; initially 1. Level 3 adds UPDATE and DELETE with LIMIT, and writes to `sqlite_sequence`. */
+  featureLevel: number;
+  /** Whether statements may create TEMP objects. The caller must call `dropTemp` before the end of the command. */
+  allowsTemp: boolean;
+  /** Whether TEMP objects may exist. */
+  readonly hasTemp: boolean;
+  /** Drops all TEMP objects. This counts towards no budget. */
+  dropTemp(): void;
   /** `sqlite3_get_autocommit`: true when no transaction is open. */
   autocommit(): boolean;
   /** Rows changed by the last statement (`sqlite3_changes64`). */

@@ -12,7 +12,7 @@ import { amendError, badRequest, QuorliteError } from '../wire/error.ts';
 import { mayRead } from '../wire/may-read.ts';
 import type { TransactionMode } from '../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
-import { withoutLimit } from './limited-writes.ts';
+import { lacksRowid, sendLimited, withoutLimit } from './limited-writes.ts';
 
 /**
  * Any Quorlite client. A client from `connectSql` has no interactive transactions, streams or
@@ -117,7 +117,7 @@ export class Connection implements Runner {
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
     const options = signal === undefined ? this.#asArrays : { ...this.#asArrays, signal };
     const send = mayRead(sql) ? this.#run : this.client.execute;
-    return send(withoutLimit(sql), params as SqlInput[], options);
+    return sendLimited(sql, (text) => send(text, params as SqlInput[], options));
   }
 
   /**
@@ -130,7 +130,13 @@ export class Connection implements Runner {
       params: params as SqlInput[],
     }));
     const isRead = list.every(({ sql }) => mayRead(sql) && !/foreign_keys/i.test(sql));
-    return (isRead && (await this.#read(list))) || this.client.txn(list, this.#asArrays);
+    const read = isRead && (await this.#read(list));
+    if (read) return read;
+    return this.client.txn(list, this.#asArrays).catch((error) => {
+      if (!lacksRowid(error)) throw error;
+      const given = list.map(({ params }, at) => ({ sql: statements[at]!.sql, params }));
+      return this.client.txn(given, this.#asArrays);
+    });
   }
 
   /** Runs a script atomically, and returns the number of its statements. */
@@ -191,7 +197,9 @@ export class OpenTransaction implements Runner {
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
-    return this.tx.execute(withoutLimit(sql), params as SqlInput[], { format: 'arrays', signal });
+    return sendLimited(sql, (text) =>
+      this.tx.execute(text, params as SqlInput[], { format: 'arrays', signal }),
+    );
   }
 }
 

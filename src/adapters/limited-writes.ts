@@ -1,8 +1,9 @@
 /**
- * Rewrites `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs generate and our SQLite builds
- * do not parse. The result is SQLite's own translation: `WHERE _rowid_ IN (SELECT _rowid_ … ORDER
- * BY … LIMIT …)`.
+ * Rewrites `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs generate and clusters below
+ * feature level 3 do not parse. The result is SQLite's own translation: `WHERE _rowid_ IN (SELECT
+ * _rowid_ … ORDER BY … LIMIT …)`.
  */
+import type { QuorliteError } from '../wire/error.ts';
 import { endOfToken, skipBlank } from '../wire/sql-tokenizer.ts';
 
 const OTHER = /^(?:select|insert)/i;
@@ -25,6 +26,19 @@ interface Scanned {
    */
   readonly text: string;
   readonly words: readonly Word[];
+}
+
+/** Sends the rewritten statement. If its table has no rowid, sends the original, which a cluster at level 3 accepts. */
+export function sendLimited<T>(sql: string, send: (sql: string) => Promise<T>): Promise<T> {
+  const rewritten = withoutLimit(sql);
+  if (rewritten === sql) return send(sql);
+  return send(rewritten).catch((error) => (lacksRowid(error) ? send(sql) : Promise.reject(error)));
+}
+
+/** Whether a rewritten statement failed, without any effect, because it changes a view or a table WITHOUT ROWID. */
+export function lacksRowid(error: unknown): boolean {
+  const { code, message } = error as QuorliteError;
+  return code === 'SQL_ERROR' && message === 'no such column: _rowid_';
 }
 
 /** Returns any other SQL unchanged, for SQLite to validate. */

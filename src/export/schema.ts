@@ -99,11 +99,14 @@ function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === foldCase(table);
 }
 
+/** Users can store any value in this table. SQLite converts it in the same way. */
+const COUNTERS = 'SELECT name, ifnull(CAST(seq AS INTEGER), 0) FROM sqlite_sequence';
+
 /** Returns statements that restore AUTOINCREMENT counters, `user_version` and `application_id`. */
 export function counterStatements(snapshot: Snapshot, objects: readonly SchemaObject[]): string[] {
   const tables = new Set(objects.filter(({ kind }) => kind === 'table').map(({ name }) => name));
   const counts = snapshot.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").length;
-  const statements = (counts ? snapshot.all<[string, number]>('SELECT * FROM sqlite_sequence') : [])
+  const statements = (counts ? snapshot.all<[string, number]>(COUNTERS) : [])
     .filter(([name]) => tables.has(name))
     .map(([name, value]) => `INSERT INTO sqlite_sequence VALUES(${quotedText(name)},${value})`);
   if (statements.length > 0) statements.unshift('DELETE FROM sqlite_sequence');

@@ -100,6 +100,6 @@ export function referencesQuery(parent?: string): string {
   const word = parent === undefined || /["'`]/.test(parent) ? 'references' : parent;
   const filter = parent === undefined ? '' : `AND lower(k."table") = ${quotedText(parent)}`;
   return `SELECT DISTINCT s.name AS child, k."table" AS parent
-    FROM sqlite_schema AS s CROSS JOIN pragma_foreign_key_list(s.name) AS k
+    FROM sqlite_schema AS s CROSS JOIN pragma_foreign_key_list(s.name, 'main') AS k
     WHERE s.type = 'table' AND instr(lower(s.sql), ${quotedText(word)}) ${filter}`;
 }

@@ -28,7 +28,12 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^near "(ORDER|LIMIT)": syntax error$/i,
-    'in DELETE and UPDATE, use WHERE id IN (SELECT id FROM … ORDER BY … LIMIT 1); in SELECT, put ORDER BY before LIMIT; put double quotes around a name that is a keyword',
+    'the order of clauses is WHERE, RETURNING, ORDER BY, LIMIT; UPDATE and DELETE accept the last two once all nodes run Quorlite 0.3, but not in a trigger; put double quotes around a name that is a keyword',
+  ],
+  [
+    'SQL_ERROR',
+    /no such table: (main\.)?dbstat$/i,
+    "only query can read dbstat, outside a transaction and with the engine 'sqlite'",
   ],
   [
     'SQL_ERROR',

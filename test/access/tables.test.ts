@@ -55,6 +55,13 @@ const PLAIN = `
   - SELECT * FROM my_view
   - SELECT * FROM "Ä"
   - SELECT * FROM sqlite_sequence
+  - UPDATE sqlite_sequence SET seq = 9
+  - INSERT INTO sqlite_sequence VALUES ('mine', 9)
+  - DELETE FROM sqlite_sequence
+  + DELETE FROM mine ORDER BY v LIMIT 1
+  - DELETE FROM other LIMIT 1
+  - DELETE FROM mine LIMIT (SELECT count(*) FROM other)
+  - UPDATE mine SET v = 1 ORDER BY (SELECT 1 FROM prices JOIN other USING (id)) LIMIT 1
   - SELECT * FROM pragma_foreign_key_check
   - SELECT 1 FROM (SELECT 'ok' AS quick_check) NATURAL JOIN pragma_quick_check
   - PRAGMA integrity_check
@@ -124,6 +131,12 @@ test('table restrictions apply to every way of sending a statement', async () =>
     db.execute('VACUUM'),
     db.migrate([{ id: 1, name: 'one', sql: 'SELECT 1' }]),
     db.batch('PRAGMA foreign_keys = OFF; DELETE FROM my_parents'),
+    db.batch('CREATE TEMP TABLE mine AS SELECT * FROM other'),
+    ...(fts5 ? ['dbstat', 'mine NATURAL JOIN dbstat'] : []).flatMap((from) => [
+      db.query(`SELECT 1 FROM ${from}`),
+      all(db.stream(`SELECT 1 FROM ${from}`)),
+      first(db.live(`SELECT 1 FROM ${from}`)),
+    ]),
   ];
   expect(await Promise.all(others.map(codeOf))).toEqual(others.map(() => 'FORBIDDEN'));
   expect(await admin.query('SELECT v FROM other')).toEqual([{ v: 'hidden' }]);

@@ -75,6 +75,7 @@ export const ALLOWED_MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree']
  * SQL may not.
  */
 const MODULE_PRAGMAS: readonly string[] = ['data_version', 'page_size'];
+const MODULE_PRAGMA_TABLE = /\bpragma_(data_version|page_size)\b/i;
 
 /**
  * Read-only PRAGMAs and the no-op substitute. A connection with `allowsReadOnlyPragmas` compiles exactly these
@@ -171,9 +172,7 @@ function isOptimize(words: readonly string[]): boolean {
 
 /** The name from `MODULE_PRAGMAS` that the SQL uses as a statement or as a table, if any. */
 function modulePragma(sql: string, from: number, statement: boolean): string | null {
-  const found = statement
-    ? /\b(data_version|page_size)\b/i
-    : /\bpragma_(data_version|page_size)\b/i;
+  const found = statement ? /\b(data_version|page_size)\b/i : MODULE_PRAGMA_TABLE;
   if (!found.test(sql)) return null;
   return found.exec(sql.slice(from, statementEnd(sql, from)))?.[1] ?? null;
 }
@@ -182,18 +181,43 @@ function transactionRefusal(word: string): string {
   return `${word} is not allowed: every command is a transaction of its own; send several statements as one transaction`;
 }
 
+/** The state of a connection that decides what its statements may do. */
+export interface Permissions {
+  /** Rights of the statement that is being compiled or run. */
+  rights: StatementRights;
+  /** The feature level whose rules apply. */
+  featureLevel: number;
+  /** Set while a script or transaction runs that drops its TEMP objects at its end. */
+  allowsTemp: boolean;
+  /** Set from the compilation of the first statement that creates a TEMP object until all are dropped. */
+  hasTemp: boolean;
+}
+
+/**
+ * Authorizes an INSERT into the TEMP database from feature level 3. The creation of every TEMP object begins with one, even
+ * where SQLite reports no CREATE_TEMP action, as for `CREATE TRIGGER temp.t`.
+ */
+export function refuseTempInsert(connection: Permissions): string | null {
+  if (!connection.allowsTemp)
+    return 'a TEMP object lasts until the end of its script or transaction: send this statement together with those that use the object, as a batch, a transaction or a migration';
+  connection.hasTemp = true;
+  return null;
+}
+
 /** Authorizes one action. Returns null to allow it, or the message of the refusal. */
 export function refuse(
-  rights: StatementRights,
+  connection: Permissions,
   action: number,
   first: string,
   second: string,
   database: string,
 ): string | null {
+  const { rights, featureLevel, allowsTemp } = connection;
   if (rights.unchecked) return null;
+  const tempRefusal = allowsTemp ? null : refuseTemp(database);
   switch (action) {
     case ACTION.PRAGMA:
-      return refusePragma(first);
+      return refusePragma(first) ?? (featureLevel > 2 ? refuseTempHeader(first, database) : null);
     case ACTION.TRANSACTION:
     case ACTION.SAVEPOINT:
       return transactionRefusal(first);
@@ -204,16 +228,34 @@ export function refuse(
     case ACTION.INSERT:
     case ACTION.UPDATE:
     case ACTION.DELETE:
-      return refuseWrite(rights, first, database);
+      if (featureLevel > 2 && first === 'sqlite_sequence') return null;
+      return refuseWrite(rights, first, tempRefusal);
     case ACTION.CREATE_VTABLE:
-      return refuseModule(second) ?? refuseName(first) ?? refuseTemp(database);
+      if (allowsTemp && database === 'temp')
+        return 'a TEMP virtual table is not allowed: create an ordinary one, and drop it afterwards';
+      return refuseModule(second) ?? refuseName(first) ?? tempRefusal;
     case ACTION.ALTER_TABLE:
-      return refuseName(second) ?? refuseTemp(first);
+      return refuseName(second) ?? (allowsTemp ? null : refuseTemp(first));
     case ACTION.DROP_VTABLE:
-      return refuseName(first) ?? refuseTemp(database);
+      return refuseName(first) ?? tempRefusal;
     default:
-      return refuseSchemaChange(action, first, second, database);
+      return refuseSchemaChange(allowsTemp, action, first, second, database);
   }
+}
+
+/** These values would outlast the TEMP objects. */
+function refuseTempHeader(name: string, database: string): string | null {
+  if (database !== 'temp' || !/^(user_version|application_id)$/i.test(name)) return null;
+  return `PRAGMA temp.${name} is not allowed: only the main database has this value`;
+}
+
+/**
+ * Checks a whole DDL statement while TEMP objects exist. SQLite lets the body of a TEMP trigger read PRAGMA tables, and
+ * `statementRights` sees it only up to the first semicolon.
+ */
+export function refuseTempDefinition(sql: string): string | null {
+  const name = MODULE_PRAGMA_TABLE.exec(sql)?.[1];
+  return name === undefined ? null : pragmaRefusal(name);
 }
 
 function refusePragma(name: string): string | null {
@@ -245,7 +287,11 @@ function refuseName(name: string): string | null {
 }
 
 /** Only SQLite may write `sqlite_*` tables, and only Quorlite `quorlite_*` tables. */
-function refuseWrite(rights: StatementRights, table: string, database: string): string | null {
+function refuseWrite(
+  rights: StatementRights,
+  table: string,
+  tempRefusal: string | null,
+): string | null {
   const name = table.toLowerCase();
   if (name.startsWith('quorlite_')) {
     return `writing to ${table} is not allowed: tables that begin with quorlite_ belong to Quorlite`;
@@ -254,16 +300,23 @@ function refuseWrite(rights: StatementRights, table: string, database: string): 
     if (rights.schema) return null;
     return `writing to ${table} is not allowed: tables that begin with sqlite_ belong to SQLite`;
   }
-  return refuseTemp(database);
+  return tempRefusal;
 }
 
 /** Checks the object and table names in CREATE and DROP of tables, indexes, triggers and views. */
 function refuseSchemaChange(
+  allowsTemp: boolean,
   action: number,
   first: string,
   second: string,
   database: string,
 ): string | null {
+  if (allowsTemp) {
+    // That table cannot be dropped, and would hide the one of the main database from later commands.
+    if (database === 'temp' && first === 'sqlite_sequence')
+      return 'AUTOINCREMENT is not allowed in a TEMP table: INTEGER PRIMARY KEY alone also numbers its rows';
+    return refuseName(first) ?? refuseName(second);
+  }
   const temporary =
     (action >= ACTION.CREATE_TEMP_INDEX && action <= ACTION.CREATE_TEMP_VIEW) ||
     (action >= ACTION.DROP_TEMP_INDEX && action <= ACTION.DROP_TEMP_VIEW);

@@ -40,6 +40,19 @@ export function applyLimits(instance: Instance, db: Pointer, limits: EngineLimit
   x.sqlite3_limit(db, LIMIT.VDBE_OP, PROGRAM_OPERATIONS_MAX);
 }
 
+/** Runs internal SQL that quotes a user's names, and may therefore exceed the limits on values and statements. */
+export function withoutTextLimits(instance: Instance, db: Pointer, run: () => void): void {
+  const { x } = instance;
+  const before = [LIMIT.LENGTH, LIMIT.SQL_LENGTH].map(
+    (limit) => [limit, x.sqlite3_limit(db, limit, 2 ** 30)] as const,
+  );
+  try {
+    run();
+  } finally {
+    if (!instance.dead) for (const [limit, value] of before) x.sqlite3_limit(db, limit, value);
+  }
+}
+
 /**
  * Lowers limits for a statement with generated columns or very many named parameters. Returns a
  * function that restores them, or null if nothing changed.

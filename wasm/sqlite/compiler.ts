@@ -2,9 +2,11 @@
  * The base class of connections: compiles statements under limits and access rules, and collects
  * the tables that they use.
  */
+import { quotedText } from '../../src/wire/sql-names.ts';
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
 import {
   AUTHORIZER_MASK,
+  refuseTempDefinition,
   type StatementRights,
   statementRights,
   trustedRights,
@@ -36,7 +38,10 @@ export abstract class Compiler implements Authorized, StatementOwner {
   refusal: string | null = null;
   collector: TableCollector | null = null;
   programs: Set<number> | null = null;
-  altered: string | null = null;
+  altered: Authorized['altered'] = null;
+  featureLevel = 1;
+  allowsTemp = false;
+  hasTemp = false;
   isCompiling = false;
   wroteOptions = false;
   /** Incremented by everything that may change the schema. */
@@ -78,7 +83,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     if ('refused' in rights) throw refusedError(rights.refused);
     this.rights = rights;
     this.refusal = null;
-    const defines = !trusted && rights.schema && definesColumns(head, 0);
+    const defines = !trusted && rights.schema && definesColumns(head, 0, this.allowsTemp);
     const generated = defines ? script.generatedAhead(from) : 0;
     if (generated > GENERATED_COLUMNS_MAX) throw refusedError(GENERATED_REFUSAL);
     const restoreLimits = lowerLimits(
@@ -94,6 +99,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
           ? this.#compileCollecting(compile)
           : compile();
       if (generated > 0) this.#checkAltered(compiled.statement);
+      if (this.hasTemp && rights.schema && !trusted) checkTempDefinition(script, from, compiled);
       return compiled;
     } finally {
       restoreLimits?.();
@@ -114,10 +120,11 @@ export abstract class Compiler implements Authorized, StatementOwner {
   /** Refuses an ALTER TABLE that adds one generated column too many. */
   #checkAltered(statement: CompiledStatement | null): void {
     if (this.altered === null || statement === null) return;
-    const table = this.altered.replaceAll("'", "''");
+    const [table, database] = this.altered;
+    const names = this.hasTemp ? `${quotedText(table)}, '${database}'` : quotedText(table);
     const { rights, refusal } = this;
     const generated = this.queryInteger(
-      `SELECT count(*) FROM pragma_table_xinfo('${table}') WHERE hidden IN (2, 3)`,
+      `SELECT count(*) FROM pragma_table_xinfo(${names}) WHERE hidden IN (2, 3)`,
     );
     this.rights = rights;
     this.refusal = refusal;
@@ -158,7 +165,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
         throw error;
       }
       if (pointer !== 0) {
-        const text = { sql, from: at, end: next, numbered: script.numbered };
+        const text = { sql, from: at, end: next, rewritten: script.rewritten };
         return {
           statement: new CompiledStatement(this, pointer, text, rights, compileBytes),
           next,
@@ -269,4 +276,11 @@ export abstract class Compiler implements Authorized, StatementOwner {
       script.free();
     }
   }
+}
+
+function checkTempDefinition({ sql }: Script, from: number, { statement, next }: Compiled): void {
+  const refusal = refuseTempDefinition(sql.slice(from, next));
+  if (refusal === null) return;
+  statement?.finalize();
+  throw refusedError(refusal);
 }

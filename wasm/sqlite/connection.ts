@@ -7,6 +7,7 @@ import {
   type Connection as Contract,
   type EngineLimits,
   SqlError,
+  type SqlValue,
   type Statement,
 } from '../engine.ts';
 import {
@@ -24,6 +25,7 @@ import { plainError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import { createFunctions, registerFunctions } from './functions.ts';
 import type { Instance } from './instance.ts';
+import { compileLimitedWrite } from './limited-writes.ts';
 import type { LinkedInstance } from './linked-instance.ts';
 import { numberNames } from './numbered-parameters.ts';
 import { Script } from './script.ts';
@@ -43,12 +45,15 @@ export abstract class Connection extends Compiler implements Contract {
   /** Internal statements such as BEGIN, COMMIT and savepoints. */
   readonly #internal = new StatementCache(STATEMENT_CACHE);
   /**
-   * Owns privileged statements until they are finalized. `prepare` never reuses them, so privileges
-   * are checked again.
+   * Owns the statements that `prepare` never reuses until they are finalized. Privileged ones are among
+   * them, so that privileges are checked again.
    */
-  readonly #privileged = new StatementCache(STATEMENT_CACHE);
+  readonly #transient = new StatementCache(STATEMENT_CACHE);
   /** Whether `dropTransientStatements` has anything to drop. */
   protected hasTransientStatements = false;
+  /** The value of `schemaGeneration` when no transaction was open. Later changes may be rolled back. */
+  protected committedGeneration = 0;
+  #sqlBytes = 0;
   #script: Script | null = null;
   #closed = false;
 
@@ -92,6 +97,7 @@ export abstract class Connection extends Compiler implements Contract {
   /** Applies the size limits for values and statements. */
   protected applyTextLimits(limits: EngineLimits): void {
     applyLimits(this.instance, this.db, limits);
+    this.#sqlBytes = limits.sqlBytes;
   }
 
   prepare(sql: string): Statement | null {
@@ -108,6 +114,8 @@ export abstract class Connection extends Compiler implements Contract {
         compiled = this.#compileNumbered(sql);
       }
       compiled ??= this.compile(script, 0, false, true);
+    } catch (error) {
+      compiled = this.#compileRewritten(sql, 0, error);
     } finally {
       script.free();
     }
@@ -121,11 +129,20 @@ export abstract class Connection extends Compiler implements Contract {
         next,
       );
     }
-    const { unchecked } = statement.rights;
-    (unchecked ? this.#privileged : this.#cache).put(statement);
-    if (unchecked || statement.compileBytes > LARGE_STATEMENT_BYTES)
+    // After a rollback SQLite recompiles a statement by itself, but a rewrite would still fit the undone schema.
+    const isTransient =
+      statement.rights.unchecked ||
+      (statement.text.rewritten?.columns && this.schemaGeneration !== this.committedGeneration);
+    (isTransient ? this.#transient : this.#cache).put(statement);
+    if (isTransient || statement.compileBytes > LARGE_STATEMENT_BYTES)
       this.hasTransientStatements = true;
     return statement;
+  }
+
+  /** Compiles a statement that SQLite rejected with `error`, if it is an UPDATE or DELETE with LIMIT. Otherwise throws `error`. */
+  #compileRewritten(sql: string, from: number, error: unknown): Compiled {
+    if (this.featureLevel < 3) throw error;
+    return compileLimitedWrite(this, { sql, from, maxLength: this.#sqlBytes }, error);
   }
 
   /**
@@ -154,13 +171,13 @@ export abstract class Connection extends Compiler implements Contract {
       this.#script = new Script(this.instance, sql);
     }
     const script = this.#script;
+    let compiled: Compiled | undefined;
     try {
-      const compiled = this.compile(script, from, false, false);
-      if (script.done) this.#dropScript();
-      return compiled;
+      return (compiled = this.compile(script, from, false, false));
     } catch (error) {
-      this.#dropScript();
-      throw error;
+      return (compiled = this.#compileRewritten(sql, from, error));
+    } finally {
+      if (compiled === undefined || compiled.next === sql.length) this.#dropScript();
     }
   }
 
@@ -193,8 +210,23 @@ export abstract class Connection extends Compiler implements Contract {
     }
   }
 
+  /** The rows of an internal query, which no limit stops. */
+  rowsOf(sql: string): SqlValue[][] {
+    const script = new Script(this.instance, sql);
+    const rows: SqlValue[][] = [];
+    let statement: CompiledStatement | null = null;
+    try {
+      ({ statement } = this.compile(script, 0, true, false));
+      this.#runInternal(statement!, rows);
+      return rows;
+    } finally {
+      statement?.finalize();
+      script.free();
+    }
+  }
+
   /** Runs an internal statement without the progress handler or memory limit. */
-  #runInternal(statement: CompiledStatement): void {
+  #runInternal(statement: CompiledStatement, rows?: SqlValue[][]): void {
     const { instance } = this;
     const at = instance.control >> 2;
     let words = instance.i32;
@@ -204,7 +236,7 @@ export abstract class Connection extends Compiler implements Contract {
     words[at + WORD.armed] = 0;
     words[at + WORD.heapLimit] = NO_HEAP_LIMIT;
     try {
-      while (statement.step());
+      while (statement.step()) rows?.push(statement.row());
     } finally {
       this.unlimited = false;
       // The memory may have grown.
@@ -217,7 +249,7 @@ export abstract class Connection extends Compiler implements Contract {
   clearStatements(): void {
     this.#cache.clear();
     this.#internal.clear();
-    this.#privileged.clear();
+    this.#transient.clear();
     this.#dropScript();
   }
 
@@ -237,7 +269,7 @@ export abstract class Connection extends Compiler implements Contract {
   protected dropTransientStatements(): void {
     this.hasTransientStatements = false;
     this.#cache.dropLarge(LARGE_STATEMENT_BYTES);
-    this.#privileged.clear();
+    this.#transient.clear();
   }
 }
 
@@ -329,8 +361,8 @@ const SWITCHES: readonly (readonly [option: number, value: number])[] = [
   [1017, 0], // TRUSTED_SCHEMA
 ];
 /**
- * The virtual table modules that stay registered. Others, such as dbstat and sqlite_dbpage, expose
- * pages or the process.
+ * The virtual table modules that stay registered. Others, such as sqlite_dbpage, expose pages or the
+ * process. The writer has no dbstat, which can scan the whole database in one step.
  */
 const MODULES: readonly string[] = ['fts5', 'fts5vocab', 'rtree', 'json_each', 'json_tree'];
 /** `SQLITE_OPEN_READONLY`; `SQLITE_OPEN_READWRITE` with `SQLITE_OPEN_CREATE`. */
@@ -350,14 +382,14 @@ function openDatabase(instance: Instance, role: keyof typeof FLAGS): Pointer {
   assert(rc === SQLITE.OK, () => `opening the database gave ${rc}`);
   x.sqlite3_extended_result_codes(db, 1);
   for (const [option, value] of SWITCHES) x.sqlite3__wasm_db_config_ip(db, option, value, 0);
-  keepModules(instance, db);
+  keepModules(instance, db, role === 'reader' ? [...MODULES, 'dbstat'] : MODULES);
   instance.setWord(WORD.authMask, AUTHORIZER_MASK[0]);
   instance.setWord(WORD.authMask + 1, AUTHORIZER_MASK[1]);
   return db;
 }
 
-function keepModules(instance: Instance, db: Pointer): void {
-  const names = MODULES.map((name) => instance.allocateText(name).pointer);
+function keepModules(instance: Instance, db: Pointer, modules: readonly string[]): void {
+  const names = modules.map((name) => instance.allocateText(name).pointer);
   const list = instance.allocate(4 * (names.length + 1));
   [...names, 0].forEach((pointer, i) => {
     instance.i32[(list >> 2) + i] = pointer;

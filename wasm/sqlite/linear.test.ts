@@ -55,7 +55,7 @@ function openWithOriginals(set = limits()): Pick<EngineConnection, 'prepare'> {
       const statement = new CompiledStatement(
         connection,
         instance.i32[scratch >> 2]!,
-        { sql, from: 0, end: sql.length, numbered: null },
+        { sql, from: 0, end: sql.length, rewritten: null },
         trustedRights('', 0),
         0,
       );

@@ -6,7 +6,7 @@ import { must } from '../../src/wire/assert.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
-import { ACTION, mayBeRefused, refuse, type StatementRights } from './authorizer.ts';
+import { ACTION, mayBeRefused, type Permissions, refuse, refuseTempInsert } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
@@ -15,18 +15,19 @@ import type { ReadTimer } from './read-timer.ts';
 import { isShadowTable, type TableCollector } from './tables.ts';
 import { PageFiles } from './vfs.ts';
 
+/** `SQLITE_DENY`. */
+const DENY = 1;
+
 /** The connection state that the authorizer reads and writes. */
-export interface Authorized {
-  /** Rights of the statement that is being compiled or run. */
-  rights: StatementRights;
+export interface Authorized extends Permissions {
   /** Set when something was refused. */
   refusal: string | null;
   /** Receives all actions while it is set. */
   collector: TableCollector | null;
   /** While user SQL is compiled: the triggers and cascading deletes that it has fired so far. */
   programs: Set<number> | null;
-  /** The table of the ALTER TABLE that is being compiled. */
-  altered: string | null;
+  /** The table of the ALTER TABLE that is being compiled, and its database. */
+  altered: readonly [table: string, database: string] | null;
   /** False while a statement runs. Anything compiled then is internal to a virtual table. */
   isCompiling: boolean;
   /**
@@ -97,14 +98,21 @@ export class LinkedInstance {
     const { instance } = this;
     const { collector } = connection;
     const name = instance.text(first) ?? '';
-    collector?.note(action, name);
+    const schema = instance.text(database) ?? '';
+    // Nothing outside the command depends on a TEMP table, which may have the name of an ordinary one.
+    if (!connection.hasTemp || schema !== 'temp') collector?.note(action, name);
     if (action === ACTION.INSERT && !connection.isCompiling && name.endsWith('_config'))
       connection.wroteOptions = true;
+    if (action === ACTION.INSERT && schema === 'temp' && connection.featureLevel > 2) {
+      // This includes privileged statements, because ANALYZE can create a TEMP table.
+      connection.refusal ??= refuseTempInsert(connection);
+      if (!connection.allowsTemp) return DENY;
+    }
     if (connection.rights.unchecked) return SQLITE.OK;
     const other = instance.text(second) ?? '';
-    if (action === ACTION.ALTER_TABLE) connection.altered = other;
+    if (action === ACTION.ALTER_TABLE) connection.altered = [other, name];
     const refusal =
-      refuse(connection.rights, action, name, other, instance.text(database) ?? '') ??
+      refuse(connection, action, name, other, schema) ??
       refusePrograms(connection.programs, action, name, trigger);
     if (refusal === null) return SQLITE.OK;
     if (collector?.lenient && !mayBeRefused(action)) {
@@ -112,7 +120,7 @@ export class LinkedInstance {
       return SQLITE.OK;
     }
     connection.refusal ??= refusal;
-    return 1; // SQLITE_DENY
+    return DENY;
   }
 
   /**

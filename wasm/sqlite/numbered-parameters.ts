@@ -3,23 +3,16 @@
  * of names take a tenth of a second, while ascending numbers cost nothing.
  */
 import { tokensAt } from './sql-text.ts';
+import type { Rewritten } from './statement.ts';
 
 const COLON = 0x3a;
 const OPENING = 0x28;
 
-/** The rewritten SQL, with every token at its original offset. */
-export interface NumberedText {
-  readonly sql: string;
-  readonly given: string;
-  /** The name of parameter i + 1. */
-  readonly names: readonly string[];
-}
-
 /**
- * Returns null if SQLite would tokenize a name differently, or if a number would be longer than its
+ * Every token keeps its offset. Returns null if SQLite would tokenize a name differently, or if a number would be longer than its
  * name.
  */
-export function numberNames(given: string): NumberedText | null {
+export function numberNames(given: string): Rewritten | null {
   const numbers = new Map<string, number>();
   const parts: string[] = [];
   let copied = 0;
@@ -36,5 +29,5 @@ export function numberNames(given: string): NumberedText | null {
     copied = at + name.length;
   }
   parts.push(given.slice(copied));
-  return { sql: parts.join(''), given, names: [...numbers.keys()] };
+  return { sql: parts.join(''), given, from: 0, names: [...numbers.keys()] };
 }

@@ -45,6 +45,8 @@ export class ReaderConnection extends Connection implements Reader {
     cachePages: number = READER_CACHE_PAGES,
   ) {
     super(linked, 'reader');
+    // Reads are not replicated, so the newest rules apply.
+    this.featureLevel = Infinity;
     this.#file = linked.files.lastOpened;
     this.#timer = new ReadTimer(linked.host);
     this.applyTextLimits(limits);

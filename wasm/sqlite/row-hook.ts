@@ -37,6 +37,9 @@ const NEW_REGISTER = 7;
 const TABLE = 25;
 const REGISTERS = 22;
 const ROWID_ALIAS = 8;
+/** The word `PreUpdate.pCsr`, and the byte `VdbeCursor.iDb`. */
+const CURSOR = { word: 1, database: 1 } as const;
+const TEMP_DATABASE = 1;
 
 /** Called for a row that is about to change, with whether it exists before and after. */
 export type RowListener = (table: string, hasBefore: boolean, hasAfter: boolean) => void;
@@ -67,14 +70,26 @@ export class RowHook {
     this.reportsRows = 'sqlite3_preupdate_hook' in instance.x;
     if (!this.reportsRows) return;
     instance.i32[(this.#block + BLOCK.callback) >> 2] = linked.functions.length;
-    linked.functions.push((action, table) =>
-      listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE),
-    );
+    linked.functions.push((action, table) => {
+      if (this.hasTemp && this.#isTempRow()) return;
+      listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE);
+    });
     try {
       instance.x.sqlite3_preupdate_hook(db, instance.callback('preupdate'), this.#block);
     } catch (error) {
       throw instance.crash(error);
     }
+  }
+
+  /** Whether TEMP objects may exist. Their rows are not reported. */
+  get hasTemp(): boolean {
+    return this.#writer.hasTemp;
+  }
+
+  #isTempRow(): boolean {
+    const { i32, u8 } = this.#instance;
+    const pending = i32[(this.#writer.db >> 2) + PRE_UPDATE]! >> 2;
+    return u8[i32[pending + CURSOR.word]! + CURSOR.database] === TEMP_DATABASE;
   }
 
   /** For the listener: exhausts the statement's step budget. */

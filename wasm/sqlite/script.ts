@@ -4,8 +4,8 @@ import { SQLITE } from './codes.ts';
 import { plainError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import type { NumberedText } from './numbered-parameters.ts';
 import { countNamedParameters, type GeneratedColumns, nextGenerated } from './sql-text.ts';
+import type { Rewritten } from './statement.ts';
 import { encodeText, unitsOfBytes } from './text.ts';
 
 /** Named parameters are counted only in SQL of at least this length. */
@@ -14,8 +14,8 @@ const NAMED_CHARS = 1000;
 /** Holds the UTF-8 copy of the SQL, and converts between UTF-16 and byte offsets. */
 export class Script {
   readonly sql: string;
-  /** Set if `sql` was rewritten from named parameters. */
-  readonly numbered: NumberedText | null;
+  /** Set if `sql` is not the caller's text. */
+  readonly rewritten: Rewritten | null;
   readonly #instance: Instance;
   readonly #pointer: Pointer;
   readonly #bytes: number;
@@ -29,12 +29,12 @@ export class Script {
   #lookedFrom = 0;
 
   /** Throws if the SQL contains NUL, where SQLite would silently stop. */
-  constructor(instance: Instance, sql: string, numbered: NumberedText | null = null) {
+  constructor(instance: Instance, sql: string, rewritten: Rewritten | null = null) {
     const nul = sql.indexOf('\0');
     if (nul >= 0) throw plainError(SQLITE.ERROR, 'the SQL text contains a NUL character', nul);
     const { pointer, bytes } = instance.allocateText(sql);
     this.sql = sql;
-    this.numbered = numbered;
+    this.rewritten = rewritten;
     this.#instance = instance;
     this.#pointer = pointer;
     this.#bytes = bytes;

@@ -31,8 +31,10 @@ export function headOf(sql: string, from: number): string {
 }
 
 /** Whether the statement at `from` defines columns: CREATE TABLE without `AS SELECT`, or ALTER TABLE. */
-export function definesColumns(sql: string, from: number): boolean {
-  const words = leadingWords(sql, from, 7);
+export function definesColumns(sql: string, from: number, allowsTemp: boolean): boolean {
+  const words = leadingWords(sql, from, 8);
+  const isTemp = allowsTemp && (words[1] === 'TEMP' || words[1] === 'TEMPORARY');
+  words.splice(isTemp ? 1 : 7, 1);
   if (words[1] !== 'TABLE') return false;
   return words[0] === 'ALTER' || (words[0] === 'CREATE' && words.indexOf('AS', 3) < 0);
 }

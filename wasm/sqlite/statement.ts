@@ -6,7 +6,6 @@ import { SQLITE } from './codes.ts';
 import { plainError, readError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import type { NumberedText } from './numbered-parameters.ts';
 import type { StatementTables } from './tables.ts';
 import { decodeText, encodeText } from './text.ts';
 
@@ -22,6 +21,18 @@ const TYPE_BIG_INTEGER = 6;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
+/** SQL that is compiled in place of the caller's. The statement reports the caller's text and names. */
+export interface Rewritten {
+  readonly sql: string;
+  readonly given: string;
+  /** Offset in `given` where the statement begins. */
+  readonly from: number;
+  /** The name of parameter i + 1, if it has one. */
+  readonly names: readonly (string | undefined)[];
+  /** The names of the result columns, if the rewrite may change them. */
+  readonly columns?: readonly string[];
+}
+
 /** A statement's location in its SQL string. */
 export interface StatementText {
   readonly sql: string;
@@ -29,8 +40,7 @@ export interface StatementText {
   readonly from: number;
   /** Offset after the statement, including its semicolon. */
   readonly end: number;
-  /** Set if `sql` was rewritten from named parameters. */
-  readonly numbered: NumberedText | null;
+  readonly rewritten: Rewritten | null;
 }
 
 /** The connection, as its statements use it. */
@@ -80,8 +90,8 @@ export class CompiledStatement implements Statement {
   ) {
     const { instance } = connection;
     const { x } = instance;
-    this.sql = text.numbered?.given ?? text.sql;
-    this.from = text.from;
+    this.sql = text.rewritten?.given ?? text.sql;
+    this.from = text.rewritten?.from ?? text.from;
     this.text = text;
     this.rights = rights;
     this.compileBytes = compileBytes;
@@ -96,8 +106,8 @@ export class CompiledStatement implements Statement {
   }
 
   parameterName(index: number): string | null {
-    const { numbered } = this.text;
-    if (numbered !== null) return numbered.names[index - 1]!;
+    const { rewritten } = this.text;
+    if (rewritten !== null) return rewritten.names[index - 1] ?? null;
     return this.#instance.text(this.#instance.x.sqlite3_bind_parameter_name(this.#pointer, index));
   }
 
@@ -116,6 +126,8 @@ export class CompiledStatement implements Statement {
   }
 
   columnNames(): string[] {
+    const given = this.text.rewritten?.columns;
+    if (given !== undefined) return [...given];
     const names: string[] = [];
     for (let i = 0; i < this.columnCount; i++) {
       names.push(this.#instance.text(this.#instance.x.sqlite3_column_name(this.#pointer, i)) ?? '');

@@ -12,6 +12,7 @@ import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
 import type { CounterOffsets } from './find-counters.ts';
 import type { LinkedInstance } from './linked-instance.ts';
+import { closeTempDatabase, dropTempObjects } from './temp-database.ts';
 
 const DBCONFIG_ENABLE_FKEY = 1002;
 const STMTSTATUS_VM_STEP = 4;
@@ -59,6 +60,8 @@ export class WriterConnection extends Connection implements Writer {
   #withheld = 0;
   #cookieBefore: number | null = null;
   #statisticsWritten = false;
+  /** Whether the TEMP database has held objects since it was opened. */
+  #usedTemp = false;
 
   constructor(
     linked: LinkedInstance,
@@ -93,9 +96,11 @@ export class WriterConnection extends Connection implements Writer {
 
   override exec(sql: string): void {
     // FTS5 retains some rolled-back options for as long as its table is connected.
-    if (this.wroteOptions && this.autocommit()) this.reloadSchema();
+    if ((this.wroteOptions || this.#usedTemp) && this.autocommit()) this.reloadSchema();
     super.exec(sql);
-    if (this.autocommit()) this.#store.abort();
+    if (!this.autocommit()) return;
+    this.#store.abort();
+    this.committedGeneration = this.schemaGeneration;
   }
 
   step(statement: Pointer, first: boolean): number {
@@ -127,6 +132,10 @@ export class WriterConnection extends Connection implements Writer {
       this.rights = rights;
     }
     if (rights.statistics) this.#statisticsWritten = true;
+    if (!this.hasTemp || !this.linked.files.temp) return;
+    // A journal file would draw a random number; see `#beginJournal`.
+    this.rowsOf('PRAGMA temp.journal_mode = MEMORY');
+    this.rights = rights;
   }
 
   /** If the error rolled back the transaction, discards its pages in the store. */
@@ -293,9 +302,21 @@ export class WriterConnection extends Connection implements Writer {
   reloadSchema(): void {
     if (this.autocommit()) this.wroteOptions = false;
     this.clearStatements();
+    if (this.#usedTemp && this.autocommit()) {
+      this.#usedTemp = false;
+      closeTempDatabase(this);
+    }
     this.exec('PRAGMA writable_schema = RESET');
     this.#loadSchema();
     this.clearStatements();
+  }
+
+  dropTemp(): void {
+    this.hasTemp = false;
+    // Cached statements may refer to TEMP objects, or create one without passing the authorizer again.
+    this.schemaGeneration++;
+    this.#usedTemp = true;
+    dropTempObjects(this);
   }
 
   /** Compiling any statement loads the schema and the statistics. */

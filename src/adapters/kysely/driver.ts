@@ -28,7 +28,7 @@ import {
   type Runner,
   requireMethod,
 } from '../connection.ts';
-import { withoutLimit } from '../limited-writes.ts';
+import { sendLimited } from '../limited-writes.ts';
 import { MIGRATION_TIMEOUT_MS } from '../migrations.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 
@@ -201,10 +201,12 @@ export class KyselyConnection implements DatabaseConnection {
     else if (state.readsCounters(sql) || (state.keysOff && !ignoresKeys(sql))) {
       const { client, options } = this.#connection;
       const { timeoutMs, slow } = options;
-      const statement = { sql: withoutLimit(sql), params: params as SqlInput[] };
-      const [result] = await state.run([statement], (pragmas) => {
-        const statements = [...pragmas.map((pragma) => ({ sql: pragma })), statement];
-        return client.txn(statements, { timeoutMs, slow, signal, format: 'arrays' });
+      const [result] = await sendLimited(sql, (text) => {
+        const statement = { sql: text, params: params as SqlInput[] };
+        return state.run([statement], (pragmas) => {
+          const statements = [...pragmas.map((pragma) => ({ sql: pragma })), statement];
+          return client.txn(statements, { timeoutMs, slow, signal, format: 'arrays' });
+        });
       });
       return result!;
     }

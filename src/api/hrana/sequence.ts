@@ -1,9 +1,10 @@
 /**
  * The `sequence` request (`executeMultiple`): runs a script as a batch, up to the first error. A
  * script that disables foreign keys and has no transaction of its own runs atomically, because the
- * keys must hold at every commit.
+ * keys must hold at every commit. So does one that creates a TEMP object, which a commit drops.
  */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
+import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { findEndOfStatement } from '../../wire/sql-statements.ts';
@@ -32,7 +33,7 @@ export async function runSequence(executor: Executor, stream: Stream, sql: strin
 
 function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): Steps<string[]> {
   const statements: string[] = [];
-  let loosens = false;
+  let isAtomic = false;
   let hasTransaction = !isAutocommit;
   let onlyPragmas = true;
   /** The last `PRAGMA foreign_keys = …`, which remains in effect on the stream. */
@@ -41,7 +42,7 @@ function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): 
     const end = yield* findEndOfStatement(sql, from, CHARS_PER_YIELD);
     const text = sql.slice(from, end);
     const pragma = pragmaAt(text);
-    loosens ||= pragma !== null && isLoosening(pragma);
+    isAtomic ||= pragma === null ? tempCreatedBy(text) !== null : isLoosening(pragma);
     onlyPragmas &&= pragma !== null;
     if (pragma?.name === 'foreign_keys' && pragma.value !== null) lastSwitch = [text];
     hasTransaction ||= isControl(kindOf(text));
@@ -49,7 +50,7 @@ function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): 
     from = skipBlank(sql, end, true);
     yield;
   }
-  if (!loosens || hasTransaction) return statements;
+  if (!isAtomic || hasTransaction) return statements;
   if (!executor.protectsRebuilds) return ['BEGIN IMMEDIATE', ...statements, 'COMMIT'];
   return onlyPragmas ? statements : ['BEGIN IMMEDIATE', ...statements, 'COMMIT', ...lastSwitch];
 }

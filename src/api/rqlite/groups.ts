@@ -1,6 +1,7 @@
 /** Splits the statements of an rqlite request into atomic groups. */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
+import { TempTracker } from '../../state-machine/temp-statements.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import type { Part } from './statements.ts';
@@ -19,6 +20,7 @@ const CONTROL = /^(?:BEGIN|COMMIT|END|PRAGMA)\b/i;
  * - Those of one SQL string.
  * - Those from BEGIN to COMMIT. An unmatched BEGIN stays in the group, which is then rejected.
  * - Those of a table rebuild, from DROP TABLE to the rename.
+ * - Those from the creation of a TEMP object to its DROP, or to the end.
  * - All after a PRAGMA that disables foreign keys. The PRAGMA lasts for one command, and a DROP
  *   TABLE without it would delete child rows.
  */
@@ -34,8 +36,10 @@ export function* groupsOf(parts: readonly Part[], isTransaction: boolean): Steps
   }
   /** The position of the last rename whose DROP TABLE has been passed. */
   let rename = -1;
+  const temp = new TempTracker();
   for (const [at, part] of parts.entries()) {
-    const isJoined = isToTheEnd || begin >= 0 || at <= rename;
+    const isJoined = isToTheEnd || begin >= 0 || at <= rename || temp.hasObjects;
+    if (parts.length > 1) temp.add(part.sql);
     rename = Math.max(rename, rebuilds.renames.get(at) ?? -1);
     let group = groups.at(-1);
     if (group !== undefined) yield;

@@ -1,7 +1,7 @@
 /**
- * Restores the AUTOINCREMENT counters of a dump (`INSERT INTO sqlite_sequence VALUES('t',7)`). That
- * table is not writable. Instead, a row with that rowid is inserted into the new table and deleted
- * again. SQLite records the rowid even if a constraint rejects the row.
+ * Restores the AUTOINCREMENT counters of a dump (`INSERT INTO sqlite_sequence VALUES('t',7)`). A row
+ * with that rowid is inserted into the new table and deleted again; SQLite records the rowid even if a
+ * constraint rejects the row. This works at every feature level, and keeps the counters of other tables.
  */
 import { foldCase, quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
@@ -18,7 +18,7 @@ export class AutoincrementCounters {
 
   /**
    * Returns true if the statement sets counters and must be omitted. Other writes to
-   * `sqlite_sequence` stay, and the cluster rejects them.
+   * `sqlite_sequence` stay in the script.
    */
   take(text: string): boolean {
     const tokens = new Tokens(text);

@@ -5,8 +5,10 @@
  * - Statements between BEGIN and COMMIT become one batch, without those two.
  * - So do statements from `PRAGMA foreign_keys = OFF` until it is turned on again or the script
  *   ends. Otherwise the next command would enforce foreign keys, and DROP TABLE would cascade.
+ * - In a script, so do statements from the creation of a TEMP object to its DROP, or to the end.
  */
 import { isLoosening, pragmaAt, switchOf } from '../../state-machine/pragmas.ts';
+import type { TempTracker } from '../../state-machine/temp-statements.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import { AutoincrementCounters } from './autoincrement-counters.ts';
@@ -28,6 +30,8 @@ interface OpenTransaction {
 export class BatchingSplitter extends ScriptSplitter {
   /** Selects statements that bypass an empty buffer: those of an interactive transaction. */
   passThrough: (sql: string) => boolean = () => false;
+  /** Null at the prompt, where a statement must not wait for later ones. */
+  temp: TempTracker | null = null;
   /** The PRAGMAs that currently relax foreign keys. */
   #relaxed = new Set<string>();
   #buffer = new PartBuffer();
@@ -51,6 +55,7 @@ export class BatchingSplitter extends ScriptSplitter {
       if (this.#isFree && this.passThrough(part.text)) return part;
       if (!this.#takeControl(part) && !this.#open?.counters.take(part.text)) {
         this.#trackPragma(part.text);
+        this.temp?.add(part.text);
         if (this.#isFree && this.#buffer.isEmpty) return part;
         this.#buffer.push(part);
       }
@@ -65,7 +70,7 @@ export class BatchingSplitter extends ScriptSplitter {
   }
 
   get #isFree(): boolean {
-    return this.#open === null && this.#relaxed.size === 0;
+    return this.#open === null && this.#relaxed.size === 0 && !this.temp?.hasObjects;
   }
 
   /** Consumes BEGIN, COMMIT and ROLLBACK. Misplaced ones stay for the cluster to reject. */

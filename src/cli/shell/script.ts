@@ -1,6 +1,7 @@
 /** Runs a script from a file, a pipe or `-c`, and stops at the first error. */
 import { resolve } from 'node:path';
 import { childrenOf } from '../../api/rebuild-detection.ts';
+import { TempTracker } from '../../state-machine/temp-statements.ts';
 import { ExitCode } from '../command.ts';
 import { exitCodeOf } from '../errors.ts';
 import { UsageError } from '../usage.ts';
@@ -89,6 +90,7 @@ async function runScript(
   signal?: AbortSignal | undefined,
 ): Promise<AfterDot> {
   const splitter = new BatchingSplitter();
+  splitter.temp = new TempTracker();
   for await (const part of partsOf(shell, script, splitter, signal)) {
     try {
       if (part.kind !== 'dot') await runSql(shell, part, signal);

@@ -75,7 +75,8 @@ export class Plan {
   takesTable(table: string): boolean {
     const name = this.#owners.get(foldCase(table)) ?? foldCase(table);
     if (isSystem(name) && name !== MIGRATIONS) return SYSTEM_TABLES.has(name);
-    return !this.#skipped.has(name) && this.#only?.has(name) !== false;
+    const isChosen = this.#only?.has(name) !== false || this.survey.temporary.has(name);
+    return isChosen && !this.#skipped.has(name);
   }
 
   /** Like `takesTable`, for any object. */
@@ -98,12 +99,13 @@ export class Plan {
 
   /** The tables to report to the caller. */
   get tables(): ImportTable[] {
-    const { objects, createdLater, tallies } = this.survey;
+    const { objects, createdLater, tallies, temporary } = this.survey;
     const created = [...objects.values(), ...createdLater.values()].filter(
       ({ type }) => type === 'table',
     );
     const names = new Map<string, string>();
-    for (const { name } of [...created, ...tallies.values()])
+    const filled = [...tallies.values()].filter(({ name }) => !temporary.has(foldCase(name)));
+    for (const { name } of [...created, ...filled])
       if (!names.has(foldCase(name))) names.set(foldCase(name), name);
     return [...names]
       .filter(

@@ -6,6 +6,7 @@
  */
 
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
+import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
@@ -75,6 +76,8 @@ export class Survey {
   /** Objects that the script creates and drops. */
   readonly createdLater: Map<string, Definition> = new Map();
   readonly droppedLater: Set<string> = new Set();
+  /** The case-folded names of the TEMP objects that the script creates. */
+  readonly temporary: Set<string> = new Set();
   /** The DROP TABLE statements of the script that rebuild a table, by part number. */
   readonly rebuilds: RebuildFinder = new RebuildFinder();
   /** The last value of each PRAGMA before the script. */
@@ -199,6 +202,8 @@ export class Survey {
     if (line === 0) throw this.#error(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
     this.rebuilds.add(this.#parts, tableChangeAt(sql));
+    const temporary = tempCreatedBy(sql);
+    if (temporary !== null) this.temporary.add(temporary.name);
     if (dependsOnTimeZone(sql)) this.timeZoneLine ??= line;
     if (/\blast_insert_rowid\b|\bchanges\s*\(/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')

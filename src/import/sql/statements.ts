@@ -1,5 +1,6 @@
 /** Classifies the statements of a dump or script by their first tokens. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
+import { isAboutTemp } from '../../state-machine/temp-statements.ts';
 import { CONFLICTS } from '../../wire/import-steps.ts';
 import { foldCase } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
@@ -32,6 +33,8 @@ export type StatementInfo =
   | { readonly verb: 'begin' | 'commit' | 'rollback' | 'idle' | 'unknown' };
 
 export function classifyStatement(sql: string): StatementInfo {
+  // A TEMP object is not part of the schema, and exists only in the final transaction.
+  if (isAboutTemp(sql)) return { verb: 'write', table: null };
   const tokens = new Tokens(sql);
   const verb = tokens.next().toUpperCase();
   switch (verb) {
@@ -121,7 +124,7 @@ export function patternBytes(sql: string): number {
 
 function created(tokens: Tokens): StatementInfo {
   const isVirtual = tokens.take('VIRTUAL');
-  for (const word of ['UNIQUE', 'TEMP', 'TEMPORARY']) tokens.take(word);
+  tokens.take('UNIQUE');
   const object = objectAt(tokens);
   if (object === null) return { verb: 'unknown' };
   const { type, name } = object;

@@ -6,10 +6,11 @@
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { Item } from '../../modules/changes/format.ts';
+import { quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
-import { endOfStatement, firstTokens, maintenanceOf, selectAllOf, skipBlank } from '../sql-text.ts';
+import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../sql-text.ts';
 import { type Block, Items, type KeepBlock } from './items.ts';
 import {
   type Definition,
@@ -167,6 +168,8 @@ export class Capture extends Items {
       if (now !== undefined) this.#created(now);
     } else if (now === undefined) this.#note(Item.drop, previous.name);
     else if (verb === 'ALTER') {
+      // The statement altered a TEMP table of the same name.
+      if (this.#hook.hasTemp && now.sql === previous.sql) return;
       this.#note(Item.alter, previous.name, sql, now.name);
       if (now.name !== previous.name) this.#note(Item.renamed, now.name, previous.name);
     }
@@ -176,10 +179,10 @@ export class Capture extends Items {
   #created({ name, sql }: Definition): void {
     this.#note(Item.create, name, sql);
     // An empty table may have generated columns, which must not be compiled without limits.
-    if (!this.#hasRows(selectAllOf(name).replace('*', '1'))) return;
+    if (!this.#hasRows(`SELECT 1 FROM main.${quotedName(name)}`)) return;
     let table: FeedTable | undefined;
     let rowid = 0;
-    const isWhole = this.#hook.query(selectAllOf(name), (statement) => {
+    const isWhole = this.#hook.query(`SELECT * FROM main.${quotedName(name)}`, (statement) => {
       table ??= describeTable(this.#hook, name)!;
       if (table.columns.length === 0 || !this.add(Item.insert, table)) return false;
       writeValue(this.out, ++rowid);

@@ -67,14 +67,14 @@ export function feedTable(
  */
 export function describeTable(hook: RowHook, name: string): FeedTable | null {
   if (isInternal(hook, name)) return null;
-  const all = rowsOf<ColumnRow>(hook, `PRAGMA table_xinfo(${literal(name)})`);
+  const all = rowsOf<ColumnRow>(hook, `PRAGMA main.table_xinfo(${literal(name)})`);
   const stored = all.filter(([, , , , , , hidden]) => hidden !== VIRTUAL);
   const key: number[] = [];
   stored.forEach(([, , , , , inKey], position) => {
     if (inKey > 0) key[inKey - 1] = position;
   });
   // A table WITHOUT ROWID is its own index.
-  const hasRowid = rowsOf(hook, `PRAGMA index_info(${literal(name)})`).length === 0;
+  const hasRowid = rowsOf(hook, `PRAGMA main.index_info(${literal(name)})`).length === 0;
   const table = feedTable(
     // A key that names a column twice leaves holes.
     [name, stored.map(([, column]) => column), key.flat(), hasRowid],

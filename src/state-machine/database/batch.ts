@@ -18,6 +18,7 @@ import { loosensForeignKeys } from './foreign-keys.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { planStatement, rebuildsIn, runScript, runScriptStep } from './script.ts';
+import { withTemp } from './temp-objects.ts';
 
 /** `context.input` is positioned after the op code. */
 export function* runBatch(context: CommandContext): Sliced<OperationResult> {
@@ -31,7 +32,7 @@ export function* runBatch(context: CommandContext): Sliced<OperationResult> {
   }
   const rebuilds = yield* rebuildsIn(context, sql);
   const run = () => runEach(context, sql, rebuilds);
-  if (rebuilds.size === 0) return { type: 'statements', results: yield* run() };
+  if (rebuilds.size === 0) return { type: 'statements', results: yield* withTemp(context, run) };
   const results = yield* slicedSavepoint(context, 'batch', () => context.keys.during(run));
   return { type: 'statements', results };
 }

@@ -195,6 +195,7 @@ export class CommandContext {
 
   /** Begins a command. */
   start(): void {
+    this.writer.featureLevel = this.level;
     this.capture?.next();
     this.#wholeReals = null;
     this.undone = false;
@@ -206,6 +207,7 @@ export class CommandContext {
 
   /** Starts a new result with its own size limits, for an operation with these flags. */
   startResult(flags: number): void {
+    this.writer.featureLevel = this.level;
     this.#distinct = (flags & FLAG_DISTINCT) !== 0;
     this.#rows = 0;
     this.#bytes = 0;

@@ -29,6 +29,7 @@ import { isCrash } from './errors.ts';
 import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
 import { endOfNext } from './next-statement.ts';
 import { refuseDanglingKeys, type Undoable } from './savepoint.ts';
+import { allowTemp, dropTemp, withTemp } from './temp-objects.ts';
 
 interface Command extends Undoable {
   readonly pace: Pace;
@@ -65,9 +66,10 @@ export class ForeignKeys {
 
   /** Runs the statements of one command, or of one migration, inside its savepoint. */
   *during<T>(run: () => Sliced<T>): Sliced<T> {
-    this.begin();
+    this.#shared = true;
     try {
-      const result = yield* run();
+      // TEMP tables are dropped first, because one could hide a table from the check.
+      const result = yield* withTemp(this.#context, run);
       this.#settle();
       this.#restore();
       return result;
@@ -79,13 +81,15 @@ export class ForeignKeys {
     }
   }
 
-  /** Begins a sequence of statements that share their PRAGMA state. */
+  /** Begins a sequence of statements that share their PRAGMA state and TEMP objects. */
   begin(): void {
     this.#shared = true;
+    allowTemp(this.#context);
   }
 
   /** Ends the sequence without checking the keys. */
   end(): void {
+    dropTemp(this.#context);
     this.#restore();
     this.#reset();
   }

@@ -120,9 +120,10 @@ function underlyingTables(context: CommandContext, table: string): readonly stri
     return context.level > 1 ? context.sources.of(sql, named) : named;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
-    // Sources that only reads may use, such as PRAGMA functions, have no marks.
+    // Sources that only reads may use, such as PRAGMA functions and dbstat, have no marks.
     if (error.kind === 'not-allowed') return [];
     if (error.kind !== 'sql') throw error;
+    if (table === 'dbstat' && context.level > 2) return [];
     throw new QuorliteError('BAD_REQUEST', `guard.tables: ${publicError(error).message}`, {
       hint: 'name tables and views as they are called, without a schema in front',
       cause: error,

@@ -263,7 +263,8 @@ export class Reads {
   }
 }
 
-function sliceFor({ misses }: QueryInfo): number {
+function sliceFor({ misses, readsPages }: QueryInfo): number {
+  if (readsPages) return 0;
   return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : SHORT_SLICE_MS;
 }
 
@@ -271,6 +272,8 @@ function sliceFor({ misses }: QueryInfo): number {
 class QueryInfo {
   readonly shape: ParamShape;
   readonly pragma: Pragma | null;
+  /** One step of `dbstat` can scan a whole table and cannot be interrupted, so such a query starts as a long read. */
+  readonly readsPages: boolean;
   /** Consecutive runs that did not fit in their slice. */
   misses = 0;
   #columns: readonly Column[] = NO_COLUMNS;
@@ -279,6 +282,7 @@ class QueryInfo {
   constructor(statement: Statement, sql: string) {
     this.shape = shapeOf(statement, sql);
     this.pragma = pragmaAt(sql);
+    this.readsPages = /\bdbstat\b/i.test(sql);
   }
 
   /** The result columns, cached per `schema` version. Call it after the first step. */

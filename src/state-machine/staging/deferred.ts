@@ -12,6 +12,7 @@ import type { CommandContext } from '../database/executor.ts';
 import { checkForeignKeys } from '../database/foreign-keys.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { runScriptStep } from '../database/script.ts';
+import { withTemp } from '../database/temp-objects.ts';
 import { foreignKeysPragma } from '../sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { DEFERRED } from './journal.ts';
@@ -30,7 +31,7 @@ export function* runDeferred(
   try {
     enforce(context, !isScript);
     context.writer.exec('PRAGMA defer_foreign_keys = ON');
-    const counts = yield* runSteps(context, storedSteps(sql));
+    const counts = yield* withTemp(context, () => runSteps(context, storedSteps(sql)));
     // Unlike `refuseDanglingKeys`, this check names the tables.
     if (checksKeys || context.writer.deferredForeignKeysPending()) checkForeignKeys(context);
     if (!isScript) refuseDanglingKeys(context);

@@ -1,0 +1,283 @@
+/**
+ * Compiles UPDATE and DELETE with `ORDER BY … LIMIT`. The engine's parser lacks these clauses, and all nodes must keep running
+ * the same engine, so the statement is rewritten as SQLite itself would: `WHERE rowid IN (SELECT rowid … ORDER BY … LIMIT …)`.
+ * Only a statement that SQLite has rejected gets here. The rewrite decides the results of log entries from feature level 3.
+ */
+import { foldCase, quotedName, quotedText } from '../../src/wire/sql-names.ts';
+import { endOfToken, kindAt, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
+import { SqlError } from '../engine.ts';
+import { SQLITE } from './codes.ts';
+import type { Compiled } from './compiler.ts';
+import type { Connection } from './connection.ts';
+import { plainError } from './errors.ts';
+import { Script } from './script.ts';
+import type { Rewritten } from './statement.ts';
+
+const SYNTAX_ERROR = /syntax error|^incomplete input$/;
+const FIRST_WORD = /^(?:explain|with|update|delete)$/i;
+const VERB = /^(?:select|values|insert|create|update|delete)$/i;
+/** In the order of the grammar. All are reserved words. */
+const CLAUSES = ['set', 'from', 'where', 'returning', 'order', 'limit'] as const;
+/** The parameters that SQLite accepts and numbers by their position. */
+const UNNUMBERED = /^(?:\?$|[:@$]:*[^:]|#\D)/;
+const PARAMETERS_MAX = 32_766;
+const ROWID_NAMES = ['rowid', '_rowid_', 'oid'];
+
+/** The location of a statement in a script. */
+export interface Source {
+  readonly sql: string;
+  readonly from: number;
+  /** A longer statement is not rewritten. */
+  readonly maxLength: number;
+}
+
+/** A part of the source, from the start of a token to the end of one. */
+interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Clauses include their keywords. */
+interface LimitedWrite extends Partial<Record<(typeof CLAUSES)[number], Span>> {
+  readonly verb: string;
+  /** Everything before the first clause. It ends with the table. */
+  readonly head: Span;
+  /** The offset of the table's name, or of its database. */
+  readonly target: number;
+  /** Whether the FROM clause of an UPDATE has several terms. */
+  readonly joins: boolean;
+  /** The offset after the statement, including its semicolon. */
+  readonly next: number;
+  readonly names: Rewritten['names'];
+  /** The number of each parameter that has none in the text, by its offset. */
+  readonly numbers: ReadonlyMap<number, number>;
+}
+
+/** The table or view that a statement changes. */
+interface Target {
+  /** Its name with its database, so that no common table expression hides it. */
+  readonly table: string;
+  /** Its alias or name. */
+  readonly alias: string;
+  /** The offset of INDEXED BY or NOT INDEXED, or else the end of the head. */
+  readonly indexed: number;
+  /** The columns that identify a row. If there are none, all columns. */
+  readonly columns: readonly string[];
+  readonly hasKey: boolean;
+}
+
+/** Throws `rejection`, the error of compiling the statement as it is, unless it is such an UPDATE or DELETE. */
+export function compileLimitedWrite(
+  connection: Connection,
+  source: Source,
+  rejection: unknown,
+): Compiled {
+  const write = isSyntaxError(rejection) ? parse(source) : null;
+  if (write === null) throw rejection;
+  const { sql: given, from } = source;
+  // The statement without the two clauses shows SQLite's errors and column names for the caller's text.
+  const unlimited = given.slice(from, (write.order ?? write.limit)!.from);
+  const plain = compile(connection, unlimited, null, (error) =>
+    isSyntaxError(error) ? rejection : at(error, error.offset < 0 ? -1 : from + error.offset),
+  );
+  const columns = plain.columnNames();
+  plain.finalize();
+  if (write.limit === undefined)
+    throw plainError(SQLITE.ERROR, `ORDER BY without LIMIT on ${write.verb.toUpperCase()}`);
+  const text = new RewrittenText(given, write.numbers);
+  text.add(...rewrite(write, targetOf(connection, given, write)));
+  const rewritten = { sql: text.sql, given, from, names: write.names, columns };
+  const statement = compile(connection, text.sql, rewritten, (error) =>
+    // The only parenthesis that can be unexpected closes the subquery after an incomplete clause.
+    error.message.startsWith('near ")"') && text.offsetOf(error.offset) < 0
+      ? plainError(SQLITE.ERROR, 'incomplete input')
+      : at(error, text.offsetOf(error.offset)),
+  );
+  return { statement, next: write.next };
+}
+
+function isSyntaxError(error: unknown): boolean {
+  return error instanceof SqlError && error.kind === 'sql' && SYNTAX_ERROR.test(error.message);
+}
+
+function at({ kind, code, codeName, message }: SqlError, offset: number): SqlError {
+  return new SqlError(kind, code, codeName, message, { offset });
+}
+
+function compile(
+  connection: Connection,
+  sql: string,
+  rewritten: Rewritten | null,
+  toCallersError: (error: SqlError) => unknown,
+): NonNullable<Compiled['statement']> {
+  const script = new Script(connection.instance, sql, rewritten);
+  try {
+    return connection.compile(script, 0, false, false).statement!;
+  } catch (error) {
+    throw error instanceof SqlError && error.kind !== 'crash' ? toCallersError(error) : error;
+  } finally {
+    script.free();
+  }
+}
+
+/** Finds the clauses outside parentheses. Null unless it is an UPDATE or DELETE with ORDER BY or LIMIT. */
+function parse({ sql, from: start, maxLength }: Source): LimitedWrite | null {
+  const parameters = new Parameters();
+  const spans: { [name: string]: { from: number; to: number } } = {};
+  let from = skipBlank(sql, start, true);
+  if (!FIRST_WORD.test(sql.slice(from, endOfToken(sql, from)))) return null;
+  const head = { from, to: from };
+  let span = head;
+  let [verb, before, verbAt, depth, clause, joins] = ['', '', 0, 0, -1, false];
+  for (; from < sql.length && sql[from] !== ';'; from = skipBlank(sql, span.to)) {
+    const to = endOfToken(sql, from);
+    if (to - head.from > maxLength) return null;
+    const token = sql.slice(from, to);
+    if (kindAt(sql, from) === 'parameter') parameters.add(token, from);
+    else if (token === '(') depth++;
+    else if (token === ')' && --depth < 0) return null;
+    const word = depth === 0 ? foldCase(token) : '';
+    const index = (CLAUSES as readonly string[]).indexOf(word);
+    if (verb === '') {
+      if (VERB.test(word)) [verb, verbAt] = [word, from];
+    } else if (index > clause && before !== 'distinct' && before !== 'delete') {
+      clause = index;
+      span = spans[word] = { from, to };
+    } else if (span === spans['from'] && (word === ',' || word === 'join')) joins = true;
+    span.to = to;
+    before = word;
+  }
+  if ((verb !== 'update' && verb !== 'delete') || !(spans['order'] ?? spans['limit'])) return null;
+  const tokens = new Tokens(sql, verbAt + verb.length);
+  if (!tokens.take('FROM') && tokens.take('OR')) tokens.next();
+  const { names, numbers } = parameters;
+  const next = Math.min(from + 1, sql.length);
+  return { ...spans, verb, head, target: tokens.at, joins, next, names, numbers };
+}
+
+/** Numbers parameters as SQLite does, because the rewrite reorders and repeats them. */
+class Parameters {
+  readonly names: (string | undefined)[] = [];
+  readonly numbers = new Map<number, number>();
+  readonly #byName = new Map<string, number>();
+
+  add(token: string, offset: number): void {
+    const { names } = this;
+    if (UNNUMBERED.test(token)) {
+      const name = token === '?' ? undefined : token;
+      const number = this.#byName.get(token) ?? names.push(name);
+      if (name !== undefined) this.#byName.set(name, number);
+      this.numbers.set(offset, number);
+      return;
+    }
+    const number = Number(token.slice(1));
+    if (token[0] === '?' && number >= 1 && number <= PARAMETERS_MAX) names[number - 1] ??= token;
+  }
+}
+
+/** Reads the schema. The statement has compiled without its limit, so the table exists. */
+function targetOf(connection: Connection, sql: string, { target, head }: LimitedWrite): Target {
+  const tokens = new Tokens(sql, target);
+  const first = tokens.name();
+  const isQualified = tokens.take('.');
+  const name = isQualified ? tokens.name() : first;
+  const alias = quotedName(tokens.take('AS') ? tokens.name() : name);
+  const typeIn = (database: string) =>
+    connection.rowsOf(
+      `SELECT type FROM ${database}.sqlite_schema WHERE name = ${quotedText(name)} COLLATE NOCASE AND type <> 'trigger' AND type <> 'index'`,
+    )[0]?.[0];
+  const isTemp = isQualified ? foldCase(first) === 'temp' : connection.hasTemp && typeIn('temp');
+  const database = isTemp ? 'temp' : 'main';
+  const namesIn = (pragma: string, column: number): string[] =>
+    connection
+      .rowsOf(`PRAGMA ${database}.${pragma}(${quotedText(name)})`)
+      .map((row) => row[column] as string);
+  const all = namesIn('table_xinfo', 1);
+  const rowid = ROWID_NAMES.filter((one) => !all.some((column) => foldCase(column) === one));
+  // A table WITHOUT ROWID is its own index.
+  const primary = namesIn('index_info', 2);
+  const key = typeIn(database) === 'view' ? [] : primary.length > 0 ? primary : rowid.slice(0, 1);
+  return {
+    table: `${database}.${quotedName(name)}`,
+    alias,
+    indexed: Math.min(tokens.at, head.to),
+    columns: (key.length > 0 ? key : all).map(quotedName),
+    hasKey: key.length > 0,
+  };
+}
+
+type Piece = string | Span | undefined;
+
+function rewrite(write: LimitedWrite, target: Target): Piece[] {
+  const { head, set, from, where, returning, order, limit, joins } = write;
+  const { table, alias, indexed, hasKey } = target;
+  const keyOf = (prefix: string): string =>
+    target.columns
+      // NULL equals nothing, and a column's collation or affinity could make different values equal.
+      .map((one) => (hasKey ? prefix + one : `typeof(${prefix}${one}), ifnull(${prefix}${one}, 0)`))
+      .join(', ');
+  const source: Piece[] = [`FROM ${table} AS ${alias}`, { from: indexed, to: head.to }];
+  const start: Piece[] = [{ from: head.from, to: indexed }, set, from, 'WHERE'];
+  if (from === undefined) {
+    const key = keyOf('');
+    const rows = [...source, where, order, limit];
+    // A number in ORDER BY refers to a view's own columns.
+    const select = hasKey ? rows : ['FROM (SELECT *', ...rows, ')'];
+    return [...start, `(${key}) IN (SELECT ${key}`, ...select, ')', returning];
+  }
+  const key = keyOf(`${alias}.`);
+  const terms = withoutKeyword(from, 'FROM');
+  // SQLite drops the alias of a single table in parentheses.
+  source.push(',', ...(joins ? ['(', terms, ')'] : [terms]));
+  const select = [...source, where, hasKey ? `GROUP BY ${key}` : '', order, limit];
+  const joined = where === undefined ? [] : ['(', withoutKeyword(where, 'WHERE'), ') AND'];
+  return [...start, ...joined, `(${key}) IN (SELECT ${key}`, ...select, ')', returning];
+}
+
+function withoutKeyword({ from, to }: Span, keyword: string): Span {
+  return { from: from + keyword.length, to };
+}
+
+/** SQL made of new text and of parts of the source, whose parameters get their numbers. */
+class RewrittenText {
+  sql = '';
+  readonly #source: string;
+  readonly #numbers: ReadonlyMap<number, number>;
+  /** For each copied part, its offset in `sql` and its place in the source. */
+  readonly #copies: (readonly [at: number, from: number, to: number])[] = [];
+
+  constructor(source: string, numbers: ReadonlyMap<number, number>) {
+    this.#source = source;
+    this.#numbers = numbers;
+  }
+
+  add(...pieces: readonly Piece[]): void {
+    for (const piece of pieces) {
+      if (typeof piece === 'object') this.#addSpan(piece);
+      else this.sql += piece ?? '';
+      this.sql += ' ';
+    }
+  }
+
+  #addSpan({ from, to }: Span): void {
+    let copied = from;
+    for (const [offset, number] of this.#numbers) {
+      if (offset < from || offset >= to) continue;
+      this.#copy(copied, offset);
+      this.sql += `?${number} `;
+      copied = endOfToken(this.#source, offset);
+    }
+    this.#copy(copied, to);
+  }
+
+  #copy(from: number, to: number): void {
+    this.#copies.push([this.sql.length, from, to]);
+    this.sql += this.#source.slice(from, to);
+  }
+
+  /** The offset in the source for an offset in `sql`, or -1 for new text. */
+  offsetOf(offset: number): number {
+    const [start = 0, from = 0, to = 0] = this.#copies.findLast(([one]) => one <= offset) ?? [];
+    return from + offset - start < to && offset >= 0 ? from + offset - start : -1;
+  }
+}
