@@ -23,7 +23,7 @@ import {
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { isDeferred, isPostponed, postponed } from './deferral.ts';
 import type { KeyRecord, Keys } from './idempotency-keys.ts';
-import type { Session, Sessions } from './sessions/sessions.ts';
+import type { Session, Sessions, Slot } from './sessions/sessions.ts';
 import type { Settings } from './settings-state.ts';
 
 /** Minimum size of a command: three varints, flags and length. */
@@ -185,10 +185,11 @@ export class Admission implements AdmittedEntry {
     const paused = this.pause?.refusal(op);
     const resolution = extras?.resolution;
     let session: Session | undefined;
+    let slot: Slot;
     try {
       if (id !== 0) {
         session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
-        const slot = session.at(sequence);
+        slot = session.at(sequence);
         if (slot !== undefined && !mayReplace(slot, resolution)) {
           this.#markRetry(ordinal, slot);
           return;
@@ -201,8 +202,8 @@ export class Admission implements AdmittedEntry {
         this.#markRetry(ordinal, record.outcome);
         return;
       }
-      if (op <= Op.migrate && !resolution && session?.hasDeferredBefore(sequence))
-        throw postponed();
+      const mayWait = session && session.deferredFrom < sequence && op <= Op.migrate && !resolution;
+      if (mayWait && session!.hasDeferredBefore(sequence)) throw postponed();
       this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
@@ -211,7 +212,9 @@ export class Admission implements AdmittedEntry {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
     }
-    if (session) this.#deps.sessions.begin(session, sequence, ordinal, resolution !== undefined);
+    if (session && (slot || resolution))
+      this.#deps.sessions.clear(session, sequence, resolution !== undefined);
+    session?.set(sequence, ordinal);
     const error = resolution && 'error' in resolution ? resolution.error : paused;
     if (error) {
       this.verdicts[ordinal] = Verdict.answered;

@@ -2,7 +2,17 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { execute } from '../../test/kit/entries.ts';
-import { codes, expectAlive, select, send, setting, start, trio } from '../../test/kit/poison.ts';
+import {
+  codes,
+  expectAlive,
+  select,
+  send,
+  setting,
+  start,
+  startWith,
+  trio,
+} from '../../test/kit/poison.ts';
+import { Trio } from '../../test/kit/trio.ts';
 import { hardStepLimit, memoryMargin } from '../../wasm/limits.ts';
 import { DEFAULT_SETTINGS } from './settings.ts';
 import { engineLimits } from './settings-state.ts';
@@ -10,9 +20,11 @@ import { engineLimits } from './settings-state.ts';
 afterEach(() => trio.close());
 
 describe('limits', () => {
-  /** As low as they go: 100,000 instructions, 4 MiB, 64 pages. */
+  /** As low as they go: 100,000 instructions, 4 MiB, 64 pages. From feature level 3 on, a write that reaches a limit is deferred (`deferral.test.ts`). */
   function startLow(...setup: readonly string[]): void {
-    start('CREATE TABLE t (id INTEGER PRIMARY KEY, x)', ...setup);
+    startWith(new Trio(7));
+    trio.raise(2);
+    send('CREATE TABLE t (id INTEGER PRIMARY KEY, x)', ...setup);
     const softMemoryBytes = 4 * 1024 * 1024;
     const cachePages = 64;
     const margin = memoryMargin({ ...engineLimits(DEFAULT_SETTINGS), cachePages });

@@ -6,7 +6,12 @@ import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { ApplyScheduler } from '../../src/state-machine/time-slicing.ts';
 import type { CheckpointContent, CheckpointCut } from '../../src/storage/contract.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
-import { BatchBuilder, type IdempotencyKey, SEED_BYTES } from '../../src/wire/command.ts';
+import {
+  BatchBuilder,
+  type CommandExtras,
+  type IdempotencyKey,
+  SEED_BYTES,
+} from '../../src/wire/command.ts';
 import { ENTRY_SLOW, type Entry, EntryKind, makeEntry, stampEntry } from '../../src/wire/entry.ts';
 import { encodeLevelChange, FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { type Operation, operationIsSlow, writeOperation } from '../../src/wire/operation.ts';
@@ -20,6 +25,7 @@ export interface TestCommand {
   readonly sequence?: number | undefined;
   readonly acknowledged?: number | undefined;
   readonly key?: IdempotencyKey | undefined;
+  readonly extras?: CommandExtras | undefined;
 }
 
 export interface TestStamp {
@@ -54,7 +60,7 @@ export function entryOf(stamp: TestStamp, commands: readonly (TestCommand | Oper
   for (const one of commands) {
     const command = 'op' in one ? { operation: one } : one;
     const { operation, session = 0, sequence = 0, acknowledged = 0, key } = command as TestCommand;
-    builder.begin(session, sequence, acknowledged, key);
+    builder.begin(session, sequence, acknowledged, key, undefined, (command as TestCommand).extras);
     const at = builder.bytes;
     if (operation instanceof Uint8Array) builder.writer.raw(operation);
     else writeOperation(builder.writer, operation);

@@ -10,6 +10,7 @@ import type {
 } from '../../src/node/contract.ts';
 import type { OpenBackups } from '../../src/node/node-options.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
+import type { OpenApplyThread } from '../../src/node/replica/apply-thread.ts';
 import type {
   VirtualProcess,
   VirtualWorld,
@@ -58,6 +59,7 @@ export interface VirtualClusterOptions {
   readonly engine?: (engine: Engine, id: number, runtime: VirtualProcess) => Engine;
   readonly transport?: (transport: Transport, id: number) => Transport;
   readonly openBackups?: OpenBackups | undefined;
+  readonly openApplyThread?: OpenApplyThread;
   /** Called repeatedly with the parts of the leading node. */
   readonly leading?: (node: NodeParts) => void;
   /** Called after each start of a node, once it is open. */
@@ -118,6 +120,7 @@ export class VirtualCluster {
         ...(given.checkpoint && { checkpoint: given.checkpoint }),
         sendWebhooks: given.leading,
         openBackups: given.openBackups,
+        openApplyThread: given.openApplyThread,
         url: given.advertised?.[id] ?? urlOf(id),
         role: given.roles?.[id] ?? 'voter',
         expectExisting: given.expectExisting?.[id] ?? false,

@@ -1,5 +1,7 @@
-/** Statements of interactive transactions that take long run in real threads, and the node serves meanwhile. */
+/** Long writes and long statements of interactive transactions run in real threads, and the node serves meanwhile. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { NodeInside } from '../../src/node/inside.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { expectCode } from '../conformance/client-support.ts';
 import { type TestThreads, testThreads } from '../kit/reader-threads.ts';
@@ -58,3 +60,22 @@ test('an embedded client in a tight loop does not starve the event loop', async 
   expect(tx.isOpen).toBe(true);
   await tx.rollback();
 });
+
+test('a long write runs in a thread without a flag, reports progress, and can be stopped', async () => {
+  const db = node.client;
+  const { proposals } = (node.service.inside as NodeInside).replica;
+  await db.execute('CREATE TABLE large (v)');
+  const endless = db.execute(`${rows(-1)} INSERT INTO large SELECT i FROM n`);
+  const stopped = expectCode(endless, 'ABORTED');
+  while (!proposals.longWrite?.steps) {
+    expect(await db.query('SELECT * FROM large')).toEqual([]);
+    await sleep(10);
+  }
+  expect(proposals.cancelLongWrite(proposals.longWrite.id)).toBe(true);
+  expect((await stopped).outcome).toBe('not-applied');
+  await db.execute(`${rows(400_000)} INSERT INTO large SELECT i FROM n`);
+  await db.execute('CREATE INDEX large_v ON large (v)');
+  await db.execute('VACUUM');
+  expect(await db.queryValue('SELECT count(*) FROM large WHERE v > 0')).toBe(400_000);
+  expect(await db.queryValue('PRAGMA integrity_check')).toBe('ok');
+}, 120_000);

@@ -374,7 +374,8 @@ export class Replica {
     const onOutcome =
       writes &&
       ((ordinal: number, outcome: CommandOutcome): void => {
-        this.proposals.applied(writes[ordinal]!, outcome);
+        if (outcome.ok) this.proposals.answer(writes[ordinal]!, outcome);
+        else this.proposals.failed(writes[ordinal]!, outcome);
       });
     this.stateMachine.apply(entry, onOutcome, (error) => {
       done();

@@ -77,6 +77,7 @@ export class OpenTransactions {
     // Take the time now: the statement may have waited for the lock, after writes with later
     // timestamps.
     statement.wall = this.#node.replica.proposals.wall();
+    this.#discountRunning(transaction);
     this.#viewsOf(transaction).run(transaction, statement, (result) =>
       this.#ran(transaction, statement, result),
     );
@@ -211,6 +212,15 @@ export class OpenTransactions {
     });
   }
 
+  /** Takes the time that the current step has waited or run so far off the transaction's age. */
+  #discountRunning(transaction: Transaction): void {
+    const { running } = transaction;
+    if (running === null) return;
+    const now = this.#node.now();
+    if (this.hasLongWrites) transaction.begunAt += now - running.since;
+    running.since = now;
+  }
+
   #viewsOf({ holdsLock }: Transaction): Views {
     return holdsLock ? this.#writing : this.#reading;
   }
@@ -221,8 +231,7 @@ export class OpenTransactions {
     transaction.answer = this.#reserve(transaction, bytesOf(results)) ? outcome : notKept();
     transaction.waiting = [];
     transaction.idleSince = this.#node.now();
-    if (transaction.running !== null && this.hasLongWrites)
-      transaction.begunAt += transaction.idleSince - transaction.running.since;
+    this.#discountRunning(transaction);
     transaction.running = null;
     for (const write of waiting) this.#node.replica.proposals.answer(write, outcome);
   }

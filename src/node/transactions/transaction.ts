@@ -63,8 +63,8 @@ export interface Transaction {
   waiting: PendingWrite[];
   answer: CommandOutcome | null;
   answerBytes: number;
-  /** The step that is running or waits for the lock, and its arrival time. `status` is set once it counts as long. */
-  running: { readonly command: Command; readonly since: number; status?: LongWrite } | null;
+  /** The step that is running or waits for the lock, and since when. `status` is set once it counts as long. */
+  running: { readonly command: Command; since: number; status?: LongWrite } | null;
   /**
    * Monotonic times of the responses to its begin and its newest step; Infinity until then. `begunAt` moves forward by
    * the time that does not count towards `transactionMs`.

@@ -3,7 +3,7 @@
  *
  * 1. `submit` checks the node's limits and encodes the write into the open batch.
  * 2. `flush` runs in the replica's loop. A leader proposes each batch as one log entry; a follower forwards the writes.
- * 3. When the entry is applied, the replica calls `takeWaiters`, and then `applied` for each write.
+ * 3. When the entry is applied, the replica calls `takeWaiters`, and then `answer` or `failed` for each write.
  *
  * Every command carries a session and a sequence number. A write that is in doubt after a leader change is therefore
  * resent, and still takes effect once (rules C1 to C3).
@@ -407,9 +407,9 @@ export class Proposals {
     return writes;
   }
 
-  /** Receives a write's outcome from the state machine. A write that has not run yet goes to the leader's gate. */
-  applied(write: PendingWrite, outcome: CommandOutcome): void {
-    if (outcome.ok || !(isDeferred(outcome) || isPostponed(outcome))) {
+  /** Receives a write's error from the state machine. A write that has not run yet goes to the leader's gate. */
+  failed(write: PendingWrite, outcome: CommandOutcome): void {
+    if (!isDeferred(outcome) && !isPostponed(outcome)) {
       this.answer(write, outcome);
       return;
     }

@@ -72,8 +72,8 @@ export class Database {
   readonly context: CommandContext;
   /** Observes the steps of a long command. It must not interrupt them. */
   watch: StatementWatch | undefined;
-  /** The largest number of steps that an attempt at a long command has taken. */
-  longSteps = 0;
+  /** The largest number of steps that any attempt has taken. A trial reads it from its own instance. */
+  mostSteps = 0;
   readonly #transaction: EntryTransaction;
   readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
   readonly #partialFailures = new PartialFailures();
@@ -343,13 +343,8 @@ export class Database {
   /** Also called after a failure, because the migrations before a failed one stay applied. */
   #endAttempt(): void {
     const { writer } = this.#transaction;
-    this.#endCommand();
+    this.mostSteps = Math.max(this.mostSteps, writer.endCommand().steps);
     if (writer.schemaOrStatisticsChanged()) this.#schemaChanged = true;
-  }
-
-  #endCommand(): void {
-    const { steps } = this.#transaction.writer.endCommand();
-    if (this.#admission!.long !== null) this.longSteps = Math.max(this.longSteps, steps);
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
@@ -576,7 +571,7 @@ export class Database {
       // The first attempt of a long command is already canonical.
       throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;
     } finally {
-      this.#endCommand();
+      this.mostSteps = Math.max(this.mostSteps, writer.endCommand().steps);
     }
   }
 

@@ -118,17 +118,14 @@ export class EntryTransaction {
 
   /** Memory available to the next command. All commands of the transaction share one allowance. */
   memoryLeft(canonical: boolean): number {
-    const used = (this.writer.heapBytes?.() ?? 0) - this.#heapAtBegin;
-    return Math.max(0, this.#memoryLimit(canonical) - used);
-  }
-
-  #memoryLimit(canonical: boolean): number {
     const { softMemoryBytes, hardMemoryBytes } = this.#settings;
-    if (this.#spills) return hardMemoryBytes;
-    if (this.#context.level < 3) return canonical ? hardMemoryBytes : softMemoryBytes;
-    if (!canonical) return Math.min(softMemoryBytes, ORDINARY_MEMORY_BYTES);
-    const margin = memoryMargin(engineLimits(this.#settings));
-    return Math.min(hardMemoryBytes, ORDINARY_MEMORY_BYTES + margin);
+    let limit = canonical || this.#spills ? hardMemoryBytes : softMemoryBytes;
+    if (this.#context.level > 2 && !this.#spills) {
+      const margin = canonical ? memoryMargin(engineLimits(this.#settings)) : 0;
+      limit = Math.min(limit, ORDINARY_MEMORY_BYTES + margin);
+    }
+    const used = (this.writer.heapBytes?.() ?? 0) - this.#heapAtBegin;
+    return Math.max(0, limit - used);
   }
 
   /** Records a finished command that a redo must repeat. */

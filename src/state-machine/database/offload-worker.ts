@@ -130,7 +130,7 @@ function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
     outcomes: encode(entry),
     changedTables: database.tables.changedIn(work.index),
     schemaChanged,
-    steps: database.longSteps,
+    steps: database.mostSteps,
     blocks,
   };
 }

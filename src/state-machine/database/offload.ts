@@ -39,7 +39,7 @@ export interface EntryResult {
   readonly outcomes: Uint8Array;
   readonly changedTables: readonly string[];
   readonly schemaChanged: boolean;
-  /** The largest number of steps that an attempt at a long command took. */
+  /** The largest number of steps that an attempt took. */
   readonly steps: number;
   /** For the change feed, if it is on. */
   readonly blocks?: readonly Block[] | undefined;

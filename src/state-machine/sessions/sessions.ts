@@ -105,19 +105,19 @@ export class Sessions implements StateModule {
   }
 
   /**
-   * Marks a slot as running. A resolution also empties the earlier deferred slots: the leader resolves writes in order,
+   * Empties the slot of a write that has not run yet. A resolution also empties the earlier deferred slots: the leader resolves writes in order,
    * so their senders are gone, and they would hold up the session until it acknowledges them.
    */
-  begin(session: Session, sequence: number, ordinal: number, isResolution: boolean): void {
-    this.#replace(session, sequence, ordinal);
+  clear(session: Session, sequence: number, isResolution: boolean): void {
+    this.#empty(session, sequence);
     while (isResolution && session.hasDeferredBefore(sequence))
-      this.#replace(session, session.deferredFrom, undefined);
+      this.#empty(session, session.deferredFrom);
   }
 
-  #replace(session: Session, sequence: number, slot: Slot): void {
+  #empty(session: Session, sequence: number): void {
     const old = session.at(sequence);
     if (typeof old === 'object') this.#retained.drop(old);
-    session.set(sequence, slot);
+    session.set(sequence, undefined);
   }
 
   /**
@@ -127,7 +127,8 @@ export class Sessions implements StateModule {
   settle(session: Session, sequence: number, outcome: CommandOutcome): void {
     if (!session.open || sequence < session.base) return;
     session.set(sequence, this.#retained.keep(outcome, this.#settings.current));
-    if (isDeferred(outcome)) session.deferredFrom = Math.min(session.deferredFrom, sequence);
+    if (!outcome.ok && isDeferred(outcome))
+      session.deferredFrom = Math.min(session.deferredFrom, sequence);
   }
 
   expire(now: number): void {
@@ -265,7 +266,6 @@ export class Session {
 
   /** Whether an earlier command is deferred. If so, `deferredFrom` is the first. */
   hasDeferredBefore(sequence: number): boolean {
-    if (sequence <= this.deferredFrom) return false;
     for (let at = Math.max(this.deferredFrom, this.base); at < this.#end(); at++) {
       const slot = this.at(at);
       if (typeof slot !== 'object' || !isDeferred(slot)) continue;
