@@ -30,7 +30,9 @@ export interface StatementDefaults {
   readonly consistency?: Consistency | undefined;
   /** The timeout of each statement in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
-  /** Raises the step limit for long writes, such as indexing a large table. Default: `false`. */
+  /** Whether that timeout restarts while a long write runs. Default: `true` unless a `timeoutMs` is set. */
+  readonly waitForLongWrites?: boolean | undefined;
+  /** Raises the step limit of writes on a leader that has no worker threads. Default: `false`. */
   readonly slow?: boolean | undefined;
 }
 
@@ -77,7 +79,7 @@ export function checkAdapterOptions(
   options: AdapterOptions,
   own: readonly string[],
 ): void {
-  checkOptions(what, options, [...own, 'consistency', 'timeoutMs', 'slow']);
+  checkOptions(what, options, [...own, 'consistency', 'timeoutMs', 'waitForLongWrites', 'slow']);
   freshness(options);
   if (options.timeoutMs !== undefined) createCallLimits(options.timeoutMs);
   if (MODES.includes(options.transactionMode)) return;
@@ -106,8 +108,15 @@ export class Connection implements Runner {
     if (typeof client?.queryRaw !== 'function') {
       throw badRequest('an adapter needs a client: pass connect(urls) or node.client');
     }
-    const { consistency, timeoutMs, slow, minIndex } = options;
-    const asArrays = { consistency, timeoutMs, slow, minIndex, format: 'arrays' } as const;
+    const { consistency, timeoutMs, waitForLongWrites, slow, minIndex } = options;
+    const asArrays = {
+      consistency,
+      timeoutMs,
+      waitForLongWrites,
+      slow,
+      minIndex,
+      format: 'arrays',
+    } as const;
     this.client = client;
     this.options = options;
     this.#run = createRun(client.queryRaw, client.execute, 'auto');
@@ -145,8 +154,8 @@ export class Connection implements Runner {
   }
 
   async begin(mode?: TransactionMode): Promise<OpenTransaction> {
-    const { transactionMode = 'immediate', timeoutMs, slow } = this.options;
-    const options = { mode: mode ?? transactionMode, timeoutMs, slow };
+    const { transactionMode = 'immediate', timeoutMs, waitForLongWrites, slow } = this.options;
+    const options = { mode: mode ?? transactionMode, timeoutMs, waitForLongWrites, slow };
     return new OpenTransaction(await requireMethod(this.client, 'begin').begin(options));
   }
 

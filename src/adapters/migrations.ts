@@ -51,7 +51,7 @@ export interface Ledger<F extends MigrationFile> {
 export async function applyPending<F extends MigrationFile>(
   client: AnyClient,
   ledger: Ledger<F>,
-  { signal, timeoutMs = MIGRATION_TIMEOUT_MS }: CallOptions,
+  { signal, timeoutMs, waitForLongWrites = timeoutMs === undefined }: CallOptions,
 ): Promise<Migrated> {
   const migrator = requireMethod(client, 'migrate');
   const applied: string[] = [];
@@ -68,7 +68,11 @@ export async function applyPending<F extends MigrationFile>(
       );
     const migration = { id: Number(last?.[0] ?? 0) + 1, name, sql: await scriptOf(ledger, file) };
     try {
-      const result = await migrator.migrate([migration], { signal, timeoutMs });
+      const result = await migrator.migrate([migration], {
+        signal,
+        timeoutMs: timeoutMs ?? MIGRATION_TIMEOUT_MS,
+        waitForLongWrites,
+      });
       if (result.applied.length > 0) applied.push(name);
     } catch (error) {
       if (!isClientError(error)) throw error;
@@ -120,7 +124,7 @@ async function rowsOf(
 
 /**
  * The migrations of Prisma or Wrangler: a directory, or an ordered list for runtimes without a file
- * system. `timeoutMs` applies to each file and defaults to 10 minutes.
+ * system. `timeoutMs` applies to each file and defaults to 10 minutes, not counting long writes.
  */
 export type MigrationSource = CallOptions &
   ({ readonly migrationsFolder: string } | { readonly migrations: readonly MigrationFile[] });
@@ -136,6 +140,7 @@ export function filesOf(
     'migrations',
     ...own,
     'timeoutMs',
+    'waitForLongWrites',
     'signal',
   ]);
   if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);

@@ -30,9 +30,9 @@ export const consistencyShape: Shape<Consistency> = {
 const indexShape = integer('Wait until this node has applied this log index');
 
 /** The consistency options of an export, which `call` frames carry as JSON. */
-export const freshnessShape: Shape<Partial<Omit<ExportRequest, 'timeoutMs' | 'client'>>> = object<
-  Partial<Omit<ExportRequest, 'timeoutMs' | 'client'>>
->(
+export const freshnessShape: Shape<
+  Partial<Omit<ExportRequest, 'timeoutMs' | 'waitForLongWrites' | 'client'>>
+> = object<Partial<Omit<ExportRequest, 'timeoutMs' | 'waitForLongWrites' | 'client'>>>(
   {
     consistency: consistencyShape,
     minIndex: indexShape,

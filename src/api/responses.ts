@@ -3,7 +3,7 @@
  * cancellation.
  */
 import { NODE_LIMITS } from '../config/limits.ts';
-import type { ClusterSummary } from '../node/contract.ts';
+import type { ClusterSummary, WriteRequest } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext, Call } from './context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
@@ -100,6 +100,21 @@ export function timeoutOf(
   if (requested === undefined) return Math.min(requestTimeoutMs * factor, maxRequestTimeoutMs);
   if (requested <= maxRequestTimeoutMs) return requested;
   throw new QuorliteError('BAD_REQUEST', `timeoutMs must be at most ${maxRequestTimeoutMs}`);
+}
+
+/** The timeout fields of a request to the node. */
+export type Timeout = Pick<WriteRequest, 'timeoutMs' | 'waitForLongWrites'>;
+
+/** Like `timeoutOf`. The default restarts for as long as a long write runs. */
+export function restartingTimeoutOf(
+  call: Call<unknown>,
+  requested: number | undefined,
+  factor: number = 1,
+): Timeout {
+  return {
+    timeoutMs: timeoutOf(call, requested, factor),
+    waitForLongWrites: requested === undefined,
+  };
 }
 
 export function timeoutQuery(call: Call<unknown>): number | undefined {

@@ -1,10 +1,11 @@
 /** Runs a write for the HTTP API, deduplicated by its `Idempotency-Key`. */
+
 import type { WriteRequest } from '../node/contract.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
-import type { OperationResult } from '../wire/result.ts';
+import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
 import {
@@ -14,7 +15,8 @@ import {
   type LongTexts,
   writeInSlices,
 } from './long-write.ts';
-import { untilDone } from './responses.ts';
+import { type Timeout, untilDone } from './responses.ts';
+import { RESEND_MS } from './stream/limits.ts';
 
 export const MAX_KEY_LENGTH = 255;
 /** Allowance for the bytes between long values. */
@@ -32,16 +34,21 @@ export interface Written<T extends OperationResult['type']> {
 export async function write<T extends OperationResult['type']>(
   call: Call<unknown>,
   operation: Operation,
-  timeoutMs: number,
+  timeout: number | Timeout,
   type: T,
   step: number = 0,
 ): Promise<Written<T>> {
-  const request = await toRequest(call, operation, timeoutMs, step);
+  const request = await toRequest(
+    call,
+    operation,
+    typeof timeout === 'number' ? { timeoutMs: timeout } : timeout,
+    step,
+  );
   const { index, result } = await untilDone<{ index: number; result: OperationResult }>(
     call,
     (resolve, reject) => {
       call.outcome = 'unknown';
-      return call.api.service.write(request, (outcome) => {
+      return submit(call, request, (outcome) => {
         call.outcome = outcome.ok ? 'applied' : outcome.error.outcome;
         if (outcome.ok) resolve(outcome);
         else reject(outcome.error);
@@ -60,11 +67,25 @@ export async function write<T extends OperationResult['type']>(
   return { index, result: result as OperationResult & { readonly type: T } };
 }
 
+/**
+ * Starts a write. Returns the function to call when the connection closes, which spares a long write for a moment if
+ * its key lets the client resend it.
+ */
+export function submit(
+  { api: { service } }: Call<unknown>,
+  request: WriteRequest,
+  done: (outcome: CommandOutcome) => void,
+): () => void {
+  const cancel = service.write(request, done);
+  if (request.key === undefined) return cancel;
+  return () => (service.hasLongWrite?.() ? void setTimeout(cancel, RESEND_MS) : cancel());
+}
+
 /** Throws `BAD_REQUEST` for an invalid key, or for values that SQL cannot hold. */
 async function toRequest(
   call: Call<unknown>,
   operation: Operation,
-  timeoutMs: number,
+  { timeoutMs, waitForLongWrites }: Timeout,
   step: number,
 ): Promise<WriteRequest> {
   const { headers } = call.request;
@@ -73,7 +94,12 @@ async function toRequest(
   const isLong = hasManyLists(operation);
   const texts = !isLong && isLongBody(headers) ? await encodeLongTexts(call.api, operation) : null;
   if (key === null && !isLong) {
-    return { operation: (out) => writeWith(texts, out, operation), code, timeoutMs };
+    return {
+      operation: (out) => writeWith(texts, out, operation),
+      code,
+      timeoutMs,
+      waitForLongWrites,
+    };
   }
   const out = new ByteWriter(256);
   if (isLong) await writeInSlices(call.api, out, operation);
@@ -81,7 +107,13 @@ async function toRequest(
   const bytes = out.view();
   // Passed as a function, so that the node does not validate the bytes again.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
-  return { operation: encoded, code, key: await keyOf(call, bytes, step), timeoutMs };
+  return {
+    operation: encoded,
+    code,
+    key: await keyOf(call, bytes, step),
+    timeoutMs,
+    waitForLongWrites,
+  };
 }
 
 /**

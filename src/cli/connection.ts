@@ -20,7 +20,12 @@ export const CONNECTION_FLAGS: FlagSpecs = {
     shape: 'sha256:…|ca=FILE,…',
     help: "Fingerprint of the cluster's CA, or ca, cert and key files (or QUORLITE_TLS)",
   },
-  timeout: { type: 'integer', shape: 'MS', help: 'Timeout of each request', fallback: '10000' },
+  timeout: {
+    type: 'integer',
+    shape: 'MS',
+    help: 'Timeout of each request',
+    fallback: '10000, not counting long writes',
+  },
 };
 
 export const URL_DETAILS = `URL… is one or more nodes of the cluster. It defaults to QUORLITE_URL (comma-separated), then to
@@ -30,6 +35,8 @@ export interface Target {
   readonly urls: readonly string[];
   readonly token: string | undefined;
   readonly timeoutMs: number;
+  /** True without `--timeout`. */
+  readonly waitForLongWrites?: boolean | undefined;
   /** Absent: trust the runtime's certificate authorities. */
   readonly tls?: TlsConfig | undefined;
 }
@@ -50,6 +57,7 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
     urls: checked,
     token: reference === undefined ? undefined : readSecret(reference, 'token'),
     timeoutMs: flags.integer('timeout') ?? 10_000,
+    waitForLongWrites: flags.integer('timeout') === undefined,
     tls,
   };
 }

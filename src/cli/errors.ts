@@ -9,7 +9,8 @@ const HINTS: { readonly [code in ErrorCode]?: string } = {
     'a majority of the voters must be running and connected: check with quorlite cluster status',
   FORBIDDEN: 'the token lacks the permission for this operation',
   OVERLOADED: 'the node has reached a queue limit: retry with fewer concurrent requests',
-  SQL_TIMEOUT: 'to allow a long-running write, use quorlite sql --slow, or .slow on in the shell',
+  SQL_TIMEOUT:
+    'check the statement for endless recursion or a missing index, or run it in smaller pieces',
   RESULT_TOO_LARGE: 'select fewer rows (LIMIT), or stream them',
   SHUTTING_DOWN: 'the node is stopping: try another one',
 };
@@ -106,7 +107,11 @@ function explain(error: unknown, output: Output, where: string): string[] {
 }
 
 function hintOf({ code, hint }: QuorliteError): string | undefined {
-  return OVERRIDING_HINTS[code] ?? hint ?? HINTS[code];
+  return (
+    OVERRIDING_HINTS[code] ??
+    hint?.replace('`slow: true`', '--slow (.slow on in the shell)') ??
+    HINTS[code]
+  );
 }
 
 function indent(text: string | undefined): string[] {

@@ -82,7 +82,12 @@ async function runExport(invocation: Invocation): Promise<undefined> {
   const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
   const target = targetOf(invocation, urls);
   await withClient(target, (client) => {
-    const chunks = client.export({ ...form, consistency, timeoutMs: target.timeoutMs });
+    const chunks = client.export({
+      ...form,
+      consistency,
+      timeoutMs: target.timeoutMs,
+      waitForLongWrites: target.waitForLongWrites,
+    });
     if (path === '-') return printExport(chunks, output);
     return saveExport(chunks, { path, folder: form.folder, replace: flags.on('force') }, output);
   });

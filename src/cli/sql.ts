@@ -34,7 +34,7 @@ export const sqlCommand: Command = {
     format: { type: 'text', choices: ROW_FORMATS, help: 'Output format', fallback: 'table' },
     slow: {
       type: 'boolean',
-      help: 'Allow long-running writes, such as creating an index on a large table',
+      help: 'Allow long-running writes on a leader that has no worker threads',
     },
     ...CONNECTION_FLAGS,
   },
@@ -76,6 +76,7 @@ async function sql(invocation: Invocation): Promise<number> {
       output,
       settings,
       timeoutMs: target.timeoutMs,
+      waitForLongWrites: target.waitForLongWrites,
       state: new ConnectionState(),
       tally: null,
       reading: [],

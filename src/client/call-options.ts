@@ -15,12 +15,27 @@ const MAX_TIMEOUT_MS = 2_147_483_647;
 /** Resolves the signal and timeout of a call. */
 export type FillLimits = (options: CallOptions | undefined) => CallLimits;
 
-export function createCallLimits(defaultMs: number): FillLimits {
-  const defaults: CallLimits = { signal: undefined, timeoutMs: wholeMs(defaultMs) };
+/** `clientMs` is the client's `timeoutMs` option. Only a timeout that the user did not set waits for long writes. */
+export function createCallLimits(clientMs: number | undefined): FillLimits {
+  const defaults: CallLimits = {
+    signal: undefined,
+    timeoutMs: wholeMs(clientMs === undefined ? DEFAULT_TIMEOUT_MS : clientMs),
+    waitForLongWrites: clientMs === undefined,
+  };
   return (options) => {
     if (options === undefined) return defaults;
-    const { signal, timeoutMs } = options;
-    return { signal, timeoutMs: timeoutMs === undefined ? defaults.timeoutMs : wholeMs(timeoutMs) };
+    const {
+      signal,
+      timeoutMs,
+      waitForLongWrites = (timeoutMs ?? clientMs) === undefined,
+    } = options;
+    if (typeof waitForLongWrites !== 'boolean')
+      throw badRequest('waitForLongWrites must be true or false');
+    return {
+      signal,
+      timeoutMs: timeoutMs === undefined ? defaults.timeoutMs : wholeMs(timeoutMs),
+      waitForLongWrites,
+    };
   };
 }
 

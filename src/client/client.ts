@@ -32,7 +32,7 @@ const BACKUP_TIMEOUT_MS = 3_600_000;
 
 export interface ClientDefaults {
   readonly integers: IntegerMode;
-  readonly timeoutMs: number;
+  readonly timeoutMs: number | undefined;
 }
 
 /** Throws `BAD_REQUEST` for invalid defaults. */
@@ -128,7 +128,7 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
       return { index };
     },
     export(options = {}) {
-      const { consistency, minIndex, signal, timeoutMs, ...form } = options;
+      const { consistency, minIndex, signal, timeoutMs, waitForLongWrites, ...form } = options;
       // The node validates the other options. Nodes of 0.1 support only the default format, and do
       // not know its name.
       if (form.format === 'sqlite') delete form.format;

@@ -17,6 +17,8 @@ import type { CacheChoice } from './live/contract.ts';
 export interface CallLimits {
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
+  /** The timeout restarts for as long as a long write runs. */
+  readonly waitForLongWrites?: boolean | undefined;
   /** The span of the call, as a W3C `traceparent`. */
   readonly trace?: string | undefined;
 }

@@ -11,7 +11,6 @@ import { asQuorliteError, type Outcome, type QuorliteError } from '../wire/error
 import type { ExportForm } from '../wire/export-format.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { aborted, clientClosed, onAbort } from './abort.ts';
-import { DEFAULT_TIMEOUT_MS } from './call-options.ts';
 import { createClient } from './client.ts';
 import type { Client, IntegerMode } from './contract.ts';
 import type {
@@ -40,7 +39,7 @@ type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 
 /** `close` closes only this client, never the node. */
 export function createEmbeddedClient(service: NodeService, options: EmbeddedClientOptions): Client {
-  const { platform, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  const { platform, integers = 'auto', timeoutMs } = options;
   return createClient(createEmbeddedDriver(service, platform), { integers, timeoutMs });
 }
 
@@ -96,7 +95,11 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
     limits: CallLimits,
     form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const request = { ...freshness, timeoutMs: limits.timeoutMs };
+    const request = {
+      ...freshness,
+      timeoutMs: limits.timeoutMs,
+      waitForLongWrites: limits.waitForLongWrites,
+    };
     const formats = Object.keys(form).length > 0 ? await import('../export/export.ts') : null;
     const source = await call<Export>(limits, 'not-applied', (finish) =>
       formats
@@ -120,9 +123,9 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
   return {
     peek: (cache, key, isVolatile) => (closed ? undefined : service.peek?.(cache, key, isVolatile)),
     write(operation, limits, done, code) {
-      const { timeoutMs, signal } = limits;
+      const { timeoutMs, waitForLongWrites, signal } = limits;
       if (signal === undefined && !closed) {
-        service.write({ operation, code, timeoutMs }, done);
+        service.write({ operation, code, timeoutMs, waitForLongWrites }, done);
         return;
       }
       run<Parameters<typeof done>[0]>(
@@ -130,7 +133,9 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
         'unknown',
         (error, outcome) => done(outcome ?? { ok: false, index: 0, error: error! }),
         (finish) =>
-          service.write({ operation, code, timeoutMs }, (outcome) => finish(null, outcome)),
+          service.write({ operation, code, timeoutMs, waitForLongWrites }, (outcome) =>
+            finish(null, outcome),
+          ),
       );
     },
     query(query, limits, done) {
@@ -214,9 +219,12 @@ function withTables(
   done(null, { ...result, tables });
 }
 
-function toQueryRequest(query: DriverQuery, { timeoutMs }: CallLimits): QueryRequest {
+function toQueryRequest(
+  query: DriverQuery,
+  { timeoutMs, waitForLongWrites }: CallLimits,
+): QueryRequest {
   const { sql, call, params, consistency, minIndex, tables } = query;
-  return { sql, call, params, consistency, minIndex, tables, timeoutMs };
+  return { sql, call, params, consistency, minIndex, tables, timeoutMs, waitForLongWrites };
 }
 
 /** Cancels the call if the signal is aborted first. */

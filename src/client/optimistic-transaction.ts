@@ -47,10 +47,13 @@ export function createTransactions(
     body: (tx: Transaction) => Promise<T>,
     options?: WriteOptions & DecodeOptions,
   ): Promise<T> {
-    const { signal, timeoutMs } = callLimits(options);
+    const given = callLimits(options);
+    const { signal, timeoutMs, waitForLongWrites } = given;
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const deadline = driver.monotonicMs() + timeoutMs;
+    // If any of the calls may wait for a long write, each has its own timeout.
+    const deadline = waitForLongWrites ? Infinity : driver.monotonicMs() + timeoutMs;
     function limits(): CallLimits {
+      if (waitForLongWrites) return given;
       return { signal, timeoutMs: Math.max(1, Math.ceil(deadline - driver.monotonicMs())) };
     }
     for (let attempt = 1; ; attempt++) {

@@ -23,6 +23,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Timeout in milliseconds, including retries. Default: the client's `timeoutMs` (10,000). */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Whether the timeout restarts for as long as the cluster runs a long write, whether this call's or another. Default:
+   * `true` unless the call or the client sets `timeoutMs`.
+   */
+  readonly waitForLongWrites?: boolean | undefined;
 }
 
 /** Options of calls that return rows. */

@@ -1,6 +1,6 @@
 /** The cluster operations that an import uses, with timeouts and retries. */
 import type { Client } from '../client/contract.ts';
-import type { Driver } from '../client/driver.ts';
+import type { CallLimits, Driver } from '../client/driver.ts';
 import { statementsOf } from '../client/results.ts';
 import { amendError, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
@@ -39,14 +39,18 @@ export interface UnfinishedImport {
 export class ClusterClient implements Target {
   readonly #client: Client;
   readonly #driver: Driver;
-  readonly #limits: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number };
+  readonly #limits: CallLimits;
   #sliceEnd = 0;
   #sliceParts = 0;
 
-  constructor(client: Client, driver: Driver, { signal, timeoutMs = TIMEOUT_MS }: ImportOptions) {
+  constructor(client: Client, driver: Driver, { signal, timeoutMs }: ImportOptions) {
     this.#client = client;
     this.#driver = driver;
-    this.#limits = { signal, timeoutMs };
+    this.#limits = {
+      signal,
+      timeoutMs: timeoutMs ?? TIMEOUT_MS,
+      waitForLongWrites: timeoutMs === undefined,
+    };
   }
 
   /** Yields to the event loop when the time slice is used up. Throws `ABORTED`. */

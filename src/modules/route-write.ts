@@ -1,7 +1,7 @@
 /** Runs a module write for an HTTP route. */
 
 import type { Call } from '../api/context.ts';
-import { timeoutOf } from '../api/responses.ts';
+import { restartingTimeoutOf } from '../api/responses.ts';
 import { write } from '../api/write.ts';
 import type { ModuleCall } from '../wire/module-operation.ts';
 import type { SqlValue } from '../wire/value.ts';
@@ -19,6 +19,11 @@ export async function change(
   timeoutMs?: number,
 ): Promise<Changed> {
   const request = { op: 'call', code: operation.code, params } as const;
-  const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
+  const { index, result } = await write(
+    call,
+    request,
+    restartingTimeoutOf(call, timeoutMs),
+    'statement',
+  );
   return { rows: result.result.rows ?? [], rowsAffected: result.result.rowsAffected, index };
 }

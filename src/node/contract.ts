@@ -55,6 +55,8 @@ export interface WriteRequest {
    * effect.
    */
   readonly timeoutMs: number;
+  /** The timeout restarts for as long as a long write runs. */
+  readonly waitForLongWrites?: boolean | undefined;
 }
 
 /** Identifies the source of reads, such as a connection. It is compared by identity. */
@@ -74,6 +76,8 @@ export interface FreshRequest {
    */
   readonly history?: string | undefined;
   readonly timeoutMs: number;
+  /** The timeout restarts for as long as this node applies a long entry. */
+  readonly waitForLongWrites?: boolean | undefined;
 }
 
 export interface QueryRequest extends FreshRequest {
@@ -206,6 +210,8 @@ export interface ClusterStatus {
   readonly features?: FeatureStatus | undefined;
   /** The state of the backups. Absent if the node has no `backup` option. */
   readonly backup?: BackupStatus | undefined;
+  /** True while a long write runs or is being applied, and other writes wait for it. Otherwise absent. */
+  readonly longWrite?: boolean | undefined;
 }
 
 /** The part of the status that is included in every response. */
@@ -310,6 +316,11 @@ export type Callback<T> = (error: QuorliteError | null, value: T | null) => void
 export interface MemberState {
   readonly replica: { readonly stateMachine: StateMachine };
   readonly watchers: Watchers;
+  /**
+   * While the node applies a long entry, asks the leader whether the local tokens are current. Otherwise returns false
+   * without calling `done`.
+   */
+  confirmTokens?(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean;
 }
 
 /** A running node. */
@@ -347,6 +358,8 @@ export interface NodeService {
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void;
   /** Waits until a leader is known and this node can serve. */
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void;
+  /** Whether there is fresh evidence that a long write runs on the leader, or is being applied here. */
+  hasLongWrite?(): boolean;
   status(): ClusterStatus;
   /**
    * A cheap subset of `status()`, which the API reads for every request. If absent, use `status()`.

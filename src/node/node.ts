@@ -11,7 +11,7 @@ import { QuorliteError } from '../wire/error.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
 import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';
-import type { ClusterStatus } from './contract.ts';
+import type { ClusterStatus, NodeService } from './contract.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
 import { HibernatingLearners } from './members/hibernation.ts';
 import { Invitations } from './members/invitations.ts';
@@ -20,6 +20,7 @@ import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
 import type { NodeOptions } from './node-options.ts';
 import type { NodeParts } from './parts.ts';
+import { type LeaderReads, tokenDigestOf } from './peers/forwarded-reads.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
@@ -59,6 +60,8 @@ export class Node implements NodeParts {
   readonly timing: Timing;
   readonly self: ReplicaId;
   readonly replica: Replica;
+  /** Set before `start`. */
+  service!: NodeService;
   readonly session: NodeSession = new NodeSession(this);
   readonly peers: PeerDirectory;
   readonly lag: LagMeter = new LagMeter();
@@ -272,11 +275,48 @@ export class Node implements NodeParts {
     if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === NODE_STOPPING);
   }
 
+  /** Null unless another node leads, and the feature level guarantees that it can read these calls. */
+  #leaderReads(): LeaderReads | null {
+    const { raft, stateMachine } = this.replica;
+    if (raft.leader === 0 || raft.role === 'leader' || stateMachine.level < 3) return null;
+    return this.peering?.traffic.leaderReads ?? null;
+  }
+
+  confirmTokens(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean {
+    const reads = this.replica.isStalled ? this.#leaderReads() : null;
+    if (reads === null) return false;
+    const { timers } = this.options.platform;
+    const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));
+    let cancel = (): void => {};
+    const timer = timers.after(timeoutMs, () => {
+      cancel();
+      notReady('the leader did not respond');
+    });
+    cancel = reads.tokenDigest(this.replica.raft.leader, timeoutMs, (error, digest) => {
+      timers.cancel(timer);
+      if (error || digest === tokenDigestOf(this)) done(error);
+      else notReady('the tokens have changed, and this node is still applying a long write');
+    });
+    return true;
+  }
+
   #hooks(): ReplicaHooks {
     return {
       send: (message) => this.peering?.traffic.send(message),
       forward: (leader, writes) => this.peering?.traffic.forward(leader, writes) === true,
       openGate: () => new TransactionGate(this),
+      leaderReads: () => {
+        const { leader } = this.replica.raft;
+        const reads = this.#leaderReads();
+        return (
+          reads && {
+            query: (request, done) => reads.query(leader, request, done),
+            stream: (request, done) => reads.stream(leader, request, done),
+          }
+        );
+      },
+      abandoned: (writes) =>
+        this.#leaderReads()?.notify(this.replica.raft.leader, { op: 'abandon', writes }),
       lagMs: this.lagMs.bind(this),
       history: () => formatId(this.identity.cluster),
       isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',
@@ -437,6 +477,7 @@ export class Node implements NodeParts {
     this.checkpointer.stop(error);
     this.#membership?.stop(error);
     this.requests.stop(error);
+    this.peering?.traffic.leaderReads.lost();
     this.invitations.stop(error);
     this.options.transport.close();
     this.stopWatchers.changed();

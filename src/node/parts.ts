@@ -2,7 +2,9 @@
  * The view of a running node with all its components. `Node` implements it; the interface avoids
  * import cycles.
  */
+
 import type { Admin } from './admin.ts';
+import type { NodeService } from './contract.ts';
 import type { FeatureLevels } from './members/feature-levels.ts';
 import type { HibernatingLearners } from './members/hibernation.ts';
 import type { Joining } from './members/joining.ts';
@@ -14,6 +16,8 @@ import type { VolatilePart } from './volatile/contract.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
 export interface NodeParts extends ConnectedNode {
+  /** Runs the reads that followers forward. */
+  readonly service: NodeService;
   readonly session: NodeSession;
   readonly lostMajority: LostMajority;
   readonly sleepers: HibernatingLearners;

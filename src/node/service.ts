@@ -60,6 +60,7 @@ export function openInspectedNode(options: NodeOptions): {
 } {
   const node = new Node(options);
   const service = new Service(node);
+  node.service = service;
   node.start();
   return { service, inside: node };
 }
@@ -158,7 +159,7 @@ class Service implements NodeService {
   }
 
   #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
-    const { timeoutMs } = given;
+    const { timeoutMs, waitForLongWrites } = given;
     const deadline = this.now() + timeoutMs;
     // Copy the bytes, because the frame's buffer is reused.
     const operation = operationBytes(given.operation).slice();
@@ -167,11 +168,22 @@ class Service implements NodeService {
       abort = () => {};
       done({ ok: false, index: 0, error: amendError(error, { outcome: 'not-applied' }) });
     };
-    const leave = this.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
-      if (error) refuse(error);
-      else
-        abort = this.write({ ...given, operation, timeoutMs: deadline - this.now() }, done, false);
-    });
+    const leave = this.whenFresh(
+      { consistency: 'linearizable', timeoutMs, waitForLongWrites },
+      (error) => {
+        if (error) refuse(error);
+        else
+          abort = this.write(
+            {
+              ...given,
+              operation,
+              timeoutMs: waitForLongWrites ? timeoutMs : deadline - this.now(),
+            },
+            done,
+            false,
+          );
+      },
+    );
     return () => {
       leave();
       if (abort) abort();
@@ -267,6 +279,10 @@ class Service implements NodeService {
       },
       done,
     );
+  }
+
+  hasLongWrite(): boolean {
+    return this.#node.replica.awaitsLongWrite;
   }
 
   status(): ClusterStatus {

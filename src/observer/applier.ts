@@ -2,6 +2,7 @@
  * Applies an observer's entries in order, in time slices that let sockets and timers run. A long
  * entry spans several slices.
  */
+import { STALL_MS } from '../node/replica/timing.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { malformed } from '../wire/bytes.ts';
@@ -29,6 +30,7 @@ export class Applier {
   #newest: LogIndex = 0;
   /** The entry being applied, which may take several event-loop iterations. */
   #current: Entry | null = null;
+  #startedAt = 0;
   #scheduled = false;
 
   constructor(deps: ApplierDeps) {
@@ -37,6 +39,13 @@ export class Applier {
 
   get isIdle(): boolean {
     return this.#entries.length === 0 && this.#current === null;
+  }
+
+  /** Whether the current entry is taking long. */
+  get isStalled(): boolean {
+    return (
+      this.#current !== null && this.#deps.platform.clock.monotonicMs() - this.#startedAt > STALL_MS
+    );
   }
 
   get isBetweenEntries(): boolean {
@@ -100,6 +109,7 @@ export class Applier {
     // A new feeder may resend the entry that was being applied.
     if (entry.index <= machine.applied.index) return true;
     this.#current = entry;
+    this.#startedAt = this.#deps.platform.clock.monotonicMs();
     let isSynchronous = true;
     let mayContinue = false;
     machine.apply(entry, null, (error) => {

@@ -2,6 +2,7 @@
  * An observer's client for the requests that it forwards to the cluster: writes, linearizable reads
  * and admin calls.
  */
+import type { CallLimits } from '../client/driver.ts';
 import {
   type Call,
   type CallProgress,
@@ -87,7 +88,7 @@ export class ClusterClient {
 
   /** Returns a function that stops waiting for the outcome. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
-    const { operation, session, key, timeoutMs } = request;
+    const { operation, session, key } = request;
     let bytes: Uint8Array;
     try {
       if (key !== undefined) throw keysUnsupported();
@@ -96,13 +97,13 @@ export class ClusterClient {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return () => {};
     }
-    return this.#submit(new ForwardedWrite(bytes, session, done), timeoutMs, request.trace);
+    return this.#submit(new ForwardedWrite(bytes, session, done), request);
   }
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
       const call = new ReadCall(readBody(request, false), translated(done));
-      return this.#submit(call, request.timeoutMs, request.trace);
+      return this.#submit(call, request);
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};
@@ -117,7 +118,7 @@ export class ClusterClient {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};
     }
-    const stop = this.#submit(call, request.timeoutMs, request.trace);
+    const stop = this.#submit(call, request);
     call.opening.then(
       () => done(null, rowsOf(call, stop)),
       (error: unknown) => done(forClients(asQuorliteError(error, 'not-applied')), null),
@@ -133,13 +134,26 @@ export class ClusterClient {
   ): () => void {
     const repeatable = method !== 'admin' && !('cancel' in argument);
     const call = new JsonCall(method, JSON.stringify(argument), repeatable, translated(done));
-    return this.#submit(call, timeoutMs);
+    return this.#submit(call, { timeoutMs });
   }
 
-  #submit(call: Call, timeoutMs: number, trace?: string): () => void {
+  #submit(
+    call: Call,
+    { timeoutMs, waitForLongWrites, trace }: Omit<CallLimits, 'signal'>,
+  ): () => void {
     const controller = new AbortController();
-    this.#dispatcher.submit(call, { signal: controller.signal, timeoutMs, trace });
+    this.#dispatcher.submit(call, {
+      signal: controller.signal,
+      timeoutMs,
+      waitForLongWrites,
+      trace,
+    });
     return () => controller.abort();
+  }
+
+  /** Whether the cluster has just reported that a forwarded request waits for a long write. */
+  get hasLongWrite(): boolean {
+    return this.#dispatcher.hasLongWrite;
   }
 
   close(): Promise<void> {

@@ -69,7 +69,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly #deps: ObserverDeps;
   /** Cluster id of the local data; 0 if there is none. */
   #cluster: number;
-  readonly #applier: Applier;
+  readonly applier: Applier;
   /** Bytes of feed received but not yet returned as credit. */
   #pendingCredit = 0;
   readonly #resync: Resync;
@@ -97,7 +97,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.stored = new ApplyWaiters(this.store.index);
     this.catchUp = new CatchUp(options.platform, this.machine.applied.index > 0);
     this.#schedule = new CheckpointSchedule(options);
-    this.#applier = new Applier(this);
+    this.applier = new Applier(this);
     const { urls, runtime } = options;
     const { credentials, limits } = deps;
     this.feeders = new Feeders({ urls, credentials, runtime, limits, events: this });
@@ -136,7 +136,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   request(): ObserveRequest {
     const { index, term } = this.machine.applied;
-    this.#applier.clear();
+    this.applier.clear();
     this.#pendingCredit = 0;
     return {
       history: this.history(),
@@ -145,7 +145,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
       engine: engineOf(this.#options.engine),
       credit: FEED_CREDIT_BYTES,
       wakeMs: this.#options.wakeMs,
-      ...this.#resync.request(this.machine, this.#applier.isBetweenEntries),
+      ...this.#resync.request(this.machine, this.applier.isBetweenEntries),
     };
   }
 
@@ -162,7 +162,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     if (reason !== this.#lastLossReason)
       this.logger.warn('lost connection to source node', { url, code, reason });
     this.#lastLossReason = reason;
-    this.#applier.clear();
+    this.applier.clear();
     this.#expected = null;
     this.#resync.lost(error);
     this.#deps.changed();
@@ -201,7 +201,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#pendingCredit += bytes;
     switch (part) {
       case FeedPart.entries:
-        this.#applier.push(readEntries(input, end));
+        this.applier.push(readEntries(input, end));
         return;
       case FeedPart.behind:
         // The next entries are compacted, so request the pages that differ from a local checkpoint.
@@ -242,7 +242,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   sliceEnded(): void {
     this.#advanced();
-    if (this.#applier.isIdle) this.#grant();
+    if (this.applier.isIdle) this.#grant();
     this.#considerCheckpoint();
   }
 
@@ -327,7 +327,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     if (!this.catchUp.isDone) this.#progressed();
     this.catchUp.askAgain(() => this.feeders.ask());
     this.#deps.position(position);
-    if (this.#resync.incoming === null && this.#applier.isIdle) this.#verifyHash();
+    if (this.#resync.incoming === null && this.applier.isIdle) this.#verifyHash();
     if (lagMs === null) this.#leaveIfLeaderless();
   }
 
@@ -339,7 +339,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   }
 
   #askForSnapshot(): void {
-    this.#applier.clear();
+    this.applier.clear();
     const feeder = this.feeders.current;
     this.#resync.ask(this.machine, () => {
       // A feeder that connected meanwhile has already received the new request.
@@ -382,7 +382,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     }
     this.lag.reset();
     this.#advanced();
-    this.#applier.restart();
+    this.applier.restart();
     return true;
   }
 

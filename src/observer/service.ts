@@ -59,6 +59,8 @@ import { Observer, type ObserverDeps } from './observer.ts';
 /** An observer has no elections, but the read gate derives its intervals from this value. */
 const ELECTION_MS = 1_000;
 const TICK_MS = 100;
+/** A `session` read that has waited this long for its index is also sent to the cluster. */
+const DETOUR_MS = 500;
 
 /**
  * Opens the stored state and follows the cluster. Throws `CONFIG_INVALID` or `STORAGE_FAILED`.
@@ -112,6 +114,12 @@ class Service implements ObserverService, ObserverDeps {
       soon: (run) => platform.timers.soon(run),
       lagMs: () => observer.lag.lagMs(now()),
       history: () => observer.history(),
+      isStalled: () => observer.applier.isStalled,
+      // The entries may also be held up at the feeder, which sends only what it has applied.
+      elsewhere: (waitedMs) => {
+        const isDue = observer.applier.isStalled || waitedMs >= DETOUR_MS;
+        return isDue && observer.feeders.current !== null ? this.#cluster : null;
+      },
     });
     this.#statements = new LocalStatements(this.id, platform, () => runningReads(this.#gate));
     this.#moduleReads = new ModuleReads({
@@ -177,6 +185,7 @@ class Service implements ObserverService, ObserverDeps {
 
   clusterChanged(): void {
     this.#seen = 0;
+    this.#gate.forgetSeen();
     void this.#cluster.close();
     this.#cluster = this.#openCluster();
   }
@@ -297,8 +306,12 @@ class Service implements ObserverService, ObserverDeps {
     );
   }
 
+  hasLongWrite(): boolean {
+    return this.#cluster.hasLongWrite || this.#observer.applier.isStalled;
+  }
+
   status(): ClusterStatus {
-    return observerStatus(this.#observer);
+    return { ...observerStatus(this.#observer), ...(this.hasLongWrite() && { longWrite: true }) };
   }
 
   summary(): ClusterSummary {

@@ -96,7 +96,7 @@ function resolveOperation(
   if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
   return {
     module,
-    run: module.operations[name]!(args as readonly BoundValue[]) as ResolvedOperation['run'],
+    run: module.operations[name]!(args as readonly BoundValue[], level) as ResolvedOperation['run'],
   };
 }
 

@@ -33,6 +33,7 @@ export const TOKEN_LIMITS = [
   'sessions',
   'liveQueries',
   'transactions',
+  'writeSteps',
 ] as const;
 
 /** The name of a list that restricts a token, such as `tables`. */
@@ -77,8 +78,8 @@ export function coversAll(patterns: readonly string[] | undefined, prefix: strin
   return (patterns ?? []).some((one) => one.endsWith('*') && prefix.startsWith(one.slice(0, -1)));
 }
 
-/** Validates an untrusted grant. Throws `BAD_REQUEST`. */
-export function readGrant(given: unknown): Grant {
+/** Validates an untrusted grant, for a log entry of this feature level. Throws `BAD_REQUEST`. */
+export function readGrant(given: unknown, level: number = 3): Grant {
   const grant = withFields<Grant>(given, 'a token', ['rights', ...SCOPE_NAMES, 'limits']);
   const { rights, limits = {} } = grant;
   if (
@@ -89,7 +90,7 @@ export function readGrant(given: unknown): Grant {
     throw badRequest(`rights is a list of one or more of ${RIGHTS.join(', ')}`);
   }
   for (const name of SCOPE_NAMES) checkNames(name, grant[name]);
-  checkLimits(limits);
+  checkLimits(limits, level);
   if (hasRight(grant, 'observe') && (isRestricted(grant) || limits.rows || limits.bytes)) {
     throw badRequest(
       'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
@@ -120,8 +121,9 @@ function checkNames(list: ScopeName, names: unknown = []): void {
   throw badRequest(`${list} is a list of names, in which * may stand at the end only`);
 }
 
-function checkLimits(given: unknown): void {
-  const limits = withFields<TokenLimits>(given, 'limits', TOKEN_LIMITS);
+function checkLimits(given: unknown, level: number): void {
+  const known = TOKEN_LIMITS.filter((name) => level >= 3 || name !== 'writeSteps');
+  const limits = withFields<TokenLimits>(given, 'limits', known);
   for (const [name, value = 1] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1) {
       throw badRequest(`limits.${name} is a whole number from 1 on`);

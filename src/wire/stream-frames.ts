@@ -20,6 +20,8 @@ export const pong = 10;
  * Server: it is shutting down. Running requests complete, and new ones should go to another node.
  */
 export const goodbye = 11;
+/** Server: a long write runs, so timeouts marked with `RESTARTS` start again. Sent only to a client that has used that mark. */
+export const waiting = 12;
 /** Client: a write operation, applied at most once. */
 export const write = 16;
 /** Client: a read. */

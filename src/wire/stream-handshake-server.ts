@@ -39,7 +39,8 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.uint(welcome.maxRequests);
   out.uint(welcome.maxMessageBytes);
   out.uint(welcome.sessionWindow);
-  if (welcome.traces) out.uint(1);
+  if (welcome.traces || welcome.waits) out.uint(welcome.traces ? 1 : 0);
+  if (welcome.waits) out.uint(1);
 }
 
 export function writeLeader(out: ByteWriter, hint: LeaderHint): void {

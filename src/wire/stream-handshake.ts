@@ -67,6 +67,8 @@ export interface StreamWelcome {
   readonly sessionWindow: number;
   /** Reads and writes may carry a `traceparent`. */
   readonly traces?: boolean | undefined;
+  /** Timeouts may be marked with `RESTARTS`. */
+  readonly waits?: boolean | undefined;
 }
 
 /** Ignores trailing fields from newer servers. */
@@ -78,6 +80,7 @@ export function readWelcome(input: ByteReader, end: number): StreamWelcome {
     maxMessageBytes: input.uint(),
     sessionWindow: input.uint(),
     traces: (input.at < end && input.uint() === 1) || undefined,
+    waits: (input.at < end && input.uint() === 1) || undefined,
   };
   restOfFrame(input, end);
   return welcome;

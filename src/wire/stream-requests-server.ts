@@ -78,6 +78,7 @@ export function writeResultHead(out: ByteWriter, result: StreamResult): void {
 export interface DecodedCall {
   readonly method: string;
   readonly timeoutMs: number;
+  readonly waitForLongWrites?: boolean | undefined;
   readonly credit: number;
   /** JSON text. */
   readonly argument: string;

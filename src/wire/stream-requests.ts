@@ -7,6 +7,12 @@ import { type Column, readColumns, readRows } from './result.ts';
 import { finishFrame } from './stream.ts';
 import { type Params, type SqlInput, type SqlValue, writeParams } from './value.ts';
 
+/**
+ * Added to the timeout of a request that waits for long writes, if the welcome has `waits`. An older node would read
+ * the sum as its longest timeout.
+ */
+export const RESTARTS: number = 2 ** 32;
+
 /** Writes the part of a `write` before the operation. Session 0 means the node's own session. */
 export function writeWriteHeader(
   out: ByteWriter,

@@ -33,6 +33,8 @@ export function describeFrame(bytes: Uint8Array): MessageDescription | null {
       return other('client', `${count(frame.writes.length, 'write')} forwarded to the leader`);
     case 'outcomes':
       return other('client', `${count(frame.outcomes.length, 'response')} to forwarded writes`);
+    case 'call':
+      return other('client', `call to the leader: ${frame.call.op}`);
     case 'request':
       return other('client', `request: ${frame.request.op}`);
     case 'reply':

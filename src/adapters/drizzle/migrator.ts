@@ -28,7 +28,7 @@ interface Journal {
 
 /**
  * Drizzle migrations: a directory, or the default export of drizzle-kit's `migrations.js` for
- * runtimes without a file system. `timeoutMs` applies to each file and defaults to 10 minutes.
+ * runtimes without a file system. `timeoutMs` applies to each file and defaults to 10 minutes, not counting long writes.
  */
 export type DrizzleMigrations = CallOptions & { readonly migrationsTable?: string | undefined } & (
     | { readonly migrationsFolder: string }
@@ -41,6 +41,7 @@ const OPTIONS = [
   'journal',
   'migrations',
   'timeoutMs',
+  'waitForLongWrites',
   'signal',
 ];
 /** Ends a statement, even without a semicolon. */

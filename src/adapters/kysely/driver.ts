@@ -39,7 +39,11 @@ const ROLLBACK = 'rollback';
 /** Longer than a transaction, because a renewal may wait for that transaction's write lock. */
 const MIGRATION_LEASE_MS = 60_000;
 /** Migrations ignore the dialect's options: they must see all committed data, and may run long. */
-const MIGRATING: AdapterOptions = { slow: true, timeoutMs: MIGRATION_TIMEOUT_MS };
+const MIGRATING: AdapterOptions = {
+  slow: true,
+  timeoutMs: MIGRATION_TIMEOUT_MS,
+  waitForLongWrites: true,
+};
 
 /** `PRAGMA foreign_keys` as upper-case tokens. The groups capture a value that turns it off or on. */
 const FOREIGN_KEYS =
@@ -200,12 +204,18 @@ export class KyselyConnection implements DatabaseConnection {
     if (this.#open) await state.prepare(sql, true, (pragma) => runner.run(pragma, [], signal));
     else if (state.readsCounters(sql) || (state.keysOff && !ignoresKeys(sql))) {
       const { client, options } = this.#connection;
-      const { timeoutMs, slow } = options;
+      const { timeoutMs, waitForLongWrites, slow } = options;
       const [result] = await sendLimited(sql, (text) => {
         const statement = { sql: text, params: params as SqlInput[] };
         return state.run([statement], (pragmas) => {
           const statements = [...pragmas.map((pragma) => ({ sql: pragma })), statement];
-          return client.txn(statements, { timeoutMs, slow, signal, format: 'arrays' });
+          return client.txn(statements, {
+            timeoutMs,
+            waitForLongWrites,
+            slow,
+            signal,
+            format: 'arrays',
+          });
         });
       });
       return result!;

@@ -10,7 +10,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
 import { readOnce } from '../read.ts';
-import { timeoutOf, untilDone } from '../responses.ts';
+import { restartingTimeoutOf, type Timeout, untilDone } from '../responses.ts';
 import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import type { Stmt } from './requests.ts';
@@ -34,9 +34,11 @@ export class Executor {
     this.slice = new TimeSlice(call.api);
   }
 
-  /** False for a token with a `timeMs` limit. */
+  /** False for a token whose writes have only the ordinary budget. */
   get mayBeSlow(): boolean {
-    return this.call.caller.holder.grant.limits?.timeMs === undefined;
+    const { timeMs, writeSteps } = this.call.caller.holder.grant.limits ?? {};
+    if (writeSteps === undefined) return timeMs === undefined;
+    return (this.call.api.service.status().features?.level ?? 1) >= 3;
   }
 
   /**
@@ -113,23 +115,23 @@ export class Executor {
 
   async write({ sql, params }: Bound, slow: boolean): Promise<StatementResult> {
     const operation = { op: 'execute', sql, params, slow: slow && this.mayBeSlow } as const;
-    return (await write(this.call, operation, this.timeoutMs(slow), 'statement')).result.result;
+    return (await write(this.call, operation, this.timeout(slow), 'statement')).result.result;
   }
 
   /** Runs the statements atomically, as one command. */
   async writeAll(statements: readonly Bound[], slow: boolean): Promise<StatementResult[]> {
     const operation = { op: 'txn', statements, slow: slow && this.mayBeSlow } as const;
-    const { result } = await write(this.call, operation, this.timeoutMs(slow), 'statements');
+    const { result } = await write(this.call, operation, this.timeout(slow), 'statements');
     return result.results as StatementResult[];
   }
 
   /** The limits of a transaction step. */
   limits(): CallLimits {
-    return { timeoutMs: this.timeoutMs(this.changesSchema), signal: undefined };
+    return { ...this.timeout(this.changesSchema), signal: undefined };
   }
 
-  timeoutMs(slow: boolean = false): number {
-    return timeoutOf(this.call, undefined, slow ? SLOW_FACTOR : 1);
+  timeout(slow: boolean = false): Timeout {
+    return restartingTimeoutOf(this.call, undefined, slow ? SLOW_FACTOR : 1);
   }
 
   /** Converts a thrown value to a client error, and logs unexpected ones. */
@@ -145,6 +147,12 @@ export class Executor {
   }
 
   #query({ sql, params }: Bound, consistency: Consistency = 'linearizable'): QueryRequest {
-    return { sql, params, consistency, timeoutMs: this.timeoutMs() };
+    return {
+      sql,
+      params,
+      consistency,
+      timeoutMs: this.timeout().timeoutMs,
+      waitForLongWrites: true,
+    };
   }
 }

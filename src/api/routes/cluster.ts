@@ -90,6 +90,10 @@ const clusterSchema = described('ClusterStatus', {
         'SQL type as which the D1 and Prisma adapters bind whole numbers; null if not yet known',
     },
     backup: { type: 'object', description: 'Backup status, if backups are configured' },
+    longWrite: {
+      type: 'boolean',
+      description: 'Present while a long write runs or is being applied',
+    },
     features: {
       type: 'object',
       description:

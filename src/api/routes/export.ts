@@ -4,7 +4,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { ExportForm, ExportFormat } from '../../wire/export-format.ts';
 import type { Call } from '../context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
-import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
+import { restartingTimeoutOf, summaryOf, timeoutQuery, untilDone } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { yieldToEventLoop } from '../time-slice.ts';
 
@@ -23,8 +23,8 @@ async function exportDatabase(call: Call): Promise<Response> {
       hint: 'wait for an export to finish, or raise limits.maxOpenStreams on the node',
     });
   }
-  const timeoutMs = timeoutOf(call, timeoutQuery(call));
-  const request = { ...freshnessQuery(call), timeoutMs, client: call.client };
+  const timeout = restartingTimeoutOf(call, timeoutQuery(call));
+  const request = { ...freshnessQuery(call), ...timeout, client: call.client };
   const form = formQuery(call);
   api.exports.open++;
   try {

@@ -6,7 +6,7 @@ import type { ApiResponse } from '../http-types.ts';
 import {
   indexedResponse,
   indexedSchema,
-  timeoutOf,
+  restartingTimeoutOf,
   timeoutShape,
   untilDone,
 } from '../responses.ts';
@@ -58,18 +58,18 @@ const TIMEOUT_FACTOR = 6;
 
 async function migrate(call: Call<MigrateBody>): Promise<ApiResponse> {
   const { migrations } = call.body;
-  const timeoutMs = timeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
+  const timeout = restartingTimeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { service } = call.api;
   await requireMigrationLevel(migrations, {
     status: async () => service.status(),
     query: (sql) =>
       untilDone(call, (resolve, reject) =>
-        service.query({ sql, consistency: 'linearizable', timeoutMs }, (error, read) =>
+        service.query({ sql, consistency: 'linearizable', ...timeout }, (error, read) =>
           error ? reject(error) : resolve(read!),
         ),
       ),
   });
-  const { index, result } = await write(call, { op: 'migrate', migrations }, timeoutMs, 'migrated');
+  const { index, result } = await write(call, { op: 'migrate', migrations }, timeout, 'migrated');
   const { applied, current } = result;
   return indexedResponse(call, `"applied":${JSON.stringify(applied)},"current":${current}`, index);
 }

@@ -17,7 +17,7 @@ import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/s
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
 import { consistencyShape } from '../read-consistency.ts';
-import { indexedResponse, timeoutOf, timeoutShape } from '../responses.ts';
+import { indexedResponse, restartingTimeoutOf, timeoutShape } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import {
   flag,
@@ -63,10 +63,10 @@ function refuseLong({ api }: Call<unknown>, sql: string, statement?: number): vo
 async function execute(call: Call<ExecuteBody>): Promise<ApiResponse> {
   const { sql, params, slow, format } = call.body;
   refuseLong(call, sql);
-  const timeoutMs = timeoutOf(call, call.body.timeoutMs);
+  const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
   const operation = { op: 'execute', sql, params, slow, distinct } as const;
-  const { index, result } = await write(call, operation, timeoutMs, 'statement');
+  const { index, result } = await write(call, operation, timeout, 'statement');
   const { columns = [], rows = [] } = result.result;
   const shown = rowsText(columns, rows, format, 'applied');
   return indexedResponse(call, statementFields(result.result, shown), index);
@@ -108,8 +108,8 @@ const queryBody: Shape<QueryBody> = object<QueryBody>(
 async function query(call: Call<QueryBody>): Promise<ApiResponse> {
   const { sql, params, minIndex, history, format, consistency = 'linearizable' } = call.body;
   refuseLong(call, sql);
-  const timeoutMs = timeoutOf(call, call.body.timeoutMs);
-  const request = { sql, params, consistency, minIndex, history, timeoutMs };
+  const { timeoutMs, waitForLongWrites } = restartingTimeoutOf(call, call.body.timeoutMs);
+  const request = { sql, params, consistency, minIndex, history, timeoutMs, waitForLongWrites };
   const { columns, rows, index, lagMs } = await readOnce(call, request);
   const shown = rowsText(columns, rows, format, 'not-applied');
   const head = `"columns":${JSON.stringify(columns)},"rows":`;
@@ -198,11 +198,11 @@ async function txn(call: Call<TxnBody>): Promise<ApiResponse> {
       throw refuse(['statements', i], 'must have either params or many, not both');
     }
   });
-  const timeoutMs = timeoutOf(call, call.body.timeoutMs);
+  const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
   const parts = [...statements, ...conditions];
   const operation = { op: 'txn', statements: parts, guard, slow, distinct } as const;
-  const { index, result } = await write(call, operation, timeoutMs, 'statements');
+  const { index, result } = await write(call, operation, timeout, 'statements');
   const results = result.results.slice(0, statements.length);
   return indexedResponse(call, resultsText(results, format), index);
 }
@@ -230,10 +230,10 @@ const batchBody: Shape<BatchBody> = object<BatchBody>(
 
 async function batch(call: Call<BatchBody>): Promise<ApiResponse> {
   const { sql, atomic = true, slow, format } = call.body;
-  const timeoutMs = timeoutOf(call, call.body.timeoutMs);
+  const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
   const operation = { op: 'batch', sql, atomic, slow, distinct } as const;
-  const { index, result } = await write(call, operation, timeoutMs, 'statements');
+  const { index, result } = await write(call, operation, timeout, 'statements');
   return indexedResponse(call, resultsText(result.results, format), index);
 }
 

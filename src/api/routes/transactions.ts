@@ -25,14 +25,14 @@ import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import {
   indexedResponse,
   indexedSchema,
-  timeoutOf,
+  restartingTimeoutOf,
   timeoutQuery,
   timeoutShape,
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { flag, integer, object, oneOf, text } from '../shape.ts';
-import { keyOf } from '../write.ts';
+import { keyOf, submit } from '../write.ts';
 import { formatShape, resultsText, statementFields } from './sql.ts';
 
 /** A statement without a `sequence` gets a random number above this. */
@@ -76,9 +76,9 @@ async function batch(call: Call<ScriptBody>): Promise<ApiResponse> {
 async function commit(call: Call<unknown>): Promise<ApiResponse> {
   const operation = encoded(COMMIT_CODE, stepOf(call, 'commit'));
   const key = await keyOf(call, operation);
-  const timeoutMs = timeoutOf(call, (call.body as BeginBody).timeoutMs);
+  const timeout = restartingTimeoutOf(call, (call.body as BeginBody).timeoutMs);
   call.outcome = 'unknown';
-  const outcome = await send(call, { operation, key, timeoutMs });
+  const outcome = await send(call, { operation, key, ...timeout });
   if (outcome.ok) return indexedResponse(call, `"id":"${call.path['id']}"`, outcome.index);
   // The leader did not know the transaction, so an earlier request may have committed it.
   if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
@@ -118,13 +118,13 @@ async function sendStep(
   requestedMs: number | undefined,
   isRepeatable: boolean,
 ): Promise<{ ticket: number; results: readonly StatementResult[] }> {
-  const timeoutMs = timeoutOf(call, requestedMs);
-  const outcome = await send(call, { operation: encoded(STEP_CODE, step), timeoutMs }).catch(
+  const timeout = restartingTimeoutOf(call, requestedMs);
+  const outcome = await send(call, { operation: encoded(STEP_CODE, step), ...timeout }).catch(
     (error: QuorliteError) => ({ ok: false, error }) as const,
   );
   if (!outcome.ok) {
     const operation = encoded(STEP_CODE, { ...step, action: 'rollback', statement: undefined });
-    if (!isRepeatable) call.api.service.write({ operation, timeoutMs }, () => {});
+    if (!isRepeatable) call.api.service.write({ operation, ...timeout }, () => {});
     throw isRepeatable ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' });
   }
   const parts = outcome.result.type === 'statements' ? outcome.result.results : [];
@@ -134,7 +134,7 @@ async function sendStep(
 }
 
 function send(call: Call<unknown>, request: WriteRequest): Promise<CommandOutcome> {
-  return untilDone(call, (resolve) => call.api.service.write(request, resolve));
+  return untilDone(call, (resolve) => submit(call, request, resolve));
 }
 
 function stepOf({ path }: Call<unknown>, action: Step['action']): Step {

@@ -83,10 +83,14 @@ export class Writes {
     const call = this.#call;
     const slow = this.#isSlow;
     const step = this.#commands++;
-    const timeoutMs = waitOf(call, this.#options.timeoutMs ?? (slow ? Infinity : undefined));
+    const named = this.#options.timeoutMs;
+    const timeout = {
+      timeoutMs: waitOf(call, named ?? (slow ? Infinity : undefined)),
+      waitForLongWrites: named === undefined,
+    };
     const { index, result } = await (statements.length === 1
-      ? write(call, { op: 'execute', ...statements[0]!, slow }, timeoutMs, 'statement', step)
-      : write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step));
+      ? write(call, { op: 'execute', ...statements[0]!, slow }, timeout, 'statement', step)
+      : write(call, { op: 'txn', statements, slow }, timeout, 'statements', step));
     this.#index = index;
     // A committed transaction has no failures among its results.
     return result.type === 'statement' ? [result.result] : (result.results as StatementResult[]);

@@ -184,6 +184,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     const { service, limits, endpoint } = this.context;
     return {
       traces: endpoint?.traces,
+      waits: true,
       history: service.status().clusterId,
       maxRequests: limits.requests,
       maxMessageBytes: limits.messageBytes,
@@ -236,6 +237,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.frames.out.raw(body);
     this.frames.end();
     this.flushSoon();
+  }
+
+  /** Reports a long write to a client whose timeouts restart during one. */
+  sendWaiting(): void {
+    if (this.#requests.mayWaitLong) this.#sendEmpty(StreamFrame.waiting);
   }
 
   sendError(request: number, error: QuorliteError): void {

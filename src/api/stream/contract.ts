@@ -87,6 +87,8 @@ export interface OpenRequests {
 export interface RunningRequest {
   /** Memory held by the request. */
   readonly bytes: number;
+  /** The client sends it again after a lost connection. */
+  readonly isResent?: boolean;
   /** No response is sent afterwards. */
   cancel(): void;
   /** Grants flow-control credit. Only streams have this method. */

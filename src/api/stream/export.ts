@@ -104,7 +104,7 @@ export function createExportStream(
   requests: OpenRequests,
   request: number,
   bytes: number,
-  { argument, timeoutMs, credit }: DecodedCall,
+  { argument, timeoutMs, waitForLongWrites, credit }: DecodedCall,
   client: ConnectedClient,
 ): StartedRequest {
   const {
@@ -122,6 +122,7 @@ export function createExportStream(
     ...fresh,
     history: history || undefined,
     timeoutMs,
+    waitForLongWrites,
     client,
   };
   return new ExportStream(requests, request, options, readForm(form), bytes, credit);

@@ -45,6 +45,9 @@ export interface StreamLimits {
 /** Clients batch up to 256 KiB of small requests into the message of a large one. */
 export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 
+/** A long write outlives its connection by this long, so that a client that reconnects and resends it gets the result. */
+export const RESEND_MS = 2_000;
+
 const FIXED = {
   handshakeMs: 5_000,
   handshakeBytes: 4 * KIB,

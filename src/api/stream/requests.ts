@@ -1,4 +1,5 @@
 /** Admits, runs and responds to the requests of one client connection. */
+
 import type { QueryRequest } from '../../node/contract.ts';
 import { runSliced } from '../../node/run-sliced.ts';
 import { type ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
@@ -15,6 +16,7 @@ import { FLAG_TRANSCRIPT, isStep, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type FrameType, type FrameWriter, finishFrame, restOfFrame } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
+import { RESTARTS } from '../../wire/stream-requests.ts';
 import {
   type DecodedQuery,
   readCall,
@@ -33,6 +35,7 @@ import type {
 } from './contract.ts';
 import { createExportStream } from './export.ts';
 import { createFeedStream } from './feed.ts';
+import { RESEND_MS } from './limits.ts';
 import { RowStream } from './rows.ts';
 
 /** Initial buffer size for a long response. */
@@ -47,6 +50,8 @@ export class Requests implements OpenRequests {
   readonly #running: Map<number, RunningRequest> = new Map();
   #bytes = 0;
   #streams = 0;
+  /** The client has marked a timeout with `RESTARTS`, so it can read `waiting` frames. */
+  #hasRestarts = false;
 
   constructor(connection: ConnectedClient) {
     this.frames = connection.frames;
@@ -55,6 +60,10 @@ export class Requests implements OpenRequests {
 
   get context(): RequestContext {
     return this.#connection.context;
+  }
+
+  get mayWaitLong(): boolean {
+    return this.#hasRestarts && this.#running.size > 0;
   }
 
   get size(): number {
@@ -102,7 +111,7 @@ export class Requests implements OpenRequests {
     const id = input.uint();
     const sequence = input.uint();
     const acknowledged = input.uint();
-    const timeoutMs = this.#timeout(input.uint());
+    const requestedMs = input.uint();
     const trace = readTrace(input, end);
     const operation = restOfFrame(input, end);
     // Transaction steps get double the limit, so that writes waiting for a transaction cannot block
@@ -113,10 +122,11 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
-    const running = { bytes, cancel: nothing };
+    const timeoutMs = this.#timeout(requestedMs);
+    const running = { bytes, cancel: nothing, isResent: session !== undefined };
     this.#hold(request, running);
     running.cancel = this.context.service.write(
-      { operation, session, timeoutMs, trace },
+      { operation, session, timeoutMs, waitForLongWrites: requestedMs >= RESTARTS, trace },
       (outcome) => this.#sendOutcome(request, outcome),
     );
   }
@@ -164,6 +174,7 @@ export class Requests implements OpenRequests {
       minIndex: query.minIndex || undefined,
       history: query.history || undefined,
       timeoutMs: this.#timeout(query.timeoutMs),
+      waitForLongWrites: query.timeoutMs >= RESTARTS,
       client: this.#connection,
       maxRows: query.stream ? Number.POSITIVE_INFINITY : query.maxRows || undefined,
       maxBytes: query.stream ? Number.POSITIVE_INFINITY : query.maxBytes || undefined,
@@ -211,7 +222,11 @@ export class Requests implements OpenRequests {
 
   #call(request: number, bytes: number, input: ByteReader, end: number): void {
     const decoded = readCall(input, end);
-    const call = { ...decoded, timeoutMs: this.#timeout(decoded.timeoutMs) };
+    const call = {
+      ...decoded,
+      timeoutMs: this.#timeout(decoded.timeoutMs),
+      waitForLongWrites: decoded.timeoutMs >= RESTARTS,
+    };
     if (call.method === 'export') {
       this.#stream(request, () => createExportStream(this, request, bytes, call, this.#connection));
       return;
@@ -239,7 +254,8 @@ export class Requests implements OpenRequests {
   }
 
   #timeout(requestedMs: number): number {
-    return Math.min(Math.max(requestedMs, 1), this.context.limits.timeoutMs);
+    if (requestedMs >= RESTARTS) this.#hasRestarts = true;
+    return Math.min(Math.max(requestedMs % RESTARTS, 1), this.context.limits.timeoutMs);
   }
 
   #hold(request: number, running: RunningRequest): void {
@@ -304,6 +320,12 @@ export class Requests implements OpenRequests {
   cancelAll(): void {
     const running = [...this.#running.values()];
     this.#running.clear();
-    for (const request of running) request.cancel();
+    const { service, platform } = this.context;
+    const resent = service.hasLongWrite?.() ? running.filter(({ isResent }) => isResent) : [];
+    for (const request of running) if (resent.length === 0 || !request.isResent) request.cancel();
+    if (resent.length === 0) return;
+    platform.timers.after(RESEND_MS, () => {
+      for (const request of resent) request.cancel();
+    });
   }
 }

@@ -70,6 +70,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
   function pollLeader(): void {
     poll = platform.timers.after(limits.leaderPollMs, pollLeader);
     announceLeader();
+    if (service.hasLongWrite?.()) for (const connection of connections) connection.sendWaiting();
   }
 
   function announceLeader(): void {
@@ -114,6 +115,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       const link = new HttpLink();
       const connection = new StreamConnection(context, link, remote, caller);
       link.listen(connection);
+      poll ??= platform.timers.after(limits.leaderPollMs, pollLeader);
       add(connection);
       connection.messageOnce(message);
       return link.body;

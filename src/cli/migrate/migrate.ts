@@ -145,7 +145,8 @@ async function atCluster(
 }
 
 function callOptions({ flags }: Job): CallOptions {
-  return { timeoutMs: flags.integer('timeout') ?? MIGRATION_MS };
+  const timeoutMs = flags.integer('timeout');
+  return { timeoutMs: timeoutMs ?? MIGRATION_MS, waitForLongWrites: timeoutMs === undefined };
 }
 
 /** Throws `MIGRATION_MISMATCH` when any file has a problem. */

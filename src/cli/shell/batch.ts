@@ -46,7 +46,13 @@ async function runBatch(
   const { client, output, settings } = shell;
   await checkEntrySize(shell, text, signal);
   const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / CHARS_PER_TIMEOUT));
-  const options = { signal, timeoutMs, slow: settings.slow, format: 'arrays' } as const;
+  const options = {
+    signal,
+    timeoutMs,
+    waitForLongWrites: shell.waitForLongWrites,
+    slow: settings.slow,
+    format: 'arrays',
+  } as const;
   let index = 0;
   async function send(pragmas: readonly string[]): Promise<ExecuteResult<SqlValue[]>[]> {
     const prefix = pragmas.map((pragma) => `${pragma};`).join('');

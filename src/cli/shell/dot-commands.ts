@@ -253,8 +253,13 @@ async function runImport(
 }
 
 function exported(
-  { client, settings, timeoutMs }: Shell,
+  { client, settings, timeoutMs, waitForLongWrites }: Shell,
   options: ExportOptions,
 ): AsyncIterable<Uint8Array> {
-  return client.export({ ...options, consistency: settings.consistency, timeoutMs });
+  return client.export({
+    ...options,
+    consistency: settings.consistency,
+    timeoutMs,
+    waitForLongWrites,
+  });
 }

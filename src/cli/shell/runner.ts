@@ -25,6 +25,7 @@ export interface Shell {
   readonly state: ConnectionState;
   /** Timeout of each request. */
   readonly timeoutMs: number;
+  readonly waitForLongWrites?: boolean | undefined;
   /** Set in a script, where writes are counted instead of reported individually. */
   readonly tally: Tally | null;
   /** The stack of running script files, outermost first. */
@@ -82,11 +83,17 @@ async function tryRead(
 }
 
 async function write(
-  { client, state, settings, timeoutMs }: Shell,
+  { client, state, settings, timeoutMs, waitForLongWrites }: Shell,
   sql: string,
   signal: AbortSignal | undefined,
 ): Promise<ExecuteResult<SqlValue[]>> {
-  const options = { format: 'arrays', signal, timeoutMs, slow: settings.slow } as const;
+  const options = {
+    format: 'arrays',
+    signal,
+    timeoutMs,
+    waitForLongWrites,
+    slow: settings.slow,
+  } as const;
   if (!state.readsCounters(sql)) return state.track(sql, client.execute(sql, [], options));
   const [result] = await state.run([{ sql }], (pragmas) =>
     client.txn(

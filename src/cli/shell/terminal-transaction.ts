@@ -45,11 +45,17 @@ export class TerminalTransaction {
 
   /** Returns false if the cluster does not support interactive transactions. */
   async begin(mode: TransactionMode, signal: AbortSignal): Promise<boolean> {
-    const { client, settings, timeoutMs } = this.#shell;
+    const { client, settings, timeoutMs, waitForLongWrites } = this.#shell;
     this.isEntered = true;
     this.#shell.state.enterTransaction();
     try {
-      this.#transaction = await client.begin({ mode, slow: settings.slow, timeoutMs, signal });
+      this.#transaction = await client.begin({
+        mode,
+        slow: settings.slow,
+        timeoutMs,
+        waitForLongWrites,
+        signal,
+      });
     } catch (error) {
       if ((error as QuorliteError).code !== 'NOT_SUPPORTED') throw withRollbackHint(error);
       await this.#leave();

@@ -12,12 +12,20 @@ import { atMostOne, exactlyOne, toExecuteResult, wantsArrays } from '../results.
 import type { BeginOptions, InteractiveTransaction, StatementOptions } from './contract.ts';
 import { TransactionHandle } from './handle.ts';
 
-const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'timeoutMs', 'signal'];
+const BEGIN_OPTIONS: readonly string[] = [
+  'mode',
+  'slow',
+  'decode',
+  'timeoutMs',
+  'waitForLongWrites',
+  'signal',
+];
 const STATEMENT_OPTIONS: readonly string[] = [
   'format',
   'integers',
   'decode',
   'timeoutMs',
+  'waitForLongWrites',
   'signal',
 ];
 
@@ -117,7 +125,7 @@ class OpenTransaction implements InteractiveTransaction {
   readonly release = (name: string): Promise<void> => this.#control('RELEASE', name);
 
   readonly commit = async (options?: CallOptions): Promise<{ index: number }> => {
-    checkOptions('commit', options, ['timeoutMs', 'signal']);
+    checkOptions('commit', options, ['timeoutMs', 'waitForLongWrites', 'signal']);
     return { index: await this.#handle.commit(this.#limits(options)) };
   };
 
@@ -157,6 +165,9 @@ class OpenTransaction implements InteractiveTransaction {
 
   #limits(options: CallOptions | undefined): CallLimits {
     const { timeoutMs = this.#defaults.timeoutMs, signal = this.#defaults.signal } = options ?? {};
-    return this.#parts.callLimits({ timeoutMs, signal });
+    const waitForLongWrites =
+      options?.waitForLongWrites ??
+      (options?.timeoutMs === undefined ? this.#defaults.waitForLongWrites : undefined);
+    return this.#parts.callLimits({ timeoutMs, waitForLongWrites, signal });
   }
 }

@@ -167,7 +167,8 @@ export class TransactionHandle {
  */
 export function handleOver(service: Pick<NodeService, 'write'>): TransactionHandle {
   return new TransactionHandle(
-    (operation, { timeoutMs }, done, code) => service.write({ operation, code, timeoutMs }, done),
+    (operation, { timeoutMs, waitForLongWrites }, done, code) =>
+      service.write({ operation, code, timeoutMs, waitForLongWrites }, done),
     hexOf(crypto.getRandomValues(new Uint8Array(12))),
   );
 }

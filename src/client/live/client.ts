@@ -29,6 +29,7 @@ export function createLiveQueries(
         'integers',
         'decode',
         'timeoutMs',
+        'waitForLongWrites',
         'signal',
       ]);
       const query = driverQuery(text, given, options);

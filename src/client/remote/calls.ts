@@ -55,6 +55,8 @@ export abstract class Call implements RetryState {
   id = 0;
   /** Monotonic milliseconds. */
   deadline = 0;
+  /** The timeout that restarts while a long write runs, or 0. */
+  restartMs = 0;
   /** The connection on which a response is awaited. */
   connection: ClientConnection | null = null;
   lastError: QuorliteError | null = null;

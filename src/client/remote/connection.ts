@@ -47,6 +47,8 @@ export interface ConnectionEvents {
     input: ByteReader,
     end: number,
   ): void;
+  /** The node reports a long write. */
+  waiting?(): void;
   /** The node is shutting down. */
   goodbye(connection: ClientConnection): void;
   /** The last event. */
@@ -85,6 +87,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   /** The client is computing its proof. That time does not count against the node. */
   isProving = false;
   traces = false;
+  /** Whether the node can restart timeouts during long writes. */
+  waits = false;
   maxRequests = 0;
   maxCallBytes = 0;
   readonly #options: ConnectionOptions;
@@ -202,6 +206,9 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         return;
       case StreamFrame.pong:
         return;
+      case StreamFrame.waiting:
+        events.waiting?.();
+        return;
       case StreamFrame.goodbye:
         events.goodbye(this);
         return;
@@ -239,6 +246,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     if (this.#state !== 'connecting') return;
     this.#setState('open');
     this.traces = welcome.traces === true;
+    this.waits = welcome.waits === true;
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
     this.#watchSilence();

@@ -3,12 +3,14 @@
  * a session and capacity (`limits.ts`). A write is retried with the same session and sequence
  * number, so it is applied exactly once (C1). An outcome is never guessed (C2, C3).
  */
+
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
+import { RESTARTS } from '../../wire/stream-requests.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { type Call, type CallProgress, WriteCall } from './calls.ts';
@@ -29,6 +31,9 @@ import {
 import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionManager } from './session-manager.ts';
+
+/** A node repeats its report of a long write several times within this interval. */
+const REPORT_MS = 500;
 
 export type DispatcherOptions = Omit<RouterOptions, 'events'>;
 
@@ -63,6 +68,8 @@ export class Dispatcher implements Dispatching {
   #bytes = 0;
   #nextId = 1;
   #index = 0;
+  /** When a node last reported a long write. */
+  #longWriteAt = -Infinity;
   #closed = false;
 
   constructor(options: DispatcherOptions) {
@@ -85,8 +92,9 @@ export class Dispatcher implements Dispatching {
     });
   }
 
-  submit(call: Call, { signal, timeoutMs, trace }: CallLimits): void {
+  submit(call: Call, { signal, timeoutMs, waitForLongWrites, trace }: CallLimits): void {
     call.trace = trace;
+    if (waitForLongWrites && !call.listens) call.restartMs = timeoutMs;
     const refused = this.#refusal(call, signal);
     if (refused) {
       call.settled = true;
@@ -187,7 +195,7 @@ export class Dispatcher implements Dispatching {
     const { frames } = connection;
     frames.begin(call.frame, call.id);
     call.send(frames, {
-      timeoutMs: nodeTimeoutMs(left),
+      timeoutMs: nodeTimeoutMs(left) + (connection.waits && call.restartMs > 0 ? RESTARTS : 0),
       index: this.#index,
       history: this.#router.history,
       trace: connection.traces ? call.trace : undefined,
@@ -215,6 +223,18 @@ export class Dispatcher implements Dispatching {
     else this.#failed(call, connection, progress);
     this.#router.settle(connection);
     this.#pump();
+  }
+
+  /** Queued calls wait for the sent ones, so their timeouts restart too. */
+  waiting(): void {
+    const now = this.runtime.monotonicMs();
+    this.#longWriteAt = now;
+    for (const call of this.#calls.values())
+      if (call.restartMs > 0) call.deadline = now + call.restartMs;
+  }
+
+  get hasLongWrite(): boolean {
+    return this.runtime.monotonicMs() - this.#longWriteAt < REPORT_MS;
   }
 
   #detach(call: Call): void {

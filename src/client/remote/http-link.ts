@@ -47,6 +47,8 @@ interface Post {
   credit: number;
   /** Resumes reading. */
   granted: () => void;
+  /** The node has reported a long write. */
+  isHeld?: true;
 }
 
 /** Opens an HTTP link to the protocol's WebSocket URL. Nothing is sent before the first message. */
@@ -209,6 +211,7 @@ class HttpLink implements ClientLink {
   #received(post: Post, message: Uint8Array): void {
     for (const frame of framesOf(message)) {
       if (isLast(message, frame)) this.#forget(post, frame.request);
+      if (frame.type === StreamFrame.waiting) post.isHeld = true;
     }
     if (!this.#closed) this.#events.message(message);
   }
@@ -234,6 +237,8 @@ class HttpLink implements ClientLink {
     if (post === undefined) return;
     this.#forget(post, request);
     if (post.waiting.size === 0) this.#abort(post);
+    // The call may be the long write itself. Dropping the link cancels it, and the client resends the other calls.
+    else if (post.isHeld) queueMicrotask(() => this.#ended(post, 'a call was cancelled'));
   }
 
   #abort(post: Post): void {
@@ -246,6 +251,7 @@ class HttpLink implements ClientLink {
   #ended(post: Post, reason: string): void {
     if (!this.#posts.delete(post) || this.#closed) return;
     if (post.waiting.size > 0 || reason !== 'the response was truncated') {
+      post.controller.abort();
       this.close();
       this.#events.closed(reason);
     } else if (this.#batch.length > 0 && this.#posts.size < MAX_UNBATCHED_POSTS) {

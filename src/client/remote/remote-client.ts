@@ -3,7 +3,6 @@ import type { Tracing } from '../../telemetry/tracing/contract.ts';
 import { didYouMean } from '../../wire/did-you-mean.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
-import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import type { Driver } from '../driver.ts';
@@ -45,7 +44,7 @@ export interface ConnectOptions extends DecodeOptions {
   readonly tls?: ClientTls | undefined;
   /** How integers are returned. Default: `'auto'`. */
   readonly integers?: IntegerMode | undefined;
-  /** The default timeout of calls in milliseconds. Default: 10,000. */
+  /** The default timeout of calls in milliseconds. Default: 10,000, not counting the time that a long write takes. */
   readonly timeoutMs?: number | undefined;
   /**
    * A WebSocket constructor to use instead of the runtime's, or `false` to use only HTTP requests.
@@ -106,7 +105,7 @@ export function remoteClient(
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
   checkNames(options, OPTIONS, '');
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
-  const { token, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  const { token, integers = 'auto', timeoutMs } = options;
   checkIntegers(integers);
   if (options.tracing && !options.tracing.client)
     throw badRequest("tracing must be created with 'quorlite/tracing'");

@@ -9,7 +9,7 @@ import { setLenientTimeout } from './lenient-timeout.ts';
 import { backoff } from './limits.ts';
 import { randomFraction } from './runtime.ts';
 
-export interface RouterEvents extends Pick<ConnectionEvents, 'answer'> {
+export interface RouterEvents extends Pick<ConnectionEvents, 'answer' | 'waiting'> {
   /** New calls go to this connection now. */
   available(connection: ClientConnection, welcome: StreamWelcome): void;
   /** A connection that was open has closed. */
@@ -259,6 +259,10 @@ export class Router implements ConnectionEvents {
 
   answer(...answer: Parameters<ConnectionEvents['answer']>): void {
     this.#options.events.answer(...answer);
+  }
+
+  waiting(): void {
+    this.#options.events.waiting?.();
   }
 
   closed(connection: ClientConnection, error: QuorliteError): void {

@@ -39,6 +39,9 @@ export interface ResponseBody {
 const DECIDED =
   /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
 
+/** Status requests per timeout, while a write that waits for long writes has no response. */
+const POLLS = 8;
+
 export class HttpExchange {
   /** The highest log index in any response, and the history that it belongs to. */
   index = 0;
@@ -77,13 +80,13 @@ export class HttpExchange {
     const { signal, timeoutMs } = call.limits;
     if (this.closed) throw clientClosed('not-applied');
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const deadline = performance.now() + timeoutMs;
+    const time = { deadline: performance.now() + timeoutMs };
     const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
     for (let attempt = 1; ; attempt++) {
       const urlIndex = this.#first;
       let error: QuorliteError;
       try {
-        return await this.#attempt(call, urlIndex, deadline);
+        return await this.#attempt(call, urlIndex, time);
       } catch (failure) {
         error = toResponseError(failure, 'unknown');
       }
@@ -93,7 +96,8 @@ export class HttpExchange {
       // Another call may already have advanced to the next node.
       if (this.#first === urlIndex) this.#first = (urlIndex + 1) % this.#options.urls.length;
       const pause = backoff(DEFAULT_REMOTE_LIMITS.retryMs, attempt, Math.random());
-      if (!hasTimeToRetry(deadline - performance.now(), pause)) throw notServed(error, outcome);
+      if (!hasTimeToRetry(time.deadline - performance.now(), pause))
+        throw notServed(error, outcome);
       await new Promise((resolve) => setTimeout(resolve, pause));
     }
   }
@@ -101,15 +105,20 @@ export class HttpExchange {
   async #attempt(
     { path, body, limits, key }: HttpCall,
     urlIndex: number,
-    deadline: number,
+    time: { deadline: number },
   ): Promise<ResponseBody> {
     const { token, fetch: send = globalThis.fetch } = this.#options;
-    const left = Math.max(1, deadline - performance.now());
-    const timeoutMs = nodeTimeoutMs(left);
+    const left = Math.max(1, time.deadline - performance.now());
+    // A node restarts its own default timeout during a long write.
+    const mayWaitLong = key !== null && limits.waitForLongWrites;
+    const timeoutMs = mayWaitLong ? undefined : nodeTimeoutMs(left);
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     if (key) headers['idempotency-key'] = key;
-    const timer = AbortSignal.timeout(Math.ceil(left));
+    const finished = new AbortController();
+    const timer = mayWaitLong
+      ? this.#restartingTimer(time, limits.timeoutMs, finished.signal)
+      : AbortSignal.timeout(Math.ceil(left));
     const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
     const url = this.#options.urls[urlIndex]!;
     let response: Response;
@@ -127,6 +136,8 @@ export class HttpExchange {
         (await corsError(url, send)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
       );
+    } finally {
+      finished.abort();
     }
     const parsed = parse(text);
     if (response.ok && parsed && response.headers.has('quorlite-served-by'))
@@ -136,6 +147,31 @@ export class HttpExchange {
     }
     const { code, detail, hint } = await explainResponse(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
+  }
+
+  /**
+   * A signal that aborts after the deadline. An HTTP response cannot report progress, so the status is polled, and
+   * the deadline restarts whenever it shows a long write.
+   */
+  #restartingTimer(
+    time: { deadline: number },
+    timeoutMs: number,
+    finished: AbortSignal,
+  ): AbortSignal {
+    const expired = new AbortController();
+    const poll = setInterval(() => {
+      // The delay lets the node's more precise error arrive first.
+      if (performance.now() > time.deadline + timeoutMs / POLLS / 2) return expired.abort();
+      const limits = { signal: finished, timeoutMs };
+      this.#send({ path: '/v1/cluster', body: null, limits, key: null }).then(
+        (status) => {
+          if (status['longWrite']) time.deadline = performance.now() + timeoutMs;
+        },
+        () => {},
+      );
+    }, timeoutMs / POLLS);
+    finished.addEventListener('abort', () => clearInterval(poll));
+    return expired.signal;
   }
 }
 

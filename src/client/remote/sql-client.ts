@@ -9,7 +9,7 @@ import type { Statement } from '../../wire/operation.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params } from '../../wire/value.ts';
-import { createCallLimits, DEFAULT_TIMEOUT_MS, statementText } from '../call-options.ts';
+import { createCallLimits, statementText } from '../call-options.ts';
 import type {
   BatchOptions,
   Client,
@@ -56,7 +56,7 @@ export interface SqlClientOptions {
   readonly token?: string | undefined;
   /** How integers are returned. Default: `'auto'`. */
   readonly integers?: IntegerMode | undefined;
-  /** The default timeout of calls in milliseconds. Default: 10,000. */
+  /** The default timeout of calls in milliseconds. Default: 10,000, not counting the time that a long write takes. */
   readonly timeoutMs?: number | undefined;
   /** The `fetch` function to use. Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
@@ -82,7 +82,7 @@ export function connectSql(
   urls: string | readonly string[],
   options: SqlClientOptions = {},
 ): SqlClient {
-  const { token, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS, fetch } = options;
+  const { token, integers = 'auto', timeoutMs, fetch } = options;
   const nodes = (typeof urls === 'string' ? [urls] : urls).map((url) =>
     withoutCredentials(url).replace(/\/+$/, ''),
   );

@@ -62,7 +62,14 @@ export function createCaches(
         change(SET, options, () => {
           const params: SqlInput[] = [cache, key, encode(value)];
           if (options || previous) {
-            checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', 'timeoutMs', 'signal']);
+            checkOptions('set', options, [
+              'ttlMs',
+              'keepTtl',
+              'onlyIf',
+              'timeoutMs',
+              'waitForLongWrites',
+              'signal',
+            ]);
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
             params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
           }
@@ -93,7 +100,7 @@ export function createCaches(
         change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
       clear: (options) => change(CLEAR, options, () => [cache]),
       async getOrSet(key, make, options) {
-        checkOptions('getOrSet', options, ['ttlMs', 'timeoutMs', 'signal']);
+        checkOptions('getOrSet', options, ['ttlMs', 'timeoutMs', 'waitForLongWrites', 'signal']);
         const filling: Filling<T> = {
           reserve: (call) => change(RESERVE_KEY, call, () => [cache, key]),
           async store(value, version) {

@@ -19,7 +19,15 @@ import { isHeld, waitInQueue } from './wait-in-queue.ts';
 
 /** How long closing a client waits for its locks to be released. */
 const CLOSE_MS = 1000;
-const LEAD_OPTIONS = ['ttlMs', 'maxHoldMs', 'owner', 'permits', 'timeoutMs', 'signal'];
+const LEAD_OPTIONS = [
+  'ttlMs',
+  'maxHoldMs',
+  'owner',
+  'permits',
+  'timeoutMs',
+  'waitForLongWrites',
+  'signal',
+];
 
 /** Options for `db.lock` and `db.semaphore`. */
 export interface LockOptions extends CallOptions {

@@ -33,7 +33,9 @@ const LIMIT_TEXTS: Readonly<Record<keyof TokenLimits, string>> = {
   callsPerSecond: 'Maximum cache, topic, counter, lock and change feed calls per second',
   rows: 'Maximum rows per response',
   bytes: 'Maximum size of a write and of a response, in bytes',
-  timeMs: 'Maximum query run time in milliseconds; also forbids slow writes',
+  timeMs: 'Maximum query run time in milliseconds; without writeSteps, it also forbids long writes',
+  writeSteps:
+    'Step budget of a long write, between the cluster setting hardSteps and the budget of the cluster',
   concurrency: 'Maximum concurrent reads, and maximum concurrent writes',
   connections: 'Maximum WebSocket connections',
   sessions: 'Maximum client write sessions',

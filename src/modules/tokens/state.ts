@@ -33,13 +33,13 @@ export interface StoredToken {
   readonly verifier: Uint8Array;
 }
 
-const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null]) => {
+const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null], level) => {
   const name = nameIn(named);
   const isId = typeof id === 'string' && /^[\da-f]{12}$/.test(id);
   if (!isId || !(keys instanceof Uint8Array) || keys.length !== VERIFIER_BYTES) {
     throw badRequest('a token needs its id and its verifier');
   }
-  const grant = readGrant(parsed(json));
+  const grant = readGrant(parsed(json), level);
   const ttlMs = ttl === null ? Infinity : integerIn(ttl, 'ttlMs', 1, MAX_TTL_MS);
   return (records, { elapsed, wall = 0 }) => {
     if (records.get(BY_NAME + name) ?? records.get(id)) {

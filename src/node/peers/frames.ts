@@ -2,6 +2,7 @@
  * The frames that nodes exchange over the transport: Raft messages, forwarded writes, requests
  * (bootstrap, join, admin) and snapshot chunks. Each frame is one kind byte followed by its body.
  */
+
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
@@ -11,7 +12,10 @@ import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-r
 import type { MemberInfo } from '../../wire/membership.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
+import { readParams, writeParams } from '../../wire/value.ts';
 import type { BackupRequest } from '../backup-contract.ts';
+import type { QueryRequest } from '../contract.ts';
+import type { WriteName } from '../writes/pending-write.ts';
 
 const Kind = {
   raft: 1,
@@ -22,6 +26,7 @@ const Kind = {
   snapshotBegin: 6,
   snapshotChunk: 7,
   snapshotAck: 8,
+  call: 10,
 } as const;
 
 /** First byte of the frames of the volatile group (`volatile/links.ts`). */
@@ -57,6 +62,16 @@ export type PeerRequest =
   | { readonly op: 'statements'; readonly cancel?: string | undefined }
   | { readonly op: 'status' };
 
+/** A follower's call to its leader, in order with its forwarded writes. Requires feature level 3. */
+export type LeaderCall =
+  | { readonly op: 'query' | 'stream'; readonly request: QueryRequest }
+  /** `of` is the id of the call that started the read. */
+  | { readonly op: 'next'; readonly of: number; readonly maxRows: number }
+  | { readonly op: 'close'; readonly of: number }
+  | { readonly op: 'tokens'; readonly timeoutMs: number }
+  /** The callers of these forwarded writes have stopped waiting. */
+  | { readonly op: 'abandon'; readonly writes: readonly WriteName[] };
+
 export interface PeerError {
   readonly code: string;
   readonly message: string;
@@ -85,7 +100,10 @@ export type NodeFrame =
        */
       readonly leaderLag: number;
       readonly message: Message;
+      /** See `RaftEnvelope`. */
+      readonly hasLongWrite?: boolean;
     }
+  | { readonly kind: 'call'; readonly id: number; readonly call: LeaderCall }
   | { readonly kind: 'writes'; readonly writes: { id: number; command: Uint8Array }[] }
   | { readonly kind: 'outcomes'; readonly outcomes: { id: number; outcome: CommandOutcome }[] }
   | { readonly kind: 'request'; readonly id: number; readonly request: PeerRequest }
@@ -119,6 +137,8 @@ export interface RaftEnvelope {
   readonly echo: number;
   readonly commit: LogIndex;
   readonly leaderLag: number;
+  /** The sender leads and runs a long write. It is sent as a byte after the message, which older releases ignore. */
+  readonly hasLongWrite?: boolean;
 }
 
 /** Reusable header buffer. The transport copies a frame's parts before `send` returns. */
@@ -140,6 +160,7 @@ export function raftFrame(envelope: RaftEnvelope, message: Message): Uint8Array[
   writeMessage(out, message, { withEntries: false });
   const parts = [out.view()];
   for (const entry of message.entries) parts.push(entry.bytes);
+  if (envelope.hasLongWrite) parts.push(Uint8Array.of(1));
   return parts;
 }
 
@@ -229,6 +250,27 @@ export function requestFrame(id: number, request: PeerRequest): Uint8Array {
   return out.view();
 }
 
+/** The response, if any, is an outcome with the same id. Throws `BAD_REQUEST` for an invalid parameter. */
+export function callFrame(id: number, call: LeaderCall): Uint8Array {
+  const out = new ByteWriter();
+  out.u8(Kind.call);
+  out.uint(id);
+  if ('request' in call) {
+    const { params, client: _, ...request } = call.request;
+    out.text(JSON.stringify({ op: call.op, request }));
+    writeParams(out, params);
+  } else out.text(JSON.stringify(call));
+  return out.view();
+}
+
+function readCall(input: ByteReader): LeaderCall {
+  const call = readJsonText<LeaderCall>(input);
+  if (!('request' in call)) return call;
+  // JSON has turned an infinite limit into null.
+  const fields = Object.entries(call.request).map(([name, value]) => [name, value ?? Infinity]);
+  return { op: call.op, request: { ...Object.fromEntries(fields), params: readParams(input) } };
+}
+
 export function replyFrame(id: number, error: QuorliteError | null, result: unknown): Uint8Array {
   const out = new ByteWriter();
   out.u8(Kind.reply);
@@ -309,6 +351,7 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
         commit,
         leaderLag,
         message: readMessage(input),
+        hasLongWrite: input.remaining > 0 && input.u8() === 1,
       };
     }
     case Kind.writes:
@@ -321,6 +364,8 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
         kind: 'outcomes',
         outcomes: readCounted(input, () => ({ id: input.uint(), outcome: readOutcome(input) })),
       };
+    case Kind.call:
+      return { kind: 'call', id: input.uint(), call: readCall(input) };
     case Kind.request:
       return { kind: 'request', id: input.uint(), request: readJsonText(input) };
     case Kind.reply:

@@ -1,6 +1,6 @@
 /**
  * Sends and dispatches the frames between nodes: Raft messages with their timestamps, forwarded
- * writes, and requests.
+ * writes and reads, and requests.
  */
 
 import { Lane, type Peer } from '../../transport/contract.ts';
@@ -17,8 +17,11 @@ import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { isPremature } from '../writes/premature.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
+import { FIRST_CALL_ID, FollowerReads, LeaderReads } from './forwarded-reads.ts';
 import {
+  callFrame,
   isLongOutcomes,
+  type LeaderCall,
   type NodeFrame,
   type PeerRequest,
   raftFrame,
@@ -37,6 +40,11 @@ export class PeerTraffic {
   readonly #snapshots: SnapshotExchange;
   /** The outcome channel of each peer's current connection. */
   readonly #answers = new Map<ReplicaId, OutcomeChannel>();
+  /** The reads that each peer has forwarded on its current connection. */
+  readonly #served = new Map<ReplicaId, FollowerReads>();
+  readonly leaderReads: LeaderReads = new LeaderReads((to, id, call) =>
+    this.#node.options.transport.send(to, Lane.bulk, [callFrame(id, call)], true),
+  );
 
   constructor(node: NodeParts, snapshots: SnapshotExchange) {
     this.#node = node;
@@ -57,6 +65,7 @@ export class PeerTraffic {
       echo: peer.theirSentAt,
       commit: raft.commit,
       leaderLag: node.leaderLagMs() ?? -1,
+      hasLongWrite: raft.role === 'leader' && node.replica.awaitsLongWrite,
     };
     const lane = message.entries.length > 0 ? Lane.bulk : Lane.control;
     const sent = transport.send(message.to, lane, raftFrame(envelope, message));
@@ -114,6 +123,9 @@ export class PeerTraffic {
       case 'outcomes':
         for (const { id, outcome } of frame.outcomes) this.#answersOf(peer).take(id, outcome);
         return;
+      case 'call':
+        this.#call(peer, frame.id, frame.call);
+        return;
       case 'request':
         this.#request(peer, frame.id, frame.request);
         return;
@@ -159,6 +171,7 @@ export class PeerTraffic {
     }
     if (from !== raft.leader) return;
     lostMajority.heardLeader();
+    replica.heardLongWrite(frame.hasLongWrite === true);
     if (frame.leaderLag < 0 || frame.echo <= 0) return;
     lag.known(frame.echo - frame.leaderLag, frame.commit, stateMachine.applied.index);
   }
@@ -183,15 +196,42 @@ export class PeerTraffic {
   }
 
   #forwarded(peer: Peer, id: number, command: Uint8Array): void {
-    this.#node.replica.proposals.submitForwarded(command, (outcome) => {
-      if (!this.#isSameConnection(peer)) return;
-      const isEarly = !outcome.ok && outcome.index === 0 && isPremature(this.#node, outcome.error);
-      // `NOT_LEADER` makes the follower resend the write.
-      const answer = isEarly
-        ? failedOutcome('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
-        : outcome;
-      this.#answersOf(peer).give(id, answer);
-    });
+    this.#node.replica.proposals.submitForwarded(
+      command,
+      (outcome) => {
+        if (!this.#isSameConnection(peer)) return;
+        const isEarly =
+          !outcome.ok && outcome.index === 0 && isPremature(this.#node, outcome.error);
+        // `NOT_LEADER` makes the follower resend the write.
+        const answer = isEarly
+          ? failedOutcome('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
+          : outcome;
+        this.#answersOf(peer).give(id, answer);
+      },
+      peer.hello.replica,
+    );
+  }
+
+  #call(peer: Peer, id: number, call: LeaderCall): void {
+    const node = this.#node;
+    const { replica } = peer.hello;
+    if (call.op === 'abandon') {
+      node.replica.proposals.abandonForwarded(replica, call.writes);
+      return;
+    }
+    let reads = this.#served.get(replica);
+    if (reads === undefined) {
+      const client = {
+        get bufferedBytes() {
+          return node.options.transport.buffered(replica, Lane.bulk);
+        },
+      };
+      reads = new FollowerReads(node, client, (of, outcome) => {
+        if (this.#isSameConnection(peer)) this.#answersOf(peer).give(of, outcome);
+      });
+      this.#served.set(replica, reads);
+    }
+    reads.serve(id, call);
   }
 
   #answersOf(peer: Peer): OutcomeChannel {
@@ -204,7 +244,10 @@ export class PeerTraffic {
         // A stopped node does not retry.
         send: (frame) =>
           node.options.transport.send(replica, Lane.bulk, [frame]) || node.replica.stopped,
-        heard: (id, outcome) => node.replica.proposals.forwardedOutcome(id, outcome),
+        heard: (id, outcome) =>
+          id < FIRST_CALL_ID
+            ? node.replica.proposals.forwardedOutcome(id, outcome)
+            : this.leaderReads.answered(id, outcome),
         failed: (error) => this.#refused(peer, error),
       });
       this.#answers.set(replica, answers);
@@ -219,6 +262,9 @@ export class PeerTraffic {
   /** The peer resends its writes after it reconnects. */
   lost(peer: ReplicaId): void {
     this.#answers.delete(peer);
+    this.#served.get(peer)?.close();
+    this.#served.delete(peer);
+    this.leaderReads.lost(peer);
   }
 
   #request(peer: Peer, id: number, request: PeerRequest): void {

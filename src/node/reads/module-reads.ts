@@ -83,18 +83,23 @@ export class ModuleReads {
         else done(attempt.error, attempt.result);
       });
     };
-    const leave = this.#deps.gate.whenFresh(request, (refused) => {
-      if (refused) {
-        done(refused, null);
-        return;
-      }
-      if (request.sql.startsWith('query.')) {
-        stop = this.#track(request, done);
-        return;
-      }
-      if (this.#deps.whenAwake) this.#deps.whenAwake(begin);
-      else begin();
-    });
+    const leave = this.#deps.gate.whenFresh(
+      request,
+      (refused) => {
+        if (refused) {
+          done(refused, null);
+          return;
+        }
+        if (request.sql.startsWith('query.')) {
+          stop = this.#track(request, done);
+          return;
+        }
+        if (this.#deps.whenAwake) this.#deps.whenAwake(begin);
+        else begin();
+      },
+      'query',
+      done,
+    );
     return () => {
       isCancelled = true;
       leave();

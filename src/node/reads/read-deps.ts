@@ -2,7 +2,7 @@
 import type { NodeLimits } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { QueryRequest } from '../contract.ts';
+import type { NodeService, QueryRequest } from '../contract.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { ThreadPool } from './thread-pool.ts';
 
@@ -24,6 +24,10 @@ export interface ReadDeps {
   history(): string;
   /** Whether this is a single-node database, where no other node could serve the read. */
   isAlone?(): boolean;
+  /** Whether a long entry is being applied, so that reads of newer data would wait for it. */
+  isStalled?(): boolean;
+  /** Another node that can run a read that has waited here for `waitedMs`, or null. */
+  elsewhere?(waitedMs: number): Pick<NodeService, 'query' | 'stream'> | null;
 }
 
 /** A long read or an open stream. */

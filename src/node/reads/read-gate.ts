@@ -5,6 +5,8 @@
  * 2. A linearizable read first needs a read index. `flush` requests one quorum round for all reads that wait, and
  *    `granted` receives its result (rules L1 to L4, L7).
  * 3. `#run` executes the query inline. A query that exceeds one time slice restarts as a long read.
+ *
+ * A read that would wait for a long entry to be applied is also sent to the leader, and the first result counts.
  */
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
@@ -32,8 +34,21 @@ import type { ThreadPool } from './thread-pool.ts';
 /** An inline engine call may take at most the election timeout divided by this. */
 const STEP_DIVISOR = 4;
 
+/** How to run a read on another node. */
+interface Detour {
+  readonly method: 'query' | 'stream';
+  readonly request: QueryRequest;
+  readonly done: Callback<never>;
+}
+
 interface Waiting {
-  readonly deadline: number;
+  readonly since: number;
+  deadline: number;
+  /** The timeout that restarts while a long entry is applied, or 0. */
+  readonly restartMs: number;
+  readonly detour: Detour | undefined;
+  /** Cancels the read on the other node; null if it does not run there. */
+  recall: (() => void) | null;
   /** The read must see at least this index, at any consistency level. */
   readonly minIndex: LogIndex;
   readonly maxLagMs: number;
@@ -60,6 +75,8 @@ export class ReadGate {
   /** All reads that are not yet admitted. */
   readonly #waiting = new Set<Waiting>();
   #nextRoundId = 1;
+  /** The highest index that a caller has seen before it was applied here. `session` reads must reach it. */
+  #seen: LogIndex = 0;
   #closed: QuorliteError | null = null;
   readonly #inline: InlineReads;
   readonly #long: LongReads;
@@ -110,10 +127,15 @@ export class ReadGate {
    */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = nothing;
-    const leave = this.whenFresh(request, (error) => {
-      if (error) done(error, null);
-      else stop = this.#run(request, done);
-    });
+    const leave = this.whenFresh(
+      request,
+      (error) => {
+        if (error) done(error, null);
+        else stop = this.#run(request, done);
+      },
+      'query',
+      done,
+    );
     return () => {
       leave();
       stop();
@@ -121,22 +143,36 @@ export class ReadGate {
   }
 
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
-    return this.whenFresh(request, (error) => {
-      if (error) done(error, null);
-      else this.#open(request, done);
-    });
+    return this.whenFresh(
+      request,
+      (error) => {
+        if (error) done(error, null);
+        else this.#open(request, done);
+      },
+      'stream',
+      done,
+    );
   }
 
   /**
    * Calls `pass`, possibly synchronously, when the local state is as fresh as requested or the wait
-   * has failed. Returns a cancel function.
+   * has failed. If another node runs `method` first, its result goes to `done` instead. Returns a cancel function.
    */
-  whenFresh(request: FreshRequest, pass: (error: QuorliteError | null) => void): () => void {
+  whenFresh(
+    request: FreshRequest,
+    pass: (error: QuorliteError | null) => void,
+    method?: Detour['method'],
+    done?: Detour['done'],
+  ): () => void {
     const { consistency } = request;
     const deps = this.#deps;
     // A new single-node database is about to write its first entry, so even stale reads wait for it.
     const isStarting = deps.applyWaiters.applied === 0 && deps.isAlone?.() === true;
-    const minIndex = Math.max(request.minIndex ?? 0, isStarting ? 1 : 0);
+    const minIndex = Math.max(
+      request.minIndex ?? 0,
+      isStarting ? 1 : 0,
+      consistency === 'session' ? this.#seen : 0,
+    );
     const refusal = this.#closed ?? this.#refusal(request, minIndex);
     if (refusal || (consistency === 'stale' && !isStarting)) {
       pass(refusal);
@@ -150,14 +186,62 @@ export class ReadGate {
     const isFresh = maxLagMs === Infinity || this.#refuseLag(maxLagMs) === null;
     // A quorum round establishes the lag, but only helps if it takes less than the bound.
     const maxWaitMs = isFresh ? Infinity : Math.min(maxLagMs, this.#deps.electionMs);
-    const deadline = this.#deps.now() + Math.min(request.timeoutMs, maxWaitMs);
-    const waiting: Waiting = { deadline, minIndex, maxLagMs, pass, withdraw: null };
+    const since = deps.now();
+    // A `maxLagMs` read is about this node's own state.
+    const mayWaitLong = maxLagMs === Infinity;
+    const waiting: Waiting = {
+      since,
+      deadline: since + Math.min(request.timeoutMs, maxWaitMs),
+      restartMs: mayWaitLong && request.waitForLongWrites ? request.timeoutMs : 0,
+      detour: mayWaitLong
+        ? done && { method: method!, request: request as QueryRequest, done }
+        : undefined,
+      recall: null,
+      minIndex,
+      maxLagMs,
+      pass,
+      withdraw: null,
+    };
     this.#waiting.add(waiting);
     if (consistency === 'linearizable' || !isFresh) {
       this.nextRound.push(waiting);
       deps.wake();
     } else this.#whenApplied(waiting, minIndex);
+    if (waiting.pass && deps.isStalled?.()) this.#tryElsewhere(waiting, since);
     return () => this.#settle(waiting, null, true);
+  }
+
+  /** Records that a caller has received a result from `index`, which may not be applied here yet. */
+  saw(index: LogIndex): void {
+    if (index > this.#seen) this.#seen = index;
+  }
+
+  /** An observer's cluster was replaced by one with other indexes. */
+  forgetSeen(): void {
+    this.#seen = 0;
+  }
+
+  /** The read also keeps its place here, so a failure of the other node only delays it until the next tick. */
+  #tryElsewhere(waiting: Waiting, now: number): void {
+    const { detour, minIndex } = waiting;
+    const other = detour && !waiting.recall && this.#deps.elsewhere?.(now - waiting.since);
+    if (!other) return;
+    const timeoutMs = Math.max(1, Math.ceil(waiting.deadline - now));
+    let isRunning = true;
+    const recall = other[detour.method](
+      { ...detour.request, minIndex, timeoutMs },
+      (error, result) => {
+        isRunning = false;
+        waiting.recall = null;
+        if (!waiting.pass) return void (result && 'close' in result && result.close());
+        if (error?.retryable || error?.code === 'NOT_READY' || error?.code === 'SHUTTING_DOWN')
+          return;
+        this.#settle(waiting, null, true);
+        if (result) this.saw(result.index);
+        detour.done(error, result as never);
+      },
+    );
+    if (isRunning) waiting.recall = recall;
   }
 
   /** Returns the error for a read that this node cannot serve, however long it waits. */
@@ -224,6 +308,7 @@ export class ReadGate {
     if (!pass) return;
     waiting.pass = null;
     waiting.withdraw?.();
+    waiting.recall?.();
     this.#waiting.delete(waiting);
     if (!silently) pass(error);
   }
@@ -339,9 +424,11 @@ export class ReadGate {
     this.streams.expire();
     this.#long.expire();
     const now = this.#deps.now();
+    const isStalled = leaderKnown && this.#deps.isStalled?.() === true;
     for (const waiting of this.#waiting) {
-      if (waiting.deadline > now) continue;
-      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown));
+      if (isStalled && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
+      if (waiting.deadline > now) this.#tryElsewhere(waiting, now);
+      else this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown));
     }
     this.nextRound = this.nextRound.filter((waiting) => waiting.pass !== null);
   }

@@ -4,9 +4,11 @@
  * entry itself. Entries that arrive within `applyGatherMs` of the last applied one are therefore
  * batched, unless a reader waits.
  */
+
 import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
 import { type Entry, EntryKind, entryIsSlow, type LogIndex } from '../../wire/entry.ts';
 import { Fifo } from '../../wire/fifo.ts';
+import { STALL_MS } from './timing.ts';
 
 const SLICE_MS = 10;
 /** A batch of this size is applied without further delay. */
@@ -62,6 +64,11 @@ export class ApplyQueue {
   /** The entry that is being applied in slices or in a thread, and the monotonic time of its start. */
   get inProgress(): { readonly entry: Entry; readonly startedAt: number } | null {
     return this.#applying && { entry: this.#applying, startedAt: this.#now };
+  }
+
+  /** Whether the current entry is taking long. */
+  get isStalled(): boolean {
+    return this.applying && this.#options.clock.monotonicMs() - this.#now > STALL_MS;
   }
 
   push(entry: Entry): void {

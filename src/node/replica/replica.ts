@@ -32,9 +32,11 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import type { NodeService } from '../contract.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
 import { runSliced } from '../run-sliced.ts';
+import type { WriteName } from '../writes/pending-write.ts';
 import { Proposals, type ProposalsOptions } from '../writes/proposals.ts';
 import { IdleTime, newStamper } from '../writes/timestamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
@@ -65,6 +67,10 @@ export interface ReplicaHooks extends Required<Pick<ProposalsOptions, 'forward' 
   history(): string;
   /** Whether this is a single-node database. */
   isAlone(): boolean;
+  /** The leader, if it can run this follower's reads. */
+  leaderReads(): Pick<NodeService, 'query' | 'stream'> | null;
+  /** The callers of these forwarded writes have stopped waiting. */
+  abandoned(writes: readonly WriteName[]): void;
   roleChanged(state: SoftState): void;
   membershipChanged(membership: Membership, index: LogIndex): void;
   applied(index: LogIndex): void;
@@ -101,6 +107,8 @@ export class Replica {
   readonly #idle: IdleTime;
   #leader: ReplicaId = 0;
   #term = 0;
+  /** When the leader last reported a long write. */
+  #longWriteAt = -Infinity;
   /** The term that is durable in the log store. */
   #storedTerm: number;
 
@@ -144,6 +152,12 @@ export class Replica {
       electionMs: timing.electionMs,
       forward: hooks.forward,
       whenApplied: (index, run) => void this.applyWaiters.wait(index, run),
+      long: {
+        isRunning: () => this.awaitsLongWrite,
+        isStalled: () => this.isStalled,
+        answeredEarly: (index) => this.reads.saw(index),
+        abandoned: hooks.abandoned,
+      },
     });
     this.reads = new ReadGate({
       limits,
@@ -158,6 +172,8 @@ export class Replica {
       lagMs: hooks.lagMs,
       history: hooks.history,
       isAlone: hooks.isAlone,
+      isStalled: () => this.isStalled,
+      elsewhere: () => (this.isStalled ? hooks.leaderReads() : null),
     });
   }
 
@@ -187,6 +203,23 @@ export class Replica {
 
   get entryInProgress(): ApplyQueue['inProgress'] {
     return this.#applyQueue.inProgress;
+  }
+
+  /** Whether the entry that is being applied takes long. */
+  get isStalled(): boolean {
+    return this.#applyQueue.isStalled;
+  }
+
+  /** Whether writes are held up by a long write, here or on the leader, and not by an unavailable cluster. */
+  get awaitsLongWrite(): boolean {
+    if (this.raft.leader === 0) return false;
+    if (this.hasLongWrite || this.isStalled) return true;
+    return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
+  }
+
+  /** Records whether the leader's newest message reported a long write. */
+  heardLongWrite(isRunning: boolean): void {
+    this.#longWriteAt = isRunning ? this.clock.now() : -Infinity;
   }
 
   /** Number of committed entries that wait to be applied. */
@@ -420,6 +453,7 @@ export class Replica {
     this.#term = state.term;
     this.#pacer?.flush();
     if (hasNewLeader) this.#slow.end();
+    if (hasNewLeader) this.heardLongWrite(false);
     if (hasNewLeader || state.role !== 'leader') {
       this.proposals.leaderChanged();
       this.reads.leaderChanged();

@@ -6,6 +6,9 @@ const TICKS_PER_HEARTBEAT = 3;
 /** The leader's timeout for a join or promotion. */
 export const JOIN_MS = 30_000;
 
+/** Requests stop waiting for an entry that has been applying for this long, if they can. */
+export const STALL_MS = 100;
+
 export interface Timing {
   readonly tickMs: number;
   readonly heartbeatTicks: number;

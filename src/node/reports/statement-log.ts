@@ -5,6 +5,7 @@
  */
 
 import { callName } from '../../modules/operations.ts';
+import type { SchemaSource } from '../../state-machine/contract.ts';
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
 import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
 import { mapErrors } from '../../wire/constraint-trailer.ts';
@@ -128,6 +129,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     },
     whenFresh: (request, done) => service.whenFresh(request, done),
     ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    hasLongWrite: () => service.hasLongWrite?.() === true,
     status: () => service.status(),
     summary: () => service.summary?.() ?? service.status(),
     ...(service.leaderStatus && { leaderStatus: service.leaderStatus.bind(service) }),
@@ -150,11 +152,20 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
   };
 }
 
-/** Explanations read the schema, which is not possible while an entry is being applied. */
-function whenSchemaReadable(service: NodeService, run: () => void): void {
+/**
+ * Explanations read the schema, which is not possible while an entry is being applied. An error does not wait for a
+ * long entry: it is explained without the schema.
+ */
+function withSchema(service: NodeService, run: (schema: SchemaSource | undefined) => void): void {
+  let hasRun = false;
+  function once(schema: SchemaSource | undefined): void {
+    if (hasRun) return;
+    hasRun = true;
+    run(schema);
+  }
   const schema = service.schema?.();
-  if (schema === undefined) run();
-  else schema.whenStill(run);
+  schema?.whenStill(() => once(service.schema?.()));
+  if (schema === undefined || service.hasLongWrite?.()) once(undefined);
 }
 
 function explainError(
@@ -163,7 +174,7 @@ function explainError(
   done: (error: QuorliteError | null) => void,
 ): void {
   if (error === null) done(null);
-  else whenSchemaReadable(service, () => done(explain(service.schema?.(), error)));
+  else withSchema(service, (schema) => done(explain(schema, error)));
 }
 
 /** A write's outcome may contain an error for each statement. */
@@ -172,9 +183,7 @@ function explainOutcome(
   outcome: CommandOutcome,
   done: (outcome: CommandOutcome) => void,
 ): void {
-  whenSchemaReadable(service, () =>
-    done(mapErrors(outcome, (error) => explain(service.schema?.(), error))),
-  );
+  withSchema(service, (schema) => done(mapErrors(outcome, (error) => explain(schema, error))));
 }
 
 /** Explains errors that occur in the middle of a stream. */

@@ -77,6 +77,12 @@ export class Forwarding {
     write.forwardedAs = 0;
   }
 
+  /** Postpones all resends. The leader holds writes back during a long write, and every copy would join its queue. */
+  postpone(): void {
+    const now = this.#options.clock.now();
+    for (const write of this.#sent.values()) write.resendAt = now + this.#resendDelay(write);
+  }
+
   /** Removes and returns the writes that are due for resending. */
   overdue(): PendingWrite[] {
     const now = this.#options.clock.now();

@@ -1,5 +1,7 @@
 /** The state of a write that waits for its outcome. */
+
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
+import type { ReplicaId } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { Running } from '../statements-contract.ts';
@@ -18,6 +20,12 @@ export interface PendingWrite {
   deadline: number;
   /** Its entry is being applied. It does not time out meanwhile, because its outcome is certain to arrive. */
   isApplying: boolean;
+  /** The timeout that restarts while a long write runs, or 0. */
+  restartMs: number;
+  /** The follower that forwarded it, or 0. */
+  origin: ReplicaId;
+  /** The leader's response, while this follower waits to apply its entry. */
+  held: CommandOutcome | null;
   /** The session of this node that assigned `sequence`, if any. */
   readonly own: SessionCursor | null;
   readonly sequence: number;
@@ -87,4 +95,13 @@ export function commandBytes(write: PendingWrite): Uint8Array {
 /** The encoded operation. */
 export function bodyOf(write: PendingWrite): Uint8Array {
   return decodeCommand(commandBytes(write)).body;
+}
+
+/** Identifies a write across its attempts: session, sequence number, and the scope and text of its idempotency key. */
+export type WriteName = string;
+
+/** Null for a write that is not deduplicated, such as a transaction step. */
+export function nameOf(write: PendingWrite): WriteName | null {
+  const { session, sequence, key } = decodeCommand(commandBytes(write));
+  return session === 0 && !key ? null : JSON.stringify([session, sequence, key?.scope, key?.key]);
 }

@@ -13,10 +13,23 @@ import type { Raft } from '../../raft/contract.ts';
 import { isDeferred, isPostponed } from '../../state-machine/deferral.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
-import { ENTRY_SLOW, EntryKind, type LogIndex, type Term } from '../../wire/entry.ts';
+import {
+  ENTRY_SLOW,
+  EntryKind,
+  type LogIndex,
+  type ReplicaId,
+  type Term,
+} from '../../wire/entry.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
+import { asQuorliteError, type Outcome, QuorliteError } from '../../wire/error.ts';
+import {
+  COMMIT_CODE,
+  hasCalls,
+  isStep,
+  Op,
+  operationIsSlow,
+  writeOperation,
+} from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
@@ -27,9 +40,11 @@ import {
   bodyOf,
   commandBytes,
   type LongWrite,
+  nameOf,
   type PendingWrite,
   type SessionCursor,
   type WriteGate,
+  type WriteName,
 } from './pending-write.ts';
 import type { Stamper } from './timestamps.ts';
 import {
@@ -61,6 +76,17 @@ export interface ProposalsOptions extends ForwardingOptions {
   level(): number;
   maxEntryBytes(): number;
   whenApplied(index: LogIndex, run: () => void): void;
+  /** Absent if the group has no long writes. */
+  readonly long?: {
+    /** Whether there is fresh evidence that a long write runs, or is being applied here. */
+    isRunning(): boolean;
+    /** Whether this node is held up by the entry that it is applying. */
+    isStalled(): boolean;
+    /** A caller gets an outcome before this node has applied its entry. */
+    answeredEarly(index: LogIndex): void;
+    /** Reports forwarded writes whose callers have stopped waiting to the leader. */
+    abandoned(writes: readonly WriteName[]): void;
+  };
 }
 
 /** An entry that this node proposed and has not applied yet. */
@@ -99,6 +125,8 @@ export class Proposals {
   /** `#unsent` may contain abandoned writes. */
   #hasAbandoned = false;
   readonly #forwarding: Forwarding;
+  /** Forwarded writes that were abandoned since the last `expire`. */
+  #withdrawn: PendingWrite[] = [];
   #isLeader = false;
   #gate: WriteGate | null = null;
   /** Raft rejected a batch. It is retried in the next iteration, but does not schedule one. */
@@ -178,6 +206,7 @@ export class Proposals {
       const bytes = builder.bytes - start + builder.textBytes;
       const write = this.#addPending(done, deadline, own, header.sequence, bytes);
       if (own) own.sequence++;
+      if (request.waitForLongWrites) write.restartMs = request.timeoutMs;
       write.builder = builder;
       write.start = start;
       write.end = builder.bytes;
@@ -246,6 +275,9 @@ export class Proposals {
       done,
       deadline,
       isApplying: false,
+      restartMs: 0,
+      origin: 0,
+      held: null,
       own,
       sequence,
       attempts: 0,
@@ -270,7 +302,7 @@ export class Proposals {
   }
 
   /** Accepts a command that a follower forwarded. The follower enforces its deadline. */
-  submitForwarded(command: Uint8Array, done: Done): void {
+  submitForwarded(command: Uint8Array, done: Done, origin: ReplicaId = 0): void {
     if (!this.#isLeader) {
       done(failedOutcome('NOT_LEADER', 'this node is not the leader', 'not-applied'));
       return;
@@ -285,7 +317,7 @@ export class Proposals {
         return;
       }
       this.#options.validate?.(body);
-      this.#submitEncoded(command, sequence, body, done);
+      this.#submitEncoded(command, sequence, body, done).origin = origin;
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
     }
@@ -309,10 +341,16 @@ export class Proposals {
     return null;
   }
 
-  #submitEncoded(command: Uint8Array, sequence: number, body: Uint8Array, done: Done): void {
+  #submitEncoded(
+    command: Uint8Array,
+    sequence: number,
+    body: Uint8Array,
+    done: Done,
+  ): PendingWrite {
     const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, sequence, command.length);
     write.command = command;
     this.route(write, body);
+    return write;
   }
 
   /** Sends a write that is in no batch to the leader, to the transaction gate, or into the next entry. */
@@ -446,7 +484,9 @@ export class Proposals {
     const write = latest ?? this.#forwarding.takeSuperseded(id);
     if (!write) return;
     if (outcome.ok || outcome.index > 0) {
+      write.held = outcome;
       this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
+      this.#answerEarly(write, false);
       return;
     }
     // This attempt failed, but an earlier one may still take effect.
@@ -455,6 +495,19 @@ export class Proposals {
     if (latest === undefined) return;
     if (isLeaderChange(error)) this.#unsent.push(write);
     else this.answer(write, write.attempts > 0 ? rejectedInDoubt(error) : outcome);
+  }
+
+  /**
+   * Completes a write whose entry is stuck after a long one on this follower. A SQL write does so only instead of
+   * timing out. The others, such as lease renewals, must continue.
+   */
+  #answerEarly(write: PendingWrite, isDue: boolean): void {
+    const { long } = this.#options;
+    if (!write.done || write.held === null || !long?.isStalled()) return;
+    const code = bodyOf(write)[0]!;
+    if (!isDue && (code <= Op.migrate || code === COMMIT_CODE)) return;
+    long.answeredEarly(write.held.index);
+    this.answer(write, write.held);
   }
 
   // Leader changes and snapshots.
@@ -553,21 +606,49 @@ export class Proposals {
     if (!write.done) return;
     this.#hasAbandoned = true;
     if (write.attempts === 0) this.#batches.withdrawn();
+    else if (!this.#isLeader && write.held === null) this.#withdrawn.push(write);
     const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
     this.answer(write, { ok: false, index: 0, error: error(outcome) });
+  }
+
+  /** Abandons writes that `origin` forwarded, which cancels a trial run for which no other caller waits. */
+  abandonForwarded(origin: ReplicaId, names: readonly WriteName[]): void {
+    const named = new Set<WriteName | null>(names);
+    // If the follower has a new attempt of the same write, this code makes it resend that.
+    const error = (outcome: Outcome): QuorliteError =>
+      new QuorliteError('LEADER_CHANGED', 'the leader returned this request', { outcome });
+    for (let write = this.#head; write; ) {
+      const { next } = write;
+      if (write.origin === origin && !write.isApplying && named.has(nameOf(write)))
+        this.abandon(write, error);
+      write = next;
+    }
+  }
+
+  /** Reports abandoned writes to the leader, except those that a client has sent again. */
+  #reportWithdrawn(): void {
+    const names = new Set(this.#withdrawn.splice(0).map(nameOf));
+    for (let write = this.#head; write; write = write.next) names.delete(nameOf(write));
+    const writes = [...names].filter((name) => name !== null);
+    if (writes.length > 0) this.#options.long?.abandoned(writes);
   }
 
   /** Fails writes that have passed their deadline, and queues forwarded writes that may be lost for resending. */
   expire(leaderKnown: boolean): void {
     const now = this.#options.clock.now();
+    const isExtended = this.#head !== null && this.#options.long?.isRunning() === true;
     for (let write = this.#head; write; ) {
       const { next } = write;
+      if (isExtended && write.restartMs > 0) write.deadline = now + write.restartMs;
+      this.#answerEarly(write, write.deadline <= now);
       if (write.deadline <= now && !write.isApplying)
         this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome));
       write = next;
     }
     if (this.#hasAbandoned) this.#unsent = this.#takeUnsent();
     this.#hasAbandoned = false;
+    if (this.#withdrawn.length > 0) this.#reportWithdrawn();
+    if (isExtended) this.#forwarding.postpone();
     this.#unsent.push(...this.#forwarding.overdue());
   }
 

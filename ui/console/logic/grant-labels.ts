@@ -23,6 +23,7 @@ export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
   sessions: 'Sessions',
   liveQueries: 'Live queries',
   transactions: 'Open transactions',
+  writeSteps: 'Steps per write',
 };
 
 /** The scopes and limits that the grant sets. */

@@ -79,19 +79,21 @@ export class TokenTable {
     if (!this.#isReading) return;
     const { clock, timers } = this.#platform;
     const startedAt = clock.monotonicMs();
-    this.#service.whenFresh({ consistency: 'linearizable', timeoutMs: ROUND_MS }, (error) => {
+    const finish: Done = (error) => {
       if (error === null) this.#trustedUntil = startedAt + TRUST_MS;
       timers.after(PAUSE_MS, () => this.#readIndex());
       const failure = error && cannotVerify(error);
       for (const done of waiting) done(failure);
-    });
+    };
+    if (this.#node.confirmTokens?.(ROUND_MS, finish)) return;
+    this.#service.whenFresh({ consistency: 'linearizable', timeoutMs: ROUND_MS }, finish);
   }
 }
 
 function cannotVerify(cause?: QuorliteError): QuorliteError {
   return new QuorliteError(
     'NOT_READY',
-    'this node cannot reach a majority, so it cannot check whether the token was revoked',
+    'this node lags or cannot reach a majority, so it cannot check whether the token was revoked',
     {
       hint: 'try another node, or use secretApi, which works without a majority',
       cause,

@@ -107,6 +107,20 @@ export class Guard {
     };
   }
 
+  /** The step budget of the token's writes; undefined if it is the cluster's. */
+  get maxSteps(): number | undefined {
+    const { timeMs, writeSteps } = this.limits;
+    if (timeMs === undefined && writeSteps === undefined) return undefined;
+    return Math.max(writeSteps ?? 0, this.context.service.settings()['hardSteps']!);
+  }
+
+  /** Whether its writes have only the ordinary budget. The log carries `writeSteps` from feature level 3. */
+  get isBrief(): boolean {
+    const { timeMs, writeSteps } = this.limits;
+    if (writeSteps === undefined) return timeMs !== undefined;
+    return (this.context.service.inside?.replica.stateMachine.level ?? 1) < 3;
+  }
+
   get isBounded(): boolean {
     return (this.limits.rows ?? this.limits.bytes) !== undefined;
   }
@@ -143,7 +157,7 @@ export function thrownBy(run: () => void): QuorliteError | null {
  */
 export function runQueued<T>(
   queue: Queue | undefined,
-  { client, bytes, timeoutMs }: Pick<Job, 'client' | 'bytes' | 'timeoutMs'>,
+  { client, bytes, timeoutMs, isHeldUp }: Omit<Job, 'start' | 'refuse'>,
   run: (timeoutMs: number, done: Callback<T>) => () => void,
   done: Callback<T>,
 ): () => boolean {
@@ -165,7 +179,7 @@ export function runQueued<T>(
     }
   }
   const refuse = (error: QuorliteError): unknown => state === 'waits' && finish(error, null);
-  if (queue) queue.enter({ client, bytes, timeoutMs, start, refuse });
+  if (queue) queue.enter({ client, bytes, timeoutMs, isHeldUp, start, refuse });
   else start(timeoutMs);
   return () => {
     const hadStarted = state !== 'waits';

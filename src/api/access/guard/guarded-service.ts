@@ -102,6 +102,7 @@ function guardedService(guard: Guard): EveryCall {
     },
     now: service.now?.bind(service),
     ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    hasLongWrite: service.hasLongWrite?.bind(service),
     status: () => service.status(),
     summary: service.summary?.bind(service),
     leaderStatus: service.leaderStatus?.bind(service),

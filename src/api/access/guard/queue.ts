@@ -24,6 +24,8 @@ export interface Job {
   readonly client: object;
   readonly bytes: number;
   readonly timeoutMs: number;
+  /** If it returns true, the timeout restarts. */
+  readonly isHeldUp?: (() => boolean) | undefined;
   /** Called with the remaining timeout. The job must call `Queue.leave` when it finishes. */
   start(timeoutMs: number): void;
   refuse(error: QuorliteError): void;
@@ -31,7 +33,7 @@ export interface Job {
 
 export class Queue {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly #waiting = new ClientQueues<object, { readonly job: Job; readonly deadline: number }>();
+  readonly #waiting = new ClientQueues<object, { readonly job: Job; deadline: number }>();
   readonly #slots: number;
   readonly #contention: TokenContention;
   readonly #owner: object;
@@ -138,7 +140,11 @@ export class Queue {
     this.#timer ??= this.#platform.timers.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null;
       const now = this.#platform.clock.monotonicMs();
-      for (const { job } of this.#waiting.takeAll(({ deadline }) => deadline <= now)) {
+      const expired = this.#waiting.takeAll((waiting) => {
+        if (waiting.job.isHeldUp?.()) waiting.deadline = now + waiting.job.timeoutMs;
+        return waiting.deadline <= now;
+      });
+      for (const { job } of expired) {
         this.#bytes -= job.bytes;
         job.refuse(new QuorliteError('TIMEOUT', "the request timed out in this token's queue"));
       }

@@ -37,6 +37,7 @@ const NOTHING = new Uint8Array(0);
 export function guardedWrite(guard: Guard): NodeService['write'] {
   const { context, share, holder, writeScope: scope } = guard;
   const sessions = share && new TokenSessions(holder.id);
+  const hasLongWrite = (): boolean => context.service.hasLongWrite?.() === true;
 
   function requestOf(given: WriteRequest, bytes: Uint8Array, timeoutMs: number): WriteRequest {
     const { session, key } = given;
@@ -49,7 +50,9 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       key: key && { ...key, scope: holder.id },
       trace: given.trace,
       scope,
-      maxSteps: given.maxSteps,
+      maxSteps: guard.maxSteps,
+      waitForLongWrites: given.waitForLongWrites,
+
       timeoutMs,
     } satisfies WriteRequest & Record<keyof WriteRequest, unknown>;
   }
@@ -83,7 +86,12 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     const queue = isStep(bytes[0]!) ? undefined : share?.writes;
     const cancel = runQueued<CommandOutcome>(
       queue,
-      { client: guard, bytes: bytes.length, timeoutMs },
+      {
+        client: guard,
+        bytes: bytes.length,
+        timeoutMs,
+        isHeldUp: request.waitForLongWrites ? hasLongWrite : undefined,
+      },
       (leftMs, ran) =>
         context.service.write(requestOf(request, bytes, leftMs), (outcome) => {
           if (queue && !outcome.ok && outcome.error.outcome === 'unknown')
@@ -144,7 +152,7 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
     guard.share?.count(mayWrite ? 'writes' : 'reads');
     checkBounds(guard, statement ?? NOTHING, (flags & FLAG_SLOW) !== 0);
   }
-  return ownedStep(step, guard.holder.id, mayWrite, guard.limits.timeMs !== undefined);
+  return ownedStep(step, guard.holder.id, mayWrite, guard.isBrief);
 }
 
 function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void {
@@ -153,10 +161,11 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
     const message = `the write has ${operation.length} bytes, but this token is limited to ${limits.bytes}`;
     throw new QuorliteError('ENTRY_TOO_LARGE', message, { hint: 'split it into smaller writes' });
   }
-  if (limits.timeMs !== undefined && isSlow) {
+  if (isSlow && guard.isBrief) {
     throw new QuorliteError(
       'FORBIDDEN',
       'a token with a timeMs limit cannot run slow writes or migrations',
+      { hint: 'use a token that also has a writeSteps limit' },
     );
   }
   // Older nodes cannot decode a command with a scope.
