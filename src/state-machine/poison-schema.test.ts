@@ -145,13 +145,13 @@ describe('migrations with foreign_keys=OFF', () => {
       'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO p SELECT max(i) FROM n;',
     ]) {
       const migrations = [{ id: 1, name: 'r', sql: REBUILD(bad) }];
+      const orphan = 'INSERT INTO c VALUES (9)';
+      // After a limit, the rest of the entry is postponed.
+      const next = bad.startsWith('WITH') ? 'OVERLOADED' : 'SQL_CONSTRAINT';
       expect(
-        send(
-          'INSERT INTO p (id) VALUES (abs(random()))',
-          { op: 'migrate', migrations },
-          'INSERT INTO c VALUES (9)',
-        ),
-      ).toEqual(['ok', expect.stringMatching(/^SQL_/), 'SQL_CONSTRAINT']);
+        send('INSERT INTO p (id) VALUES (abs(random()))', { op: 'migrate', migrations }, orphan),
+      ).toEqual(['ok', expect.stringMatching(/^SQL_/), next]);
+      expect(send(orphan)).toEqual(['SQL_CONSTRAINT']);
     }
     expect(select("SELECT count(*) FROM sqlite_schema WHERE name LIKE '%2'")).toEqual([[0]]);
     expectAlive();

@@ -3,7 +3,7 @@
  * node serving.
  */
 import fc from 'fast-check';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
@@ -143,7 +143,15 @@ function describeSql(api: () => HttpCaller): void {
 }
 
 function describeTooMuch(api: () => HttpCaller): void {
+  /** An endless write runs until it has used this budget. */
+  async function lowerSlowSteps(): Promise<void> {
+    const { slowSteps } = (await api().get('/v1/settings')).body.settings;
+    await api().send('PATCH', '/v1/settings', { slowSteps: 4000 });
+    onTestFinished(async () => void (await api().send('PATCH', '/v1/settings', { slowSteps })));
+  }
+
   test('an endless write times out', async () => {
+    await lowerSlowSteps();
     const table = await api().table();
     const sql = `${ENDLESS} INSERT INTO ${table} (name) SELECT i FROM n`;
     expectProblem(await api().post('/v1/execute', { sql }), 408, 'SQL_TIMEOUT');
@@ -176,6 +184,7 @@ function describeTooMuch(api: () => HttpCaller): void {
   });
 
   test('three concurrent runaway requests do not block other writes', async () => {
+    await lowerSlowSteps();
     const table = await api().table();
     const poisons = [
       api().post('/v1/execute', { sql: `${ENDLESS} INSERT INTO ${table} (name) SELECT i FROM n` }),

@@ -27,6 +27,8 @@ beforeAll(async () => {
   client = patientClient(cluster.urls);
   await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, v)');
   await client.execute('CREATE TABLE poisoned (v)');
+  // An endless write runs until it has used this budget.
+  await client.settings.set({ slowSteps: 8000 });
 }, 120_000);
 
 afterAll(async () => {

@@ -167,6 +167,14 @@ const TREACHEROUS: readonly (readonly [Operation, string | null])[] = [
       op: 'execute',
       sql: `INSERT INTO a (v) SELECT count(*) FROM (${NUMBERS} SELECT DISTINCT randomblob(60000) FROM n)`,
     },
+    null,
+  ],
+  // Unlike the temporary b-tree above, the arguments of a function cannot spill.
+  [
+    {
+      op: 'execute',
+      sql: `INSERT INTO a (v) SELECT length(max(${Array(20).fill('randomblob(2000000)')}))`,
+    },
     'TRANSACTION_TOO_LARGE',
   ],
   [{ op: 'execute', sql: 'INSERT INTO a (v) SELECT random() FROM a ORDER BY random()' }, null],

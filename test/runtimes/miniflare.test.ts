@@ -88,13 +88,15 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     await client.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB)');
     const measured = existsSync(`/proc/${worker.pid}/status`);
     const before = measured ? worker.residentBytes() : 0;
-    // Sorting keeps all of them in memory.
+    // A read keeps all of them in memory while it sorts.
     const large = (rows: number): string =>
       `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${rows})
        SELECT i, randomblob(1000000) AS b FROM n ORDER BY b`;
     const long = { slow: true };
     await client.execute(`INSERT INTO t SELECT i, b FROM (${large(8)})`, [], long);
-    const refused = client.execute(`INSERT INTO t SELECT 100 + i, b FROM (${large(60)})`, [], long);
+    // The sort of a write would spill, but the arguments of a function cannot.
+    const hungry = `max(${Array(60).fill('randomblob(1000000)')})`;
+    const refused = client.execute(`INSERT INTO t VALUES (100, ${hungry})`, [], long);
     await expect(refused).rejects.toMatchObject({
       code: 'TRANSACTION_TOO_LARGE',
       outcome: 'not-applied',
