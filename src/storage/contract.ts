@@ -207,6 +207,14 @@ export interface SnapshotReceiver {
   abort(): void;
 }
 
+/** Bytes of checkpoint files that the current state does not need. */
+export interface Reclaimable {
+  /** Images of pages that were replaced or freed. A merge into a new base frees them. */
+  readonly superseded: number;
+  /** Files that only the previous checkpoint uses. The next checkpoint frees them. */
+  readonly fallback: number;
+}
+
 /**
  * Retains the two newest checkpoints, and falls back to the older one if the newest is corrupt
  * (rule S6).
@@ -243,12 +251,16 @@ export interface SnapshotStore {
   ): (reason: QuorliteError) => void;
   /**
    * Merges older files in the background. Returns a cancel function, or null without calling `done`
-   * if there is nothing to do.
+   * if there is nothing to do. With `liveBytes`, the size of the pages in use, all files are merged
+   * into a new base even if no merge is due.
    */
   merge?(
     slice: (work: () => void) => void,
     done: (error: Error | null) => void,
+    liveBytes?: number,
   ): ((reason: QuorliteError) => void) | null;
+  /** The disk space that could be freed, if `liveBytes` of pages are in use. */
+  reclaimable?(liveBytes: number): Reclaimable;
   /**
    * Performs the checks that `open` deferred, and reports corruption to `done`. Returns a cancel
    * function.

@@ -31,6 +31,12 @@ export const CHECKPOINT_BLOCK_BYTES: number = 256 * 1024;
 export const CHECKPOINT_START_BYTES: number = 64 * 1024 * 1024;
 /** Bytes of a checkpoint file written between two syncs, which bounds the duration of each. */
 export const CHECKPOINT_SYNC_BYTES: number = 2 * 1024 * 1024;
+/** Free disk space that checkpoints and snapshots leave for the log: one segment, and a margin. */
+export const CHECKPOINT_RESERVE_BYTES: number = LOG_SEGMENT_BYTES + 2 * CHECKPOINT_SYNC_BYTES;
+
+/** Less reclaimable disk space than this is never worth extra writes. */
+export const RECLAIM_MIN_BYTES: number = 4 * 1024 * 1024;
+
 /** Share of the base's bytes that the deltas may reach before they are merged into it. */
 export const CHECKPOINT_DELTA_SHARE: number = 0.5;
 /** Number of similar-sized files that are merged into one. Also the size ratio between levels. */

@@ -39,19 +39,32 @@ export class CheckpointUpkeep {
     this.#stopChecking = check ?? (() => {});
   }
 
-  /** Merges checkpoint files, concurrently with later checkpoints. */
-  merge(): void {
-    if (this.#stopMerging !== null || this.#stopped) return;
-    const { storage, logger } = this.#node.options;
-    const stop = storage.snapshots.merge?.(this.#slice, (error) => {
+  get isMerging(): boolean {
+    return this.#stopMerging !== null;
+  }
+
+  /**
+   * Merges checkpoint files, concurrently with later checkpoints: those that are due, or with
+   * `liveBytes` all of them. Calls `done` immediately if no merge starts.
+   */
+  merge(liveBytes?: number, done: (error: Error | null) => void = () => {}): void {
+    const { snapshots } = this.#node.options.storage;
+    const merged = (error: Error | null): void => {
       this.#stopMerging = null;
-      if (this.#stopped) return;
-      this.problem = error === null ? '' : `merging checkpoints failed: ${error.message}`;
-      if (error === null) return;
-      logger.error('merging checkpoints failed', { error: error.message });
-      if ((error as QuorliteError).code === 'CORRUPT') this.#node.replica.fail(error);
-    });
-    this.#stopMerging = stop ?? null;
+      if (!this.#stopped) this.#report(error);
+      done(error);
+    };
+    const mayStart = !this.isMerging && !this.#stopped;
+    const stop = mayStart ? snapshots.merge?.(this.#slice, merged, liveBytes) : null;
+    if (stop) this.#stopMerging = stop;
+    else done(null);
+  }
+
+  #report(error: Error | null): void {
+    this.problem = error === null ? '' : `merging checkpoints failed: ${error.message}`;
+    if (error === null) return;
+    this.#node.options.logger.error('merging checkpoints failed', { error: error.message });
+    if ((error as QuorliteError).code === 'CORRUPT') this.#node.replica.fail(error);
   }
 
   stop(error: QuorliteError): void {

@@ -2,7 +2,9 @@
  * Decides when to take a checkpoint, and how much log to retain for slow followers. A checkpoint is
  * cut in O(1) and written in time slices, so it never stalls writes or heartbeats.
  */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
+import type { CheckpointCut } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
@@ -27,6 +29,8 @@ const LONG_REPLAY_MS = 10_000;
 const WORTH_MS = 300;
 /** The longest time that a shutdown waits for it. */
 const LAST_MS = 5000;
+/** Delay after a failed checkpoint on a real disk, because each attempt may take its free space. */
+const RETRY_MS = 5000;
 
 type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 
@@ -35,7 +39,7 @@ export class Checkpointer {
   readonly #node: NodeInside;
   #running = false;
   #stopWriting: (reason: QuorliteError) => void = () => {};
-  readonly #upkeep: CheckpointUpkeep;
+  readonly upkeep: CheckpointUpkeep;
   readonly #priority: CheckpointPriority;
   /** Requests that arrived while a checkpoint was being written (rule S10). */
   #queued: CheckpointCallback[] = [];
@@ -44,6 +48,8 @@ export class Checkpointer {
   #stopped: QuorliteError | null = null;
   /** The next checkpoint is the last before shutdown. */
   #isLast = false;
+  /** The next checkpoint is written even if nothing was applied since the newest one. */
+  #repeats = false;
   #lastAt: number;
   #logBytesThen: number;
   #scratchThen = 0;
@@ -58,19 +64,24 @@ export class Checkpointer {
     this.#lastAt = node.now();
     this.#logBytesThen = 0;
     this.#priority = new CheckpointPriority(node.options.platform.timers, () => node.replica);
-    this.#upkeep = new CheckpointUpkeep(node, (work) =>
+    this.upkeep = new CheckpointUpkeep(node, (work) =>
       this.#priority.sliceBeside(work, this.#running),
     );
   }
 
   /** Why the last checkpoint or merge failed, or ''. */
   get problem(): string {
-    return this.#problem || this.#upkeep.problem;
+    return this.#problem || this.upkeep.problem;
   }
 
   /** No snapshot may be installed while a checkpoint is being written (rule S11). */
   get running(): boolean {
     return this.#running;
+  }
+
+  /** Time since the last checkpoint finished or failed, or since startup. */
+  get idleMs(): number {
+    return this.#node.now() - this.#lastAt;
   }
 
   /**
@@ -86,7 +97,7 @@ export class Checkpointer {
     }
     const { replay, appliedMs, stateMachine, installing } = this.#node.replica;
     const applied = stateMachine.applied.index;
-    if (replay === null) this.#upkeep.check();
+    if (replay === null) this.upkeep.check();
     // A checkpoint would delay a startup that is about to finish.
     const isStarting = replay !== null && appliedMs < LONG_REPLAY_MS;
     if (
@@ -97,11 +108,12 @@ export class Checkpointer {
       applied === (snapshots.newest?.index ?? 0)
     )
       return;
+    if (this.#problem !== '' && this.idleMs < RETRY_MS && storage.folder?.freeBytes) return;
     // Installing a snapshot resets the log.
     this.#logBytesThen = Math.min(this.#logBytesThen, log.bytes);
     const grown = log.bytes - this.#logBytesThen;
     const due = Math.max(checkpoint.bytes, this.#lastDeltaBytes / 2);
-    const isOld = this.#node.now() - this.#lastAt >= checkpoint.ms;
+    const isOld = this.idleMs >= checkpoint.ms;
     // A short statement may change many rows, so log size alone does not predict the replay time.
     const costly = appliedMs - this.#appliedMsTried >= REPLAY_MS;
     if (grown >= due || isOld || costly || this.#scratchGrown()) this.take(() => {});
@@ -119,7 +131,7 @@ export class Checkpointer {
     }
     // Write only the changed pages, and stop background merges.
     this.#isLast = true;
-    this.#upkeep.stop(new QuorliteError('SHUTTING_DOWN', 'this node is shutting down'));
+    this.upkeep.stop(new QuorliteError('SHUTTING_DOWN', 'this node is shutting down'));
     this.take(() => done(), Math.min(replayMs, LAST_MS));
   }
 
@@ -149,6 +161,15 @@ export class Checkpointer {
     else this.#take(this.#ask(done, timeoutMs));
   }
 
+  /**
+   * Like `take`, but writes an empty delta if nothing has changed. The newest checkpoint then
+   * becomes the fallback, which frees the files and the log of the one before it.
+   */
+  repeat(done: CheckpointCallback): void {
+    this.#repeats = true;
+    this.take(done);
+  }
+
   #ask(done: CheckpointCallback, timeoutMs: number | undefined): CheckpointCallback {
     const { timers } = this.#node.options.platform;
     let timer: TimerHandle | null = null;
@@ -175,7 +196,7 @@ export class Checkpointer {
     this.#stopped = error;
     for (const answer of [...this.#requests]) answer(error, null);
     this.#stopWriting(error);
-    this.#upkeep.stop(error);
+    this.upkeep.stop(error);
     this.#node.replica.throttleApplying(0);
   }
 
@@ -196,7 +217,7 @@ export class Checkpointer {
     }
     const since = snapshots.newest?.index ?? 0;
     const { index } = stateMachine.applied;
-    if (index === since && index > 0) {
+    if (index === since && index > 0 && !this.#repeats) {
       done(null, { index, bytes: snapshots.bytes });
       return;
     }
@@ -205,6 +226,7 @@ export class Checkpointer {
       return;
     }
     this.#running = true;
+    this.#repeats = false;
     if (applying) applyWaiters.wait(index + 1, () => this.#cut(done));
     else this.#cut(done);
   }
@@ -215,7 +237,7 @@ export class Checkpointer {
     const { stateMachine, raft, appliedMs } = this.#node.replica;
     const { index } = stateMachine.applied;
     const cut = stateMachine.cut(snapshots.newest?.index ?? 0, raft.membership);
-    this.#lastDeltaBytes = cut.pages.length * 4096;
+    this.#lastDeltaBytes = cut.pages.length * PAGE_SIZE;
     this.#appliedMsTried = appliedMs;
     this.#stopWriting = snapshots.write(
       cut,
@@ -224,9 +246,18 @@ export class Checkpointer {
         if (error === null) this.#priority.taken(appliedMs);
         this.#written(index, error, done);
       },
-      // An overdue checkpoint writes only the changed pages, and leaves merging to the next.
-      this.#isLast || this.#priority.isOverdue ? 0 : MERGED_ALONG_BYTES,
+      this.#mergeBytes(cut),
     );
+  }
+
+  /** The bytes of older files that a checkpoint may merge itself. */
+  #mergeBytes({ pages, meta }: CheckpointCut): number {
+    if (this.#isLast) return 0;
+    // If nearly all pages have changed, a new base costs little more than the delta.
+    const isLarge = pages.length * PAGE_SIZE > MERGED_ALONG_BYTES;
+    if (isLarge && pages.length >= 0.75 * meta.pageCount) return Number.POSITIVE_INFINITY;
+    // An overdue checkpoint writes only the changed pages, and leaves merging to the next.
+    return this.#priority.isOverdue ? 0 : MERGED_ALONG_BYTES;
   }
 
   #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
@@ -252,7 +283,7 @@ export class Checkpointer {
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
     this.#compact();
-    this.#upkeep.merge();
+    this.upkeep.merge();
     this.#node.memory.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
     done(null, { index, bytes: snapshots.bytes });

@@ -7,9 +7,9 @@ import { assert } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CheckpointContent } from '../contract.ts';
 import { corruptFile, readWhole, writeFully } from '../file-io.ts';
-import { MANIFEST_BYTES_MAX } from '../limits.ts';
+import { CHECKPOINT_RESERVE_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';
 import { openContent } from './content.ts';
-import { type GenerationReader, openGenerations } from './generation.ts';
+import { GenerationReader, openGenerations } from './generation.ts';
 import { decodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 
 /** `manifest` is null if the file is corrupt. */
@@ -32,6 +32,8 @@ export class CheckpointFiles {
   readonly #checked = new Set<string>();
   /** Data files of which only the metadata was verified, to shorten the startup. */
   readonly #partlyChecked = new Set<string>();
+  /** Size of the page images of each data file, read on demand. */
+  readonly #imageBytes = new Map<string, number>();
   /**
    * Bytes of the newest files that `verified` checks fully. Of older files it skips the page
    * images.
@@ -89,12 +91,39 @@ export class CheckpointFiles {
     return `${this.#prefix}-${id}-${file}.part`;
   }
 
-  /** Throws `STORAGE_FAILED` if the disk is known to have less than `bytes` free. */
+  /**
+   * Throws `STORAGE_FAILED` if writing `bytes` is known to use up the space that the log needs. A
+   * failed checkpoint can be retried, but a failed log write stops the node.
+   */
   requireFreeSpace(bytes: number): void {
     const free = this.folder.freeBytes?.() ?? null;
-    if (free === null || bytes <= free) return;
-    const what = `needs ${megabytes(bytes)}, ${megabytes(free)} free`;
+    const needed = bytes + CHECKPOINT_RESERVE_BYTES;
+    if (free === null || needed <= free) return;
+    const what = `needs ${megabytes(needed)}, ${megabytes(free)} free`;
     throw new QuorliteError('STORAGE_FAILED', `${this.label}: ${what}`);
+  }
+
+  /**
+   * The bytes that merging a base and its deltas would free, if `liveBytes` of pages are in use.
+   * An unreadable file counts as empty, and is reported when its content is needed.
+   */
+  supersededBytes(files: readonly GenerationFile[], liveBytes: number): number {
+    let images = 0;
+    for (const file of files) {
+      try {
+        images += this.#imageBytes.get(file.name) ?? this.#readImageBytes(file);
+      } catch (error) {
+        if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
+      }
+    }
+    return Math.max(0, images - liveBytes);
+  }
+
+  #readImageBytes(file: GenerationFile): number {
+    const reader = new GenerationReader(this.folder, file, false);
+    reader.close();
+    this.#imageBytes.set(file.name, reader.imageBytes);
+    return reader.imageBytes;
   }
 
   /** Opens a checkpoint, pins its files, and verifies them as far as the startup requires. */
@@ -260,6 +289,7 @@ export class CheckpointFiles {
     this.#checked.delete(name);
     this.#partlyChecked.delete(name);
     this.#unreferenced.delete(name);
+    this.#imageBytes.delete(name);
     try {
       if (this.folder.exists(name)) this.folder.remove(name);
     } catch (error) {

@@ -83,7 +83,9 @@ export function* writeGeneration(
   let images = 0;
   let seen = out.written;
   let entries = 0;
-  for (const { page, bytes, hashLo, hashHi } of source.pages()) {
+  for (const { page, bytes: given, hashLo, hashHi } of source.pages()) {
+    // SQLite overwrites freed pages with zeros, so omitting them makes free pages cost no disk space.
+    const bytes = given !== null && (hashLo | hashHi) === 0 && isZero(given) ? null : given;
     index.u32(page);
     index.u32(bytes === null ? 0 : ++images);
     index.u32(hashLo >>> 0);
@@ -108,6 +110,12 @@ export function* writeGeneration(
   const indexCount = index.length / INDEX_ENTRY_BYTES;
   writeDirectory(out, { pageCount, indexOffset, indexCount, sections });
   return out.finish(name);
+}
+
+function isZero(page: Uint8Array): boolean {
+  const words = new DataView(page.buffer, page.byteOffset, page.length);
+  for (let at = 0; at < page.length; at += 4) if (words.getInt32(at) !== 0) return false;
+  return true;
 }
 
 function* writeSection(out: BlockWriter, section: SectionDelta): Generator<void, void> {
@@ -214,6 +222,11 @@ export class GenerationReader {
   /** Pages of the whole database when this generation was written. */
   get pageCount(): number {
     return this.#directory.pageCount;
+  }
+
+  /** Size of the page images, which precede the index. */
+  get imageBytes(): number {
+    return this.#directory.indexOffset;
   }
 
   /** The raw index. Per page: page number, image + 1, and the two halves of the hash. */

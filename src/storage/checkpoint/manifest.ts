@@ -36,6 +36,10 @@ export function blockCount(bytes: number): number {
   return Math.ceil(bytes / CHECKPOINT_BLOCK_BYTES);
 }
 
+export function bytesOf(files: readonly GenerationFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
 export function encodeManifest({ sequence, meta, files }: Manifest): Uint8Array {
   const out = new ByteWriter(1024);
   for (const word of [MAGIC, VERSION, 0, 0]) out.u32(word);

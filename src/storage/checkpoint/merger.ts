@@ -3,10 +3,11 @@
  * takes minutes, so checkpoints continue meanwhile to bound the log replay at startup. Their files
  * come after the merged range, so a manifest can swap in the result at any time.
  */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { settle } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
-import type { GenerationFile } from './manifest.ts';
+import { bytesOf, type GenerationFile } from './manifest.ts';
 import { firstOfDue } from './merge-plan.ts';
 import type { RetainedCheckpoints } from './retained-checkpoints.ts';
 import { runInSlices, type Slice } from './slices.ts';
@@ -33,20 +34,20 @@ export class Merger {
 
   /**
    * Starts a merge and returns a function that cancels it. Returns null if none is due or one is
-   * running.
+   * running. See `SnapshotStore.merge` for `liveBytes`.
    */
-  start(slice: Slice, done: Done): ((reason: QuorliteError) => void) | null {
-    const files = this.#retained.files;
-    const first = firstOfDue(
-      files.map(({ bytes }) => bytes),
-      this.#levelBytes,
-    );
+  start(slice: Slice, done: Done, liveBytes?: number): ((reason: QuorliteError) => void) | null {
+    const { files, newest } = this.#retained;
+    if (newest === null) return null;
+    const sizes = files.map(({ bytes }) => bytes);
+    const first = liveBytes === undefined ? firstOfDue(sizes, this.#levelBytes) : 0;
     if (first === null || this.#merged.length > 0 || this.#retained.error !== null) return null;
     const merged = files.slice(first);
     const unpin = this.#files.pinNames(merged.map(({ name }) => name));
     const name = this.#files.newName();
     this.#merged = merged;
-    const work = this.#write(name, { cut: null, merged, whole: first === 0 });
+    const content = { cut: null, merged, whole: first === 0 };
+    const work = this.#write(name, content, liveBytes ?? newest.meta.pageCount * PAGE_SIZE);
     this.#stop = runInSlices(work, slice, (error, file) => {
       this.#merged = [];
       const failure = this.#replace(merged, error, file);
@@ -61,10 +62,12 @@ export class Merger {
   }
 
   /** Yields first, so that `start` returns before any work can complete. */
-  *#write(name: string, content: FileContent): ReturnType<typeof writeDataFile> {
+  *#write(name: string, content: FileContent, liveBytes: number): ReturnType<typeof writeDataFile> {
     yield;
-    const bytes = content.merged.reduce((sum, file) => sum + file.bytes, 0);
-    this.#files.requireFreeSpace(bytes);
+    const { merged } = content;
+    const bytes = bytesOf(merged);
+    const freed = bytes > liveBytes ? this.#files.supersededBytes(merged, liveBytes) : 0;
+    this.#files.requireFreeSpace(bytes - freed);
     return yield* writeDataFile(this.#files, name, content);
   }
 
@@ -107,8 +110,4 @@ export class Merger {
   drop(reason: QuorliteError): void {
     this.#stop(reason);
   }
-}
-
-function bytesOf(files: readonly GenerationFile[]): number {
-  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -11,16 +11,23 @@ import type {
   CheckpointCut,
   CheckpointImages,
   CheckpointMeta,
+  Reclaimable,
   SnapshotReader,
   SnapshotReceiver,
   SnapshotStore,
 } from '../contract.ts';
 import { readFully, settle, storageFailed } from '../file-io.ts';
-import { CHECKPOINT_LEVEL_BYTES } from '../limits.ts';
+import { CHECKPOINT_LEVEL_BYTES, RECLAIM_MIN_BYTES } from '../limits.ts';
 import { BlockReader } from './block-file.ts';
 import { CheckpointFiles } from './checkpoint-files.ts';
 import { GenerationReader } from './generation.ts';
-import { decodeManifest, encodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
+import {
+  bytesOf,
+  decodeManifest,
+  encodeManifest,
+  type GenerationFile,
+  type Manifest,
+} from './manifest.ts';
 import { firstToMerge } from './merge-plan.ts';
 import { Merger } from './merger.ts';
 import { Receiver } from './receiver.ts';
@@ -89,6 +96,14 @@ class FileSnapshotStore implements SnapshotStore {
 
   get bytes(): number {
     return this.#retained.bytes;
+  }
+
+  reclaimable(liveBytes: number): Reclaimable {
+    const { files, bytes } = this.#retained;
+    return {
+      superseded: this.#files.supersededBytes(files, liveBytes),
+      fallback: bytes - bytesOf(files),
+    };
   }
 
   prepare(slice: Slice, done: Done): void {
@@ -165,10 +180,11 @@ class FileSnapshotStore implements SnapshotStore {
    * The newest files to merge with `cut`: at most `mostBytes`, and none that the background merge
    * is using.
    */
-  #toMerge({ since, pages }: CheckpointCut, mostBytes: number): readonly GenerationFile[] {
+  #toMerge({ since, pages, meta }: CheckpointCut, mostBytes: number): readonly GenerationFile[] {
     if (since === 0) return [];
     const { files } = this.#retained;
     const { taken } = this.#merger;
+    if (taken === 0 && this.#hasShrunk(meta.pageCount * PAGE_SIZE, mostBytes)) return files;
     const sizes = files.slice(taken).map(({ bytes }) => bytes);
     // An infinite base represents those files, so that the plan never includes it.
     if (taken > 0) sizes.unshift(Number.POSITIVE_INFINITY);
@@ -176,9 +192,18 @@ class FileSnapshotStore implements SnapshotStore {
     return files.slice(files.length - sizes.length + from);
   }
 
-  merge(slice: Slice, done: Done): ((reason: QuorliteError) => void) | null {
+  /** Whether the database is now much smaller than its files, and a new base is at most `mostBytes`. */
+  #hasShrunk(databaseBytes: number, mostBytes: number): boolean {
+    const { files } = this.#retained;
+    const bytes = bytesOf(files);
+    if (bytes < 2 * databaseBytes + RECLAIM_MIN_BYTES) return false;
+    const freed = this.#files.supersededBytes(files, databaseBytes);
+    return freed > bytes / 2 && bytes - freed <= mostBytes;
+  }
+
+  merge(slice: Slice, done: Done, liveBytes?: number): ((reason: QuorliteError) => void) | null {
     // A checkpoint in progress may be merging the same files.
-    return this.#busy ? null : this.#merger.start(slice, done);
+    return this.#busy ? null : this.#merger.start(slice, done, liveBytes);
   }
 
   checkRest(slice: Slice, done: Done): (reason: QuorliteError) => void {

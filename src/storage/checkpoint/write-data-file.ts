@@ -61,7 +61,10 @@ function* writeContent(
       const next = work.next();
       if (next.done === true) return next.value;
       // Periodic syncs keep the final sync short, and also the log's syncs on the same disk.
-      if (slices % (CHECKPOINT_SYNC_BYTES / CHECKPOINT_BLOCK_BYTES) === 0) yield handle;
+      if (slices % (CHECKPOINT_SYNC_BYTES / CHECKPOINT_BLOCK_BYTES) === 0) {
+        files.requireFreeSpace(0);
+        yield handle;
+      }
       yield;
     }
   } finally {
