@@ -29,6 +29,7 @@ import { RouteTable } from './route-table.ts';
 import { aboutRoutes } from './routes/about.ts';
 import { backupRoutes } from './routes/backups.ts';
 import { clusterRoutes } from './routes/cluster.ts';
+import { compactRoutes } from './routes/compact.ts';
 import { healthRoutes } from './routes/health.ts';
 import { importRoutes } from './routes/import.ts';
 import { liveRoutes } from './routes/live.ts';
@@ -87,6 +88,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...clusterRoutes,
   ...settingsRoutes,
   ...snapshotRoutes,
+  ...compactRoutes,
   ...backupRoutes,
   ...importRoutes,
   ...restoreRoutes,

@@ -63,6 +63,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./restore/restore.ts')).restoreCommand,
     },
     {
+      name: 'compact',
+      summary: 'Return unused disk space to the operating system, on all members',
+      load: async () => (await import('./compact.ts')).compactCommand,
+    },
+    {
       name: 'token',
       summary: 'Create, list and revoke API tokens',
       load: async () => (await import('./token.ts')).tokenCommand,

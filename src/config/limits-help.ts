@@ -58,6 +58,10 @@ export const LIMIT_HELP: { readonly [N in LimitName]: string } = {
   maxApplyBytes: 'Size of the committed entries applied before the node yields to other work',
   maxPageBytes:
     'Memory for database pages, including old versions, when all pages are in memory (pageCacheBytes = 0)',
+  minFreeBytes:
+    'Free disk space below which writes that add data are rejected; 0 disables the check',
+  autoAnalyzeBytes:
+    'Database size from which the leader refreshes the planner statistics automatically; 0 disables it',
   pageCacheBytes:
     'Size of the page cache, which lets the database exceed memory; 0 keeps all pages in memory. If unset, a server with a data directory uses a quarter of the memory of its machine or container',
 };

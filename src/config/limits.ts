@@ -61,6 +61,8 @@ export interface NodeLimits {
   readonly maxApplyBytes: number;
   readonly maxPageBytes: number;
   readonly pageCacheBytes: number;
+  readonly minFreeBytes: number;
+  readonly autoAnalyzeBytes: number;
 }
 
 export type LimitName = keyof NodeLimits;
@@ -112,6 +114,8 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   maxApplyBytes: bytes(16 * MIB),
   maxPageBytes: bytes(1024 * MIB, MIB, 1792 * MIB),
   pageCacheBytes: bytes(0, 0, 65_536 * MIB),
+  minFreeBytes: bytes(64 * MIB, 0, 1_048_576 * MIB),
+  autoAnalyzeBytes: bytes(8 * MIB, 0, 1_048_576 * MIB),
 };
 
 export const DEFAULT_LIMITS: NodeLimits = defaults();

@@ -17,6 +17,7 @@ import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
 import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import type { Watchers } from './watchers.ts';
 
@@ -155,6 +156,8 @@ export interface MemberStatus {
   readonly reachable: boolean;
   /** True for a hibernating learner. It is unreachable until new log entries or a request wake it. */
   readonly asleep?: boolean | undefined;
+  /** True if the member's disk has less free space than its limit `minFreeBytes`. */
+  readonly diskFull?: boolean | undefined;
   /**
    * A warning about the member's storage, such as damaged data that was set aside or a disk too small for a snapshot.
    */
@@ -381,6 +384,8 @@ export interface NodeService {
   statements(request: StatementsRequest, timeoutMs: number, done: Callback<StatementList>): void;
   /** Takes a checkpoint now. After a `TIMEOUT` the checkpoint may still complete. */
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>, timeoutMs?: number): void;
+  /** Starts a compaction of the whole cluster, or reports on it. Absent on observers. */
+  compact?(request: CompactRequest, done: Callback<CompactionReport>): void;
   /**
    * Opens the database as a SQLite file, to be read in chunks. `tables` names all tables that the
    * caller will use.

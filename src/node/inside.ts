@@ -2,6 +2,7 @@
  * The view of a running node that all its components share. `Node` implements it; the interface
  * avoids import cycles.
  */
+
 import type { Identity } from '../storage/contract.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import type { BackupPart } from './backup-contract.ts';
@@ -15,6 +16,7 @@ import type { NodeIdentity } from './recovery/node-identity.ts';
 import type { CatchUp } from './replica/catch-up.ts';
 import type { Replica } from './replica/replica.ts';
 import type { Timing } from './replica/timing.ts';
+import type { DiskGuard } from './space/disk-guard.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { Watchers } from './watchers.ts';
@@ -26,6 +28,7 @@ export interface NodeInside {
   readonly replica: Replica;
   readonly peers: PeerDirectory;
   readonly lag: LagMeter;
+  readonly disk: DiskGuard;
   readonly arrival: CatchUp;
   readonly invitations: Invitations;
   readonly requests: PeerRequests;

@@ -43,6 +43,9 @@ import { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
 import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
 import { SnapshotSender } from './snapshots/snapshot-sender.ts';
+import { DiskGuard } from './space/disk-guard.ts';
+import { Reclaimer } from './space/reclaimer.ts';
+import { PlannerStatistics } from './space/statistics.ts';
 import { TransactionGate } from './transactions/gate.ts';
 import { VolatileCaches } from './volatile/caches.ts';
 import type { VolatilePart } from './volatile/contract.ts';
@@ -67,6 +70,9 @@ export class Node implements NodeParts {
   readonly lag: LagMeter = new LagMeter();
   readonly arrival: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
+  readonly disk: DiskGuard = new DiskGuard(this);
+  readonly reclaimer: Reclaimer = new Reclaimer(this);
+  readonly #statistics = new PlannerStatistics(this);
   readonly admin: Admin = new Admin(this);
   readonly features: FeatureLevels = new FeatureLevels(this);
   #membership: MembershipManager | null = null;
@@ -120,7 +126,7 @@ export class Node implements NodeParts {
       threads: openThreadPool(options),
       hooks: this.#hooks(),
     });
-    this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica);
+    this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica, this.disk);
     const now = (): number => this.now();
     this.requests = new PeerRequests(
       (to, id, request) => this.peering?.traffic.ask(to, id, request) === true,
@@ -203,6 +209,7 @@ export class Node implements NodeParts {
       },
     });
     this.#updatePeers();
+    this.disk.step();
     // Skip the first maintenance run. It is not urgent, and would delay the first read.
     if (this.options.mostlyReads && !this.recovering) this.#maintainedAt = this.now();
     this.#ticker.start();
@@ -431,6 +438,7 @@ export class Node implements NodeParts {
       this.replica.fail(failure);
       return;
     }
+    this.disk.step();
     this.replica.tick(count);
     this.volatile?.tick(count);
     this.session.expire(this.replica.raft.leader !== 0);
@@ -456,7 +464,10 @@ export class Node implements NodeParts {
       this.features.step();
       this.options.sendWebhooks?.(this);
     }
-    if (!this.pristine) this.checkpointer.consider();
+    if (this.pristine) return;
+    this.checkpointer.consider();
+    this.reclaimer.consider(this.disk.isFull);
+    this.#statistics.step();
   }
 
   halt(): void {

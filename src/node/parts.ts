@@ -12,6 +12,7 @@ import type { LostMajority } from './members/lost-majority.ts';
 import type { MembershipManager } from './members/membership-manager.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
+import type { Reclaimer } from './space/reclaimer.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
@@ -23,6 +24,7 @@ export interface NodeParts extends ConnectedNode {
   readonly sleepers: HibernatingLearners;
   readonly joining: Joining;
   readonly checkpointer: Checkpointer;
+  readonly reclaimer: Reclaimer;
   readonly admin: Admin;
   readonly features: FeatureLevels;
   readonly membership: MembershipManager;

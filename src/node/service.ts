@@ -43,6 +43,8 @@ import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { askMembers } from './running-statements.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
+import { Compaction } from './space/compaction.ts';
+import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import { operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
@@ -79,6 +81,7 @@ class Service implements NodeService {
   /** Created by the first read of a durable cache. */
   #touches: CacheTouches | null = null;
   #feed: FeedSource | null = null;
+  #compaction: Compaction | null = null;
 
   constructor(node: Node) {
     this.#node = node;
@@ -124,6 +127,7 @@ class Service implements NodeService {
       if (node.removedAt !== null) throw removed();
       const code = codeOf(request);
       if (code >= VOLATILE_CODES) return node.openVolatile().write(request, done);
+      if (node.disk.isRestricting) node.disk.admit(operationBytes(request.operation));
       this.#touches?.flush();
       const { session, key } = request;
       // A write that cannot be deduplicated on its own uses the node's session.
@@ -253,10 +257,11 @@ class Service implements NodeService {
     return () => {};
   }
 
-  /** A removed node serves only stale reads. */
+  /** A node that was removed, or has paused replication, serves only stale reads. */
   #refuseRead({ consistency }: FreshRequest): QuorliteError | null {
-    if (this.#node.removedAt === null || consistency === 'stale') return null;
-    return removed();
+    const { removedAt, disk } = this.#node;
+    if (consistency === 'stale') return null;
+    return removedAt !== null ? removed() : disk.isPaused ? disk.pausedError() : null;
   }
 
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
@@ -331,6 +336,11 @@ class Service implements NodeService {
 
   checkpoint(done: Callback<{ index: number; bytes: number }>, timeoutMs?: number): void {
     this.#node.checkpointer.take(done, timeoutMs);
+  }
+
+  compact(request: CompactRequest, done: Callback<CompactionReport>): void {
+    this.#compaction ??= new Compaction(this.#node, this.write.bind(this));
+    this.#compaction.ask(request, done);
   }
 
   openExport(): ReturnType<StateMachine['openExport']> {

@@ -60,6 +60,8 @@ export interface Hello {
   readonly wakeMs?: number | undefined;
   /** The largest message that its runtime accepts. Absent: any frame size. */
   readonly messageBytes?: number | undefined;
+  /** Free disk space beyond its limit `minFreeBytes`; negative if the disk is full. Absent: unknown. */
+  readonly spareBytes?: number | undefined;
   /** The range of supported feature levels. Absent: level 1. */
   readonly levels?: LevelRange | undefined;
 }

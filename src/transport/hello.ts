@@ -38,6 +38,8 @@ export function encodeHello(hello: Hello): Uint8Array {
   for (const level of hello.levels ?? FIRST_LEVELS) out.uint(level);
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
+  // Earlier releases ignore trailing bytes.
+  if (hello.spareBytes !== undefined) out.f64(hello.spareBytes);
   return out.take();
 }
 
@@ -64,6 +66,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const levels = isFirstRelease ? FIRST_LEVELS : ([input.uint(), input.uint()] as const);
   const note = isFirstRelease ? '' : input.text();
   const messageBytes = isFirstRelease ? 0 : input.uint();
+  const spareBytes = input.remaining >= 8 ? input.f64() : Number.NaN;
   return {
     cluster,
     replica,
@@ -85,6 +88,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(levels[1] > FIRST_LEVELS[1] && { levels }),
     ...(note !== '' && { note }),
     ...(messageBytes > 0 && { messageBytes }),
+    ...(Number.isSafeInteger(spareBytes) && { spareBytes }),
   };
 }
 

@@ -107,6 +107,8 @@ const HTTP: readonly Row[] = [
     POST /v1/tokens, DELETE /v1/tokens/x, POST /db/load, POST /boot, DELETE /remove, POST /snapshot`,
   ),
   ...rows('admin', 'GET /v1/statements, DELETE /v1/statements/1-00000000'),
+  ['admin', 'POST /v1/compact', { vacuum: false, backup: false }],
+  ...rows('admin', 'GET /v1/compact'),
   ['admin', 'POST /v1/cluster/transfer', { to: 9 }],
   ['admin', 'POST /leader', { id: '9' }],
   ['read', 'POST /v1/query', { sql: SELECT }],

@@ -1,24 +1,27 @@
 /**
- * On a full disk the node stops and reports the cause, loses no acknowledged write, and resumes
- * when there is space again (rule D3). One test uses a file size limit, which any Linux can set on
- * a running process. The other uses a small file system, where one can be mounted.
+ * A node rejects writes before its disk is full, keeps serving reads, and recovers when there is
+ * space again. If a log write fails without warning, as under a file size limit, the node stops and
+ * loses no acknowledged write (rule D3).
  */
 import { execFileSync } from 'node:child_process';
+import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
+import type { CompactionReport } from '../../src/node/space/contract.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import {
   eventually,
-  freePorts,
   type NodeProcess,
   ProcessCluster,
   patientClient,
 } from '../kit/process-cluster.ts';
-import { canMount, mountSmallDisk, works } from '../kit/small-disk.ts';
+import { canMount, mountSmallDisk, type SmallDisk, works } from '../kit/small-disk.ts';
+import { runHere } from '../support/cli.ts';
 
 /** Bytes of the value in each row. */
 const ROW_BYTES = 64 * 1024;
 const FAILED = 1;
+const FULL = { code: 'OVERLOADED', sqliteCode: 'SQLITE_FULL', outcome: 'not-applied' };
 
 let cluster: ProcessCluster | null = null;
 const cleanUp: (() => void)[] = [];
@@ -36,7 +39,7 @@ async function fill(url: string): Promise<{ acknowledged: number[]; error: Quorl
   try {
     await client.execute('CREATE TABLE IF NOT EXISTS t (n INTEGER PRIMARY KEY, v BLOB)');
     for (let n = 1; ; n++) {
-      const values = [n, new Uint8Array(ROW_BYTES)];
+      const values = [n, new Uint8Array(ROW_BYTES).fill(1)];
       await client.execute('INSERT INTO t VALUES (?, ?)', values, { timeoutMs: 3000 });
       acknowledged.push(n);
     }
@@ -92,29 +95,111 @@ test.skipIf(!works('prlimit', ['--version']))(
   120_000,
 );
 
+/** Starts a single node on a file system of `megabytes`. */
+async function nodeOnSmallDisk(megabytes: number, limits: string) {
+  cluster = await ProcessCluster.create(1, ['--limits', limits]);
+  const node = cluster.nodes[0]!;
+  const disk = await mountSmallDisk(node.dataDir, megabytes);
+  cleanUp.push(disk.close);
+  await node.start({ through: disk.through });
+  const client = patientClient(node.url);
+  onTestFinished(() => client.close());
+  return { node, disk, client };
+}
+
+/** Takes all free space, as another program might. Returns a function that frees it again. */
+function fillWithBallast(disk: SmallDisk): () => void {
+  const file = join(disk.outside, 'ballast');
+  expect(() => {
+    for (;;) appendFileSync(file, new Uint8Array(1024 * 1024));
+  }).toThrow(/ENOSPC/);
+  return () => rmSync(file);
+}
+
+async function untilDiskFull(node: NodeProcess, isFull: boolean): Promise<void> {
+  await eventually(async () => {
+    const { members = [], node: id } = (await node.status()) ?? {};
+    return (members.find((member) => member.id === id)?.diskFull ?? false) === isFull;
+  });
+}
+
 test.skipIf(!canMount())(
-  'a full file system: a single node stops, and serves again when there is space (needs user namespaces)',
+  'a single node rejects writes before its disk is full, serves reads, and recovers (needs user namespaces)',
   async () => {
-    cluster = await ProcessCluster.create(0);
-    const folder = join(cluster.directory, 'disk');
-    // Two segments of the log and its spare fit, and not much more.
-    const disk = await mountSmallDisk(folder, 40);
-    cleanUp.push(disk.close);
-    const [port] = await freePorts(1);
-    const url = `http://127.0.0.1:${port}`;
-    const args = ['--data-dir', join(folder, 'data'), '--listen', `127.0.0.1:${port}`];
-    const node = cluster.guest(1, url, join(folder, 'data'), args);
-    const { through } = disk;
-    await node.start({ through });
-    const { acknowledged, error } = await fill(url);
-    await expectStopped(node, error);
+    const { node, disk, client } = await nodeOnSmallDisk(120, 'pageCacheBytes=4MiB');
+    const { acknowledged, error } = await fill(node.url);
+    expect(error).toMatchObject({ ...FULL, retryable: true });
     expect(acknowledged.length).toBeGreaterThan(10);
 
-    // While the disk is full, a restart either fails with the same error or serves the stored data.
-    // No data is lost.
+    const free = fillWithBallast(disk);
+    await eventually(async () => /^quorlite_disk_full 1$/m.test(await metricsOf(node)));
+    const total = await client.query('SELECT sum(length(v)) AS bytes FROM t');
+    expect(total).toEqual([{ bytes: acknowledged.length * ROW_BYTES }]);
+    free();
     disk.resize(400);
-    await node.start({ through });
-    await expectRows(url, acknowledged);
+    await untilDiskFull(node, false);
+    await expectRows(node.url, acknowledged);
+
+    await client.execute('DROP TABLE t');
+    const compacted = await runHere(['compact', node.url, '--json']);
+    expect(compacted).toMatchObject({ code: 0 });
+    const { database, members } = JSON.parse(compacted.stdout) as CompactionReport;
+    expect(database.after).toBeLessThan(ROW_BYTES);
+    expect(members[0]!.after).toBeLessThan(members[0]!.before!);
+    const names = readdirSync(disk.outside).filter((name) => !name.endsWith('.seg'));
+    const sizes = names.map((name) => statSync(join(disk.outside, name)).size);
+    expect(Math.max(...sizes)).toBeLessThan(1024 * 1024);
+    expect(node.running).toBe(true);
   },
   120_000,
 );
+
+test.skipIf(!canMount())(
+  'a long write that would fill the disk fails and leaves nothing behind (needs user namespaces)',
+  async () => {
+    const { node, client } = await nodeOnSmallDisk(160, 'pageCacheBytes=4MiB');
+    await client.execute('CREATE TABLE t (v)');
+    const endless = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
+      INSERT INTO t SELECT printf('%.*c', 3000, 'x') FROM n`;
+    await expect(client.execute(endless)).rejects.toMatchObject(FULL);
+    await untilDiskFull(node, false);
+    await client.execute('INSERT INTO t VALUES (1)');
+    expect(await client.query('SELECT v FROM t')).toEqual([{ v: 1 }]);
+  },
+  120_000,
+);
+
+test.skipIf(!canMount())(
+  'a follower without any free space keeps running, and catches up later (needs user namespaces)',
+  async () => {
+    cluster = await ProcessCluster.create(3);
+    const [small, ...others] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+    const disk = await mountSmallDisk(small.dataDir, 160);
+    cleanUp.push(disk.close);
+    await Promise.all([
+      small.start({ through: disk.through }),
+      ...others.map((one) => one.start()),
+    ]);
+    const client = patientClient(others.map(({ url }) => url));
+    onTestFinished(() => client.close());
+    await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, v BLOB)');
+
+    const free = fillWithBallast(disk);
+    await untilDiskFull(small, true);
+    await eventually(async () => (await small.status())?.role === 'follower');
+    // More than its preallocated log segments hold.
+    const rows = Array.from({ length: 20 }, (_, n) => n);
+    for (const n of rows)
+      await client.execute('INSERT INTO t VALUES (?, ?)', [n, new Uint8Array(1e6)]);
+    expect((await small.status())?.waiting).toMatch(/minFreeBytes/);
+
+    free();
+    await eventually(async () => (await small.status())?.waiting === '');
+    await expectRows(small.url, rows);
+  },
+  120_000,
+);
+
+async function metricsOf({ url }: NodeProcess): Promise<string> {
+  return (await fetch(`${url}/metrics`)).text();
+}

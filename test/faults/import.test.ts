@@ -57,7 +57,7 @@ test.skipIf(!canMount())(
   async () => {
     const cluster = await clusterOf(1);
     const node = cluster.nodes[0]!;
-    const disk = await mountSmallDisk(node.dataDir, 30);
+    const disk = await mountSmallDisk(node.dataDir, 100);
     onTestFinished(disk.close);
     await node.start({ through: disk.through });
     const file = join(cluster.directory, 'big.sql');

@@ -31,7 +31,7 @@ export interface Fault {
 const HOUR_MS = 3_600_000;
 const REFUSED = /its disk was restored from an old copy/;
 /** Deno reports it only in the message. */
-const FULL = /ENOSPC|no space left/i;
+const FULL = /ENOSPC|no space left|disk is full/i;
 const NO_MOUNTS = canMount() ? '' : '(needs user namespaces)';
 
 /** A round has each of them once. */

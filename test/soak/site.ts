@@ -58,6 +58,7 @@ export class Site {
         ? await mountSmallDisk(join(folder, 'volume'), VOLUME_MEGABYTES)
         : null;
       const args = ['--id', `${id}`, '--nodes', nodes.join(), '--checkpoint', CHECKPOINTS];
+      args.push('--limits', 'minFreeBytes=16MiB');
       this.machines.push(new Machine({ id, url, folder, disk, args }));
     }
     for (const machine of this.machines) this.launch(machine);

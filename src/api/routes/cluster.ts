@@ -121,6 +121,7 @@ const clusterSchema = described('ClusterStatus', {
           lagMs: { type: ['number', 'null'] },
           reachable: { type: 'boolean' },
           asleep: { type: 'boolean' },
+          diskFull: { type: 'boolean' },
           note: {
             type: 'string',
             description: 'Notice for operators about the data of this member',

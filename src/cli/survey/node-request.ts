@@ -4,15 +4,24 @@ import { fetchOf, type Target } from '../connection.ts';
 import { fetchWithTimeout } from '../fetch-with-timeout.ts';
 
 /** Resolves to the body. Rejects with the node's error, or `NO_QUORUM` if it does not respond. */
-export type NodeRequest = (url: string, path: string, method?: 'GET' | 'POST') => Promise<string>;
+export type NodeRequest = (
+  url: string,
+  path: string,
+  method?: 'GET' | 'POST',
+  json?: object,
+) => Promise<string>;
 
 export async function createNodeRequest({ token, tls, timeoutMs }: Target): Promise<NodeRequest> {
   const send = await fetchOf(tls);
   const headers: Record<string, string> =
     token === undefined ? {} : { authorization: `Bearer ${token}` };
-  return async (url, path, method = 'GET') => {
+  return async (url, path, method = 'GET', json) => {
     try {
-      const init = { method, headers, redirect: 'manual' } as const;
+      const content = json && {
+        body: JSON.stringify(json),
+        headers: { ...headers, 'content-type': 'application/json' },
+      };
+      const init = { method, headers, redirect: 'manual', ...content } as const;
       return await fetchWithTimeout(url + path, timeoutMs, bodyOf, init, send);
     } catch (error) {
       if (error instanceof QuorliteError) throw error;

@@ -36,6 +36,7 @@ export function ownHello(node: ConnectedNode): Hello {
     wakeMs: node.options.wakeMs,
     levels: ownLevels(node),
     note: ownNote(node),
+    spareBytes: node.disk.advertised,
   };
 }
 

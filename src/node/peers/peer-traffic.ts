@@ -4,6 +4,7 @@
  */
 
 import { Lane, type Peer } from '../../transport/contract.ts';
+import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
@@ -15,6 +16,7 @@ import type { NodeParts } from '../parts.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import { compactMember } from '../space/compaction.ts';
 import { isPremature } from '../writes/premature.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
 import { FIRST_CALL_ID, FollowerReads, LeaderReads } from './forwarded-reads.ts';
@@ -155,6 +157,7 @@ export class PeerTraffic {
       peer.heardAt = node.now();
     }
     this.#notePeer(from, frame);
+    if (message.entries.length > 0 && !node.disk.acceptsEntries(bytes)) return;
     node.replica.step(message, bytes);
   }
 
@@ -196,6 +199,17 @@ export class PeerTraffic {
   }
 
   #forwarded(peer: Peer, id: number, command: Uint8Array): void {
+    const { disk } = this.#node;
+    try {
+      if (disk.isRestricting && !disk.isPaused) disk.admit(decodeCommand(command).body);
+    } catch (error) {
+      this.#answersOf(peer).give(id, {
+        ok: false,
+        index: 0,
+        error: asQuorliteError(error, 'not-applied'),
+      });
+      return;
+    }
     this.#node.replica.proposals.submitForwarded(
       command,
       (outcome) => {
@@ -300,6 +314,9 @@ export class PeerTraffic {
         } else {
           reply(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
         }
+        return;
+      case 'compact':
+        compactMember(this.#node, request.index, reply);
         return;
       case 'backup':
         this.#node.backups

@@ -2,14 +2,23 @@
 import type { Identity, IdentityStore } from '../../storage/contract.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { DiskGuard } from '../space/disk-guard.ts';
 
 export class NodeIdentity {
   #identity: Identity;
   readonly #store: IdentityStore;
   readonly #peers: PeerDirectory;
   readonly #replica: Replica;
+  readonly #disk: DiskGuard;
 
-  constructor(identity: Identity, store: IdentityStore, peers: PeerDirectory, replica: Replica) {
+  constructor(
+    identity: Identity,
+    store: IdentityStore,
+    peers: PeerDirectory,
+    replica: Replica,
+    disk: DiskGuard,
+  ) {
+    this.#disk = disk;
     this.#identity = identity;
     this.#store = store;
     this.#peers = peers;
@@ -41,8 +50,12 @@ export class NodeIdentity {
     }
   }
 
-  /** Persists the recorded progress of the current members. */
+  /**
+   * Persists the recorded progress of the current members. It only helps to detect a peer's data
+   * loss, so it is not worth stopping a node whose disk is nearly out of space.
+   */
   savePeers(): void {
+    if (this.#disk.isCritical) return;
     const { members } = this.#replica.raft.membership;
     const peers = this.#peers.memory(new Set(members.map(({ replica }) => replica)));
     this.save({ ...this.#identity, peers });

@@ -33,6 +33,7 @@ const HELP: { readonly [name: string]: string } = {
   streams_open: 'Open row streams',
   damage_set_aside:
     '1 while the data directory contains damaged files that were replaced from peers',
+  disk_full: '1 while the disk has less free space than minFreeBytes',
   log_bytes: 'Size of the Raft log',
   log_stalled_ms: 'Age of the oldest unfinished log write',
   checkpoint_bytes: 'Size of the stored checkpoints',
@@ -61,6 +62,7 @@ const HELP: { readonly [name: string]: string } = {
   reader_bytes: 'Memory used by the engines that run reads',
   page_bytes: 'Size of the database pages held, including old versions',
   pages: 'Number of pages in the database',
+  pages_free: 'Pages of the database that are unused; quorlite compact removes them',
   pages_limit: 'Maximum number of pages in the database (maxPageCount)',
   page_cache_bytes: 'Memory used by the page cache (pageCacheBytes)',
   page_cache_misses_total: 'Pages read from disk',

@@ -1,7 +1,9 @@
 /** Collects a node's metrics. Their help texts are in `metric-help.ts`. */
+
 import type { Metric } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
+import { pageUsage } from '../space/page-usage.ts';
 import { machineNumbers, type Numbers, toMetrics } from './machine-metrics.ts';
 
 export function nodeMetrics(node: ConnectedNode): Metric[] {
@@ -34,6 +36,7 @@ function raftNumbers(node: NodeInside): Numbers {
     raft_candidacies_total: node.elections,
     raft_uncommitted_bytes: raft.uncommittedBytes,
     apply_backlog_entries: applyBacklog,
+    pages_free: node.failure ? 0 : pageUsage(stateMachine).freePages,
     pages_limit: stateMachine.settings()['maxPageCount']!,
     feature_level: stateMachine.level,
     replica_lag_ms: node.lagMs() ?? -1,
@@ -59,10 +62,11 @@ function queueNumbers(node: NodeInside): Numbers {
   };
 }
 
-function storageNumbers({ options, peering: company }: ConnectedNode): Numbers {
+function storageNumbers({ options, disk, peering: company }: ConnectedNode): Numbers {
   const { log, snapshots, damage } = options.storage;
   return {
     damage_set_aside: damage?.() ? 1 : 0,
+    disk_full: disk.isFull ? 1 : 0,
     log_bytes: log.bytes,
     log_stalled_ms: log.stalledMs(),
     checkpoint_bytes: snapshots.bytes,

@@ -5,6 +5,7 @@ import type { NodeParts } from '../parts.ts';
 export function notReadyReason(node: NodeParts, refusal: string): string {
   if (node.failure) return `stopped: ${node.failure.message}`;
   if (node.removedAt !== null) return 'this node was removed from the cluster';
+  if (node.disk.isPaused) return node.disk.problem;
   const { replay, stateMachine, raft } = node.replica;
   if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
   const refused = refusal !== '';

@@ -139,6 +139,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     admin: (request, timeoutMs, done) => service.admin(request, timeoutMs, done),
     statements: (request, timeoutMs, done) => service.statements(request, timeoutMs, done),
     checkpoint: (done, timeoutMs) => service.checkpoint(done, timeoutMs),
+    ...(service.compact && { compact: service.compact.bind(service) }),
     openExport: () => service.openExport(),
     tablesRead: (sql) => service.tablesRead(sql),
     databaseHash: () => service.databaseHash(),

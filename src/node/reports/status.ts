@@ -63,6 +63,7 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
     lagMs: wholeMs(self ? node.lagMs() : leading ? node.lag.peerSilence(now, replica) : null),
     reachable: self || node.peers.connected(replica) !== undefined,
     ...(node.sleepers.has(replica) && { asleep: true }),
+    ...(node.disk.isFullAt(replica) && { diskFull: true }),
     ...noteOf(node, replica),
   };
 }
@@ -103,7 +104,12 @@ export function readiness(node: NodeParts): Health {
   else if (node.replica.raft.role === 'leader' && !node.replica.raft.ready) {
     reasons.push('the new leader has not committed its first entry yet');
   }
-  const warnings = [node.checkpointer.problem, memoryWarning(node)].filter((text) => text !== '');
+  const { disk, checkpointer } = node;
+  const warnings = [
+    disk.isPaused ? '' : disk.problem,
+    checkpointer.problem,
+    memoryWarning(node),
+  ].filter((text) => text !== '');
   return { ok: reasons.length === 0, reasons: [...reasons, ...warnings] };
 }
 

@@ -222,7 +222,16 @@ export class CachedSlots extends SlotTable {
 
   #load(slot: number): Uint8Array {
     if (this.#file[slot] === ZERO) return this.#zero;
-    const frame = this.#takeFrame(slot);
+    const { failure } = this;
+    let frame: number;
+    try {
+      frame = this.#takeFrame(slot);
+    } catch (error) {
+      if (failure !== null || !isOutOfSpace(error)) throw error;
+      // The dirty pages stay in their frames, so a read can continue without the cache.
+      this.failure = null;
+      return this.peek(slot);
+    }
     const bytes = this.#frames.view(frame);
     try {
       this.#fetch(slot, bytes);
@@ -297,7 +306,12 @@ export class CachedSlots extends SlotTable {
     }
     const places = this.#batchPlaces;
     for (let i = 0; i < slots.length; i++) places[i] = this.#places.take();
-    this.#guarded(() => this.#backing.write(places, pages, slots.length));
+    try {
+      this.#guarded(() => this.#backing.write(places, pages, slots.length));
+    } catch (error) {
+      for (let i = 0; i < slots.length; i++) this.#places.give(places[i]!);
+      throw error;
+    }
     for (let i = 0; i < slots.length; i++) {
       this.#file[slots[i]!] = SCRATCH;
       this.#place[slots[i]!] = places[i]!;
@@ -315,4 +329,9 @@ export class CachedSlots extends SlotTable {
       throw this.fail(error);
     }
   }
+}
+
+/** Whether a write to the backing failed because the disk is full. */
+function isOutOfSpace(error: unknown): boolean {
+  return (error as { cause?: { kind?: string } }).cause?.kind === 'no-space';
 }

@@ -92,6 +92,12 @@ function guardedService(guard: Guard): EveryCall {
     },
     checkpoint: (done, timeoutMs) =>
       asAdmin(guard, { op: 'snapshot' }, done, (then) => service.checkpoint(then, timeoutMs)),
+    compact:
+      service.compact &&
+      ((request, done) =>
+        asAdmin(guard, { op: 'compact', on: request.start ? 'start' : 'status' }, done, (then) =>
+          service.compact!(request, then),
+        )),
     backups: service.backups && guardedBackups(guard, service.backups),
 
     // Node and schema information, available to every caller.

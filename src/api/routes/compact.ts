@@ -1,0 +1,84 @@
+/** `/v1/compact`: returns unused disk space to the operating system, on all members. */
+
+import type { CompactRequest } from '../../node/space/contract.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { jsonResponse, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { described, flag, object } from '../shape.ts';
+
+interface Steps {
+  readonly vacuum?: boolean;
+  readonly backup?: boolean;
+}
+
+const BYTES = { type: ['integer', 'null'] } as const;
+const SIZES = { before: BYTES, after: BYTES } as const;
+
+const COMPACT_ROUTE = {
+  path: '/v1/compact',
+  access: 'admin',
+  query: { timeoutMs: 'How long to wait before reporting a compaction as still running' },
+  response: described('CompactionReport', {
+    type: 'object',
+    required: ['state', 'step', 'database', 'members', 'backup', 'error'],
+    properties: {
+      state: { type: 'string', enum: ['running', 'done', 'failed'] },
+      step: { type: ['string', 'null'], description: 'While running: vacuum, members or backup' },
+      database: { type: 'object', properties: SIZES, description: 'Database size in bytes' },
+      members: {
+        type: 'array',
+        description: "Size of each member's data directory in bytes",
+        items: {
+          type: 'object',
+          properties: { id: { type: 'integer' }, ...SIZES, error: { type: 'string' } },
+        },
+      },
+      backup: {
+        type: ['object', 'null'],
+        properties: { name: { type: 'string' }, bytes: { type: 'integer' } },
+      },
+      error: { type: 'string', description: 'Why VACUUM or the backup failed' },
+    },
+  }),
+} as const;
+
+async function compact(call: Call<unknown>, start?: CompactRequest['start']): Promise<ApiResponse> {
+  const { service } = call.api;
+  const waitMs = timeoutOf(call, timeoutQuery(call));
+  if (service.compact === undefined) {
+    throw new QuorliteError('NOT_SUPPORTED', 'send a compaction to a member of the cluster');
+  }
+  const report = await untilDone(call, (resolve, reject) => {
+    service.compact!({ start, waitMs }, (error, value) => (error ? reject(error) : resolve(value)));
+    return () => {};
+  });
+  return jsonResponse(call.api, JSON.stringify(report));
+}
+
+export const compactRoutes: readonly AnyRoute[] = [
+  route<Steps>({
+    ...COMPACT_ROUTE,
+    method: 'POST',
+    summary: 'Run VACUUM, free disk space on all members, and take a full backup',
+    body: object<Steps>(
+      {
+        vacuum: flag('Whether to run VACUUM; default true'),
+        backup: flag('Whether to take a full backup, if backups are configured; default true'),
+      },
+      [],
+    ),
+    bodyOptional: true,
+    handle(call) {
+      const { vacuum = true, backup = true } = call.body ?? {};
+      return compact(call, { vacuum, backup });
+    },
+  }),
+  route({
+    ...COMPACT_ROUTE,
+    method: 'GET',
+    summary: 'Wait for the compaction that was last started on this node, and get its report',
+    handle: (call) => compact(call),
+  }),
+];

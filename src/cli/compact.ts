@@ -1,0 +1,100 @@
+/** `quorlite compact`: returns unused disk space to the operating system, on all members. */
+import { formatBytes } from '../config/units.ts';
+import type { CompactionReport, SizeChange } from '../node/space/contract.ts';
+import { amendError, asQuorliteError } from '../wire/error.ts';
+import { type Command, ExitCode, type Invocation } from './command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from './connection.ts';
+import type { Output } from './output.ts';
+import { createNodeRequest, type NodeRequest } from './survey/node-request.ts';
+import { renderTable } from './table.ts';
+
+/** The longest wait of one request. It is also the delay of progress notes. */
+const POLL_MS = 1000;
+
+const STEPS = {
+  vacuum: 'Running VACUUM; writes wait until it finishes',
+  members: 'Rewriting checkpoints and compacting the log on all members',
+  backup: 'Taking a full backup',
+} as const;
+
+export const compactCommand: Command = {
+  name: 'compact',
+  summary: 'Return unused disk space to the operating system, on all members',
+  words: '[URL…]',
+  maxWords: 100,
+  flags: {
+    ...CONNECTION_FLAGS,
+    'skip-vacuum': {
+      type: 'boolean',
+      help: 'Do not run VACUUM, so that writes continue; free pages are still removed from the disk',
+    },
+    'skip-backup': { type: 'boolean', help: 'Do not take a full backup afterwards' },
+  },
+  details: `Runs VACUUM, rewrites the checkpoints and compacts the log of every member, and takes a full backup if backups are configured. Reads continue; writes wait during VACUUM. The compaction continues if this command is interrupted.
+${URL_DETAILS}
+Exits with code 1 if a step or a member failed.`,
+  examples: ['quorlite compact', 'quorlite compact --skip-vacuum http://127.0.0.1:4001'],
+  run: compact,
+};
+
+async function compact(invocation: Invocation): Promise<number> {
+  const { words, flags, output } = invocation;
+  const target = targetOf(invocation, words);
+  const request = await createNodeRequest(target);
+  const url = await readyNode(request, target.urls);
+  const path = `/v1/compact?timeoutMs=${Math.min(POLL_MS, Math.ceil(target.timeoutMs / 2))}`;
+  const steps = { vacuum: !flags.on('skip-vacuum'), backup: !flags.on('skip-backup') };
+  let report: CompactionReport = JSON.parse(await request(url, path, 'POST', steps));
+  for (let shown: string | null = null; report.step !== null; ) {
+    if (report.step !== shown && !output.json) output.note(STEPS[report.step]);
+    shown = report.step;
+    report = JSON.parse(await request(url, path).catch(throwUnknown));
+  }
+  output.result(report, () => printReport(report, output));
+  return report.state === 'done' ? ExitCode.ok : ExitCode.failed;
+}
+
+/** Prefers a node that is ready, because the coordinator has to apply the VACUUM itself. */
+async function readyNode(request: NodeRequest, urls: readonly string[]): Promise<string> {
+  for (const url of urls) {
+    const isReady = await request(url, '/readyz').then(
+      (body) => JSON.parse(body).ok === true,
+      () => false,
+    );
+    if (isReady) return url;
+  }
+  return urls[0]!;
+}
+
+function throwUnknown(error: unknown): never {
+  throw amendError(asQuorliteError(error), {
+    outcome: 'unknown',
+    hint: 'the compaction may still be running; it is safe to run this command again',
+  });
+}
+
+function printReport({ database, members, backup, error }: CompactionReport, output: Output): void {
+  function cells({ before, after }: SizeChange): string[] {
+    return [before, after].map((bytes) => (bytes === null ? '-' : formatBytes(bytes)));
+  }
+  const columns = [
+    { title: 'size of' },
+    { title: 'before', align: 'right' as const },
+    { title: 'after', align: 'right' as const },
+  ];
+  const rows = [
+    ['database', ...cells(database)],
+    ...members.map((member) => [`node ${member.id}`, ...cells(member)]),
+  ];
+  for (const line of renderTable(columns, rows, (text) => output.paint('strong', text))) {
+    output.line(line);
+  }
+  if (backup !== null)
+    output.line(`New full backup in ${backup.name}: ${formatBytes(backup.bytes)}`);
+  const problems = members.map(
+    ({ id, error }) => error && `node ${id} was not compacted: ${error}`,
+  );
+  for (const problem of [error, ...problems]) {
+    if (problem !== '') output.note(output.paintNote('bad', problem));
+  }
+}

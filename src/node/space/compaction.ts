@@ -1,0 +1,174 @@
+/**
+ * `quorlite compact`: runs VACUUM, has every member free its disk space, and takes a full backup.
+ * Any member can coordinate it, and it continues if the caller disconnects.
+ */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { MemberInfo } from '../../wire/membership.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import type { BackupEntry } from '../backup-contract.ts';
+import type { Callback, NodeService } from '../contract.ts';
+import type { NodeInside } from '../inside.ts';
+import { levelsOf } from '../members/feature-levels.ts';
+import type { CompactionReport, CompactRequest, MemberCompaction } from './contract.ts';
+import { pageUsage } from './page-usage.ts';
+import type { Reclaimer } from './reclaimer.ts';
+
+/** The steps may take hours on a large database. A lost connection fails a peer's step sooner. */
+const STEP_MS = 86_400_000;
+/** Timeout for a member to report its size, and to apply its next entry while it is not busy. */
+const RESPONSE_MS = 10_000;
+const POLL_MS = 50;
+
+type CompactingNode = NodeInside & { readonly reclaimer: Reclaimer };
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+export class Compaction {
+  readonly #node: CompactingNode;
+  readonly #write: NodeService['write'];
+  /** The running or the last compaction. */
+  #report: CompactionReport | null = null;
+
+  constructor(node: CompactingNode, write: NodeService['write']) {
+    this.#node = node;
+    this.#write = write;
+  }
+
+  /** Implements `NodeService.compact`. */
+  ask({ start, waitMs }: CompactRequest, done: Callback<CompactionReport>): void {
+    if (start && this.#report?.state !== 'running') this.#start(start);
+    const report = this.#report;
+    if (report === null) {
+      done(new QuorliteError('NOT_FOUND', 'no compaction was started on this node'), null);
+      return;
+    }
+    const deadline = this.#node.now() + waitMs;
+    const poll = (): void => {
+      if (report.state !== 'running' || this.#node.now() >= deadline) done(null, report);
+      else this.#node.options.platform.timers.after(POLL_MS, poll);
+    };
+    poll();
+  }
+
+  #start({ vacuum, backup }: NonNullable<CompactRequest['start']>): void {
+    const { replica, backups } = this.#node;
+    const databaseBytes = (): number => pageUsage(replica.stateMachine).pages * PAGE_SIZE;
+    const members = replica.raft.membership.members.toSorted((a, b) => a.node - b.node);
+    const sizes = members.map(
+      ({ node }): Mutable<MemberCompaction> => ({ id: node, before: null, after: null, error: '' }),
+    );
+    const database = { before: databaseBytes(), after: null as number | null };
+    const report: Mutable<CompactionReport> = {
+      state: 'running',
+      step: 'vacuum',
+      database,
+      members: sizes,
+      backup: null,
+      error: '',
+    };
+    this.#report = report;
+
+    /** Asks all members concurrently. With an `index`, they first free their disk space. */
+    const askAll = (field: 'before' | 'after', index: LogIndex | null, next: () => void): void => {
+      let left = members.length;
+      if (left === 0) next();
+      members.forEach((member, i) => {
+        this.#askMember(member, index, (error, bytes) => {
+          sizes[i]![field] = bytes;
+          sizes[i]!.error = error?.message ?? '';
+          if (--left === 0) next();
+        });
+      });
+    };
+    const note = (what: string, error: Error): void => {
+      report.error ||= `${what} failed: ${error.message}`;
+    };
+    const finish = (): void => {
+      report.step = null;
+      report.state = report.error || sizes.some(({ error }) => error) ? 'failed' : 'done';
+    };
+    const takeBackup = (): void => {
+      if (!backup || backups === undefined || replica.stopped) {
+        finish();
+        return;
+      }
+      report.step = 'backup';
+      void backups
+        .ask({ op: 'create' }, STEP_MS)
+        .then(
+          (entry) => {
+            const { name, copies } = entry as BackupEntry;
+            report.backup = { name, bytes: copies.at(-1)?.bytes ?? 0 };
+          },
+          (error) => note('the full backup', error),
+        )
+        .then(finish);
+    };
+    // Even if VACUUM fails, as on a full disk, the members can drop the free pages from their files.
+    const reclaim = (): void => {
+      report.step = 'members';
+      database.after = replica.stopped ? null : databaseBytes();
+      askAll('after', replica.stateMachine.applied.index, takeBackup);
+    };
+    askAll('before', null, () => {
+      if (!vacuum) return reclaim();
+      const operation = { op: 'execute', sql: 'VACUUM', slow: true } as const;
+      this.#write(
+        { operation: (out) => writeOperation(out, operation), timeoutMs: STEP_MS },
+        (outcome) => {
+          if (!outcome.ok) note('VACUUM', outcome.error);
+          // The outcome arrives while its entry is still being applied.
+          this.#node.options.platform.timers.soon(reclaim);
+        },
+      );
+    });
+  }
+
+  #askMember({ replica }: MemberInfo, index: LogIndex | null, done: Callback<number>): void {
+    const { self, peers, requests } = this.#node;
+    const hello = peers.connected(replica)?.peer.hello;
+    if (replica === self) compactMember(this.#node, index, done);
+    else if (hello === undefined) done(new QuorliteError('NOT_READY', 'it is unreachable'), null);
+    else if (levelsOf(hello)[1] < 3) {
+      done(new QuorliteError('NOT_SUPPORTED', 'it does not support feature level 3'), null);
+    } else {
+      const timeoutMs = index === null ? RESPONSE_MS : STEP_MS;
+      requests.ask(replica, { op: 'compact', index }, timeoutMs, done as Callback<unknown>);
+    }
+  }
+}
+
+/**
+ * A member's part: waits until `index` is applied, frees disk space, and returns the size of its
+ * files. Without an index it only returns the size.
+ */
+export function compactMember(
+  node: CompactingNode,
+  index: LogIndex | null,
+  done: Callback<number>,
+): void {
+  const { replica, reclaimer, options } = node;
+  if (index === null) {
+    done(null, reclaimer.diskBytes());
+    return;
+  }
+  let progress = { at: node.now(), index: 0 };
+  function poll(): void {
+    const applied = replica.stateMachine.applied.index;
+    if (applied > progress.index || replica.applying) progress = { at: node.now(), index: applied };
+    const isStuck = replica.stopped || node.now() - progress.at > RESPONSE_MS;
+    if (applied < index! && !isStuck) {
+      options.platform.timers.after(POLL_MS, poll);
+      return;
+    }
+    // A member that lags because its disk is full needs the space most.
+    reclaimer.run(true, (error) => {
+      if (error === null && applied < index!) {
+        error = new QuorliteError('NOT_READY', 'it lags behind the leader');
+      }
+      done(error, error ? null : reclaimer.diskBytes());
+    });
+  }
+  poll();
+}

@@ -1,0 +1,36 @@
+/** The request and the report of a compaction, shared by the node, the API and the command line. */
+
+export interface CompactRequest {
+  /** Starts a compaction, unless this node is running one. If absent, asks about the last one. */
+  readonly start?: { readonly vacuum: boolean; readonly backup: boolean } | undefined;
+  /** After this long, the report is returned even if the compaction is still running. */
+  readonly waitMs: number;
+}
+
+/** Sizes in bytes. Null if a size is not known, or not yet. */
+export interface SizeChange {
+  readonly before: number | null;
+  readonly after: number | null;
+}
+
+/** The size of one member's data directory. */
+export interface MemberCompaction extends SizeChange {
+  /** The node id. */
+  readonly id: number;
+  /** Why the member was not compacted, or ''. */
+  readonly error: string;
+}
+
+export interface CompactionReport {
+  /** `failed` if any step or member failed. The others have still run. */
+  readonly state: 'running' | 'done' | 'failed';
+  /** The step in progress. */
+  readonly step: 'vacuum' | 'members' | 'backup' | null;
+  /** The size of the database, including its free pages. */
+  readonly database: SizeChange;
+  readonly members: readonly MemberCompaction[];
+  /** The new full backup, if one was taken. */
+  readonly backup: { readonly name: string; readonly bytes: number } | null;
+  /** Why VACUUM or the backup failed, or ''. */
+  readonly error: string;
+}

@@ -1,0 +1,139 @@
+/**
+ * Returns disk space to the operating system when a node's files are much larger than its data.
+ *
+ * Checkpoints and merges are triggered by growth, so nothing else would follow up on a DROP, a
+ * VACUUM or the end of a bulk load. A run rewrites the base if it has many superseded pages, and
+ * repeats the checkpoint, so that the old files and the log after them are no longer the fallback.
+ */
+import { RECLAIM_MIN_BYTES } from '../../storage/limits.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { NodeInside } from '../inside.ts';
+import type { Checkpointer } from '../snapshots/checkpointer.ts';
+import { pageUsage } from './page-usage.ts';
+
+/** Without a checkpoint for this long, the write load is too low to free old files soon. */
+const SETTLED_MS = 10_000;
+/** Share of the live data that a settled node may waste. A busy node may waste as much again as it has. */
+const SETTLED_SHARE = 0.25;
+/** The pause between runs doubles up to this while they do not help, as when a reader pins old pages. */
+const PAUSE_MAX_MS = 300_000;
+/** Interval for checking whether a running checkpoint or merge has finished. */
+const POLL_MS = 50;
+
+type Done = (error: QuorliteError | null) => void;
+type Step = (next: (error: Error | null) => void) => void;
+
+export class Reclaimer {
+  readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
+  /** Number of runs in progress. Their steps never overlap. */
+  #runs = 0;
+  #pauseMs = SETTLED_MS;
+  #notBefore = 0;
+
+  constructor(node: NodeInside & { readonly checkpointer: Checkpointer }) {
+    this.#node = node;
+  }
+
+  /** Starts a run if one is due. `isUrgent`: the disk is full. Called periodically. */
+  consider(isUrgent: boolean): void {
+    const { replica, options } = this.#node;
+    if (this.#runs > 0 || this.#isBusy || replica.replay !== null) return;
+    if (this.#node.now() < this.#notBefore) return;
+    if (!this.#isDue(isUrgent)) {
+      this.#pauseMs = SETTLED_MS;
+      return;
+    }
+    const before = this.diskBytes();
+    this.run(false, (error) => {
+      this.#notBefore = this.#node.now() + this.#pauseMs;
+      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MAX_MS);
+      if (error !== null) return;
+      const after = this.diskBytes();
+      if (after < before) options.logger.info('disk space reclaimed', { before, after });
+    });
+  }
+
+  get #isBusy(): boolean {
+    const { checkpointer, replica } = this.#node;
+    return checkpointer.running || checkpointer.upkeep.isMerging || replica.installing;
+  }
+
+  #isDue(isUrgent: boolean): boolean {
+    const { options, checkpointer } = this.#node;
+    const { log, snapshots } = options.storage;
+    // The log normally reaches back two checkpoints.
+    const others = Math.max(0, log.bytes - 2 * options.checkpoint.bytes) + this.#scratchBytes;
+    if (snapshots.bytes + others < RECLAIM_MIN_BYTES) return false;
+    const { liveBytes, superseded, fallback } = this.#measure();
+    if (superseded > liveBytes + RECLAIM_MIN_BYTES) return true;
+    const waste = superseded + fallback + others;
+    if (isUrgent) return waste > RECLAIM_MIN_BYTES;
+    const isSettled = checkpointer.idleMs >= SETTLED_MS;
+    return isSettled && waste > SETTLED_SHARE * liveBytes + RECLAIM_MIN_BYTES;
+  }
+
+  get #scratchBytes(): number {
+    return this.#node.replica.stateMachine.stats()['pageScratchFileBytes'] ?? 0;
+  }
+
+  #measure(): { liveBytes: number; superseded: number; fallback: number } {
+    const { replica, options } = this.#node;
+    const { liveBytes } = pageUsage(replica.stateMachine);
+    const reclaimable = options.storage.snapshots.reclaimable?.(liveBytes);
+    return { liveBytes, superseded: 0, fallback: 0, ...reclaimable };
+  }
+
+  /** Size of the data directory. Without one, the size of the log, the checkpoints and scratch. */
+  diskBytes(): number {
+    const { folder, dataDir, log, snapshots } = this.#node.options.storage;
+    const counted = log.bytes + snapshots.bytes + this.#scratchBytes;
+    if (folder === undefined || dataDir === undefined) return counted;
+    try {
+      return folder.list().reduce((sum, name) => {
+        const file = folder.open(name, { create: false });
+        try {
+          return sum + file.size();
+        } finally {
+          file.close();
+        }
+      }, 0);
+    } catch {
+      return counted;
+    }
+  }
+
+  /** Frees disk space. Unless `isThorough`, the base is rewritten only if that frees enough. */
+  run(isThorough: boolean, done: Done): void {
+    const { checkpointer } = this.#node;
+    const repeat: Step = (next) => checkpointer.repeat(next);
+    const rewrite: Step = (next) => {
+      const { liveBytes, superseded } = this.#measure();
+      if (isThorough || superseded > (SETTLED_SHARE / 2) * liveBytes) {
+        checkpointer.upkeep.merge(liveBytes, (error) =>
+          error ? next(error) : this.#runSteps([repeat], next),
+        );
+      } else next(null);
+    };
+    this.#runs++;
+    // The old fallback goes first, because the new base may need its space.
+    this.#runSteps([(next) => checkpointer.take(next), repeat, rewrite], (error) => {
+      this.#runs--;
+      done(error);
+    });
+  }
+
+  /** Runs each step when no checkpoint or merge is in progress, until one fails. */
+  #runSteps(steps: readonly Step[], done: Done): void {
+    const { replica, options } = this.#node;
+    const [step, ...rest] = steps;
+    if (replica.stopped) done(new QuorliteError('SHUTTING_DOWN', 'this node has stopped'));
+    else if (step === undefined) done(null);
+    else {
+      // Starting from a timer keeps a step out of the callback of the one before it.
+      options.platform.timers.after(POLL_MS, () => {
+        if (replica.stopped || this.#isBusy) this.#runSteps(steps, done);
+        else step((error) => (error ? done(asQuorliteError(error)) : this.#runSteps(rest, done)));
+      });
+    }
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Refreshes the query planner's statistics, as SQLite recommends for long-lived connections.
+ *
+ * After writes, the leader asks `PRAGMA optimize` on a disposable copy of the database which tables
+ * it would analyze. Only if there are any does it log the real statement, which every replica runs
+ * like a client's. Such an entry counts as a schema change, so it must be rare.
+ */
+import type { EngineHost } from '../../../wasm/engine.ts';
+import type { ClusterSettings } from '../../state-machine/settings.ts';
+import { engineLimits } from '../../state-machine/settings-state.ts';
+import { STAGED } from '../../wire/import-steps.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import type { NodeInside } from '../inside.ts';
+import type { NodeSession } from '../writes/node-session.ts';
+import { pageUsage } from './page-usage.ts';
+
+/**
+ * Analyzes (0x2) every table (0x10000) that has an index without statistics, or has grown or shrunk
+ * tenfold, with an `analysis_limit` (0x10).
+ */
+const OPTIMIZE = 'PRAGMA optimize(0x10012)';
+/** With 0x1 it only lists the ANALYZE statements. */
+const DRY_RUN = 'PRAGMA optimize(0x10013)';
+/** Minimum interval between checks. */
+const PAUSE_MS = 10_000;
+/** Interval between checks under writes that change neither the schema nor the size much. */
+const ROUTINE_MS = 300_000;
+/** The dry run reads no clock and no random bytes that matter. */
+const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
+
+type StatisticsNode = NodeInside & { readonly session: NodeSession };
+
+export class PlannerStatistics {
+  readonly #node: StatisticsNode;
+  /** The page hash at the last step; '' while this node does not lead. */
+  #hash = '';
+  /** The state at the last check. */
+  #checked = { at: Number.NEGATIVE_INFINITY, liveBytes: 0, schemaAt: 0 };
+  /** When the next check is due. Only a write schedules one, so an idle cluster stays idle. */
+  #dueAt = Number.POSITIVE_INFINITY;
+  #isRunning = false;
+
+  constructor(node: StatisticsNode) {
+    this.#node = node;
+  }
+
+  /** Called periodically. */
+  step(): void {
+    const { replica, options } = this.#node;
+    const { raft, stateMachine } = replica;
+    const { autoAnalyzeBytes } = options.limits;
+    // Entries of earlier terms are not new writes.
+    const isLeading = raft.role === 'leader' && stateMachine.applied.term === raft.term;
+    if (!isLeading || stateMachine.level < 3 || autoAnalyzeBytes === 0) {
+      this.#hash = '';
+      this.#dueAt = Number.POSITIVE_INFINITY;
+      return;
+    }
+    if (this.#isRunning || replica.applying || replica.hasLongWrite) return;
+    const now = this.#node.now();
+    const { hash, liveBytes } = pageUsage(stateMachine);
+    const state = { at: now, liveBytes, schemaAt: stateMachine.schema?.changedAt() ?? 0 };
+    const wasWritten = this.#hash !== '' && hash !== this.#hash;
+    this.#hash = hash;
+    if (wasWritten && liveBytes >= autoAnalyzeBytes && this.#mayBeStale(state)) {
+      this.#dueAt = Math.min(this.#dueAt, now + PAUSE_MS);
+    }
+    if (now < this.#dueAt) return;
+    this.#dueAt = Number.POSITIVE_INFINITY;
+    this.#checked = state;
+    this.#refresh();
+  }
+
+  #mayBeStale({
+    at,
+    liveBytes,
+    schemaAt,
+  }: {
+    at: number;
+    liveBytes: number;
+    schemaAt: number;
+  }): boolean {
+    const checked = this.#checked;
+    const isResized = liveBytes > 2 * checked.liveBytes || 2 * liveBytes < checked.liveBytes;
+    return isResized || schemaAt !== checked.schemaAt || at - checked.at >= ROUTINE_MS;
+  }
+
+  #refresh(): void {
+    const { session, options, replica } = this.#node;
+    const finish = (error: Error | null): void => {
+      this.#isRunning = false;
+      if (error) options.logger.warn('planner statistics not refreshed', { error: error.message });
+      // Its own entry must not schedule another check.
+      this.#hash = '';
+      this.#checked.schemaAt = replica.stateMachine.schema?.changedAt() ?? 0;
+    };
+    try {
+      const tables = this.#staleTables();
+      if (tables === 0) return;
+      this.#isRunning = true;
+      options.logger.info('refreshing planner statistics', { tables });
+      session.write(
+        {
+          operation: (out) => writeOperation(out, { op: 'execute', sql: OPTIMIZE }),
+          timeoutMs: options.limits.maxRequestTimeoutMs,
+        },
+        (outcome) => finish(outcome.ok ? null : outcome.error),
+      );
+    } catch (error) {
+      finish(error as Error);
+    }
+  }
+
+  /** Number of tables that need ANALYZE. The tables of an unfinished import do not count. */
+  #staleTables(): number {
+    const { options, replica } = this.#node;
+    const settings = replica.stateMachine.settings() as ClusterSettings;
+    const pages = replica.stateMachine.scratch();
+    try {
+      const writer = options.engine.openWriter(pages, HOST, engineLimits(settings));
+      try {
+        return writer.privileged(() => {
+          const statement = writer.prepare(DRY_RUN)!;
+          let tables = 0;
+          while (statement.step()) if (!String(statement.row()[0]).includes(STAGED)) tables++;
+          return tables;
+        });
+      } finally {
+        writer.close();
+      }
+    } finally {
+      pages.close();
+    }
+  }
+}
