@@ -75,8 +75,9 @@ function membershipOf(entry: MembershipEntry): unknown {
   }
 }
 
-function commandJson({ from, operation }: LogCommand, values: boolean): string {
-  const sender = `{"from":"${from}"`;
+function commandJson({ from, operation, long, failed }: LogCommand, values: boolean): string {
+  const resolved = long ? ',"long":true' : failed ? `,"failed":"${failed}"` : '';
+  const sender = `{"from":"${from}"${resolved}`;
   if (operation === null) return `${sender},"op":null}`;
   return `${sender},"op":"${operation.op}"${operationJson(operation, values)}}`;
 }

@@ -72,6 +72,14 @@ const logSchema = indexedSchema('LogAnswer', ['entries', 'first', 'last', 'commi
             properties: {
               from: { type: 'string', enum: ['session', 'key', 'node'] },
               op: { type: ['string', 'null'] },
+              long: {
+                type: 'boolean',
+                description: 'A long write. Its first attempt, in an earlier entry, had no effect',
+              },
+              failed: {
+                type: 'string',
+                description: 'The error code of a long write that failed on the leader',
+              },
               ...statement,
               atomic: { type: 'boolean' },
               statementCount: { type: 'integer' },
