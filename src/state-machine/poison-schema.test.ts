@@ -142,7 +142,7 @@ describe('migrations with foreign_keys=OFF', () => {
     for (const bad of [
       'INSERT OR ROLLBACK INTO p VALUES (1);',
       'nonsense;',
-      'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO p SELECT max(i) FROM n;',
+      'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT max(i) FROM n;',
     ]) {
       const migrations = [{ id: 1, name: 'r', sql: REBUILD(bad) }];
       const orphan = 'INSERT INTO c VALUES (9)';
