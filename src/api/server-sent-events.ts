@@ -52,9 +52,15 @@ export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promis
     return new Response(null, { headers });
   }
   const encoder = new TextEncoder();
+  async function nextAllowed(): ReturnType<NextEvents<B>> {
+    const events = await next(listening, false);
+    // The service checks tokens, but not whether an API secret was withdrawn in the meantime.
+    if (call.caller.holder.kind === 'secret') call.caller.needs('read');
+    return events;
+  }
   async function pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
     // After a failure the listener reconnects to any node, and resumes after its last event.
-    const events = first === null ? await next(listening, false).catch(() => null) : [];
+    const events = first === null ? await nextAllowed().catch(() => null) : [];
     if (left.signal.aborted) return;
     if (events === null) {
       leave();

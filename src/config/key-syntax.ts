@@ -70,6 +70,7 @@ export const KEY_SYNTAX: { readonly [K in ConfigKey]: KeySyntax } = {
   engine: { ...verbatim('sqlite|sqljs'), help: 'SQL engine; must be the same on all nodes' },
   secretRaft: { ...SECRET, help: 'Shared secret with which nodes authenticate each other' },
   secretApi: { ...SECRET, help: 'API secret, which grants full admin access' },
+  secretApiAlternate: { ...SECRET, help: 'Second API secret, accepted while secretApi is rotated' },
   tls: {
     shape: 'auto|sha256:…|NAME=VALUE,…',
     read: readTls,

@@ -34,6 +34,7 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   engine: orObject(oneOf(['sqlite', 'sqljs'])),
   secretRaft: checkSecret,
   secretApi: checkSecret,
+  secretApiAlternate: checkSecret,
   // `tls.ts` validates the rest. Browsers do not load it.
   tls: orObject(checkText),
   // `jwt.ts` validates the rest.

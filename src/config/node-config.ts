@@ -59,6 +59,8 @@ export interface NodeConfig {
   readonly secretRaft?: string | undefined;
   /** API secret, which grants full admin access. Setting it makes clients authenticate. Same format as `secretRaft`. */
   readonly secretApi?: string | undefined;
+  /** A second API secret with the same rights, for rotating `secretApi` without downtime. Same format as `secretRaft`. */
+  readonly secretApiAlternate?: string | undefined;
   /** Role of this member. A learner replicates the log but does not vote. Default: `'voter'`. */
   readonly role?: 'voter' | 'learner' | undefined;
   /**

@@ -9,6 +9,8 @@ export const RELOADABLE: readonly string[] = [
   'logStatements',
   'slowQueryMs',
   'origins',
+  'secretApi',
+  'secretApiAlternate',
   'checkpoint.bytes',
   'checkpoint.ms',
   'limits.maxNesting',
@@ -39,10 +41,12 @@ type Values = { [name: string]: unknown };
 export function applyReload(running: ResolvedConfig, next: ResolvedConfig): Reloaded {
   const applied: string[] = [];
   const needRestart: string[] = [];
+  // Whether a node authenticates its clients at all is decided when it starts.
+  const switchesAuthentication = (running.secretApi === null) !== (next.secretApi === null);
   function take(to: object, from: object, name: string, path: string): void {
     const value = (from as Values)[name];
     if (isSame((to as Values)[name], value)) return;
-    if (RELOADABLE.includes(path)) {
+    if (RELOADABLE.includes(path) && !(switchesAuthentication && path.startsWith('secretApi'))) {
       (to as Values)[name] = value;
       applied.push(path);
     } else needRestart.push(path);

@@ -47,6 +47,14 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const advertise = resolveAdvertise(config, own, listen);
   const secretRaft = resolveSecret('secretRaft', config.secretRaft, context);
   const secretApi = resolveSecret('secretApi', config.secretApi, context);
+  const secretApiAlternate = resolveSecret(
+    'secretApiAlternate',
+    config.secretApiAlternate,
+    context,
+  );
+  if (secretApiAlternate !== null && secretApi === null) {
+    throw configError('secretApiAlternate', 'requires secretApi', context);
+  }
   // An observer has no secretRaft, and accepts no peer connections.
   checkExposure(listen, 'listen', observe === null ? secretRaft : '', secretApi, origins);
   checkExposure(listenRaft, 'listenRaft', secretRaft, secretApi, origins);
@@ -64,6 +72,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     engine: config.engine ?? 'sqlite',
     secretRaft,
     secretApi,
+    secretApiAlternate,
     jwt: jwtOf(config, context),
     audit: config.audit ?? 'off',
     auditValues: config.auditValues ?? false,
@@ -92,7 +101,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     slowQueryMs: config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS,
     warnings: [
       ...findWarnings(config, { own, listen, advertise, nodes, heartbeatMs, electionMs }),
-      ...warnOfSpace({ secretRaft, secretApi }, origins),
+      ...warnOfSpace({ secretRaft, secretApi, secretApiAlternate }, origins),
     ],
   };
 }
@@ -272,7 +281,7 @@ function resolveTiming(
 
 /** Resolves a secret or a reference to one. Returns null if it is not set. */
 function resolveSecret(
-  key: 'secretRaft' | 'secretApi' | 'token',
+  key: 'secretRaft' | 'secretApi' | 'secretApiAlternate' | 'token',
   given: string | undefined,
   context: ResolveContext,
 ): string | null {

@@ -44,6 +44,7 @@ export interface ResolvedConfig {
   /** The secrets, with `file:` and `env:` references resolved. */
   readonly secretRaft: string | null;
   readonly secretApi: string | null;
+  readonly secretApiAlternate: string | null;
   /** If absent, listeners are unencrypted, and `https:` URLs use the runtime's default CAs. */
   readonly tls?: ResolvedTls | undefined;
   readonly jwt: ResolvedJwt | null;

@@ -53,6 +53,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
         : resolved.sync.mode;
     case 'secretRaft':
     case 'secretApi':
+    case 'secretApiAlternate':
     case 'token':
       return resolved[key] === null ? null : `(set, ${resolved[key].length} characters)`;
     case 'backup':

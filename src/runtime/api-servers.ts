@@ -1,6 +1,7 @@
 /** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
 
 import type { Engine } from '../../wasm/engine.ts';
+import { ApiSecrets } from '../api/access/credentials/api-secrets.ts';
 import { NodeGate } from '../api/access/gate.ts';
 import { Audit } from '../api/access/guard/audit.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
@@ -10,7 +11,7 @@ import type { HranaEndpoint } from '../api/hrana/endpoint.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
 import { streamLimits } from '../api/stream/limits.ts';
 import { createStreamServer } from '../api/stream/server.ts';
-import { proofsOfSecret } from '../api/stream/token-proofs.ts';
+import { proofsOfSecrets } from '../api/stream/token-proofs.ts';
 import { createEmbeddedClient } from '../client/embedded.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
@@ -36,6 +37,8 @@ export interface ApiServersOptions {
   readonly engine: Engine;
   readonly service: NodeService;
   readonly originPolicy: OriginPolicy;
+  /** Present if the runtime can reload `resolved`. */
+  readonly reloader?: { applied: (() => void) | undefined };
   readonly basePath: string;
   /** The base path belongs to a router in front of the node, as in `ApiOptions`. */
   readonly routed?: boolean;
@@ -48,14 +51,16 @@ export interface ApiServersOptions {
 
 export function openApiServers(parts: ApiServersOptions): ApiServers {
   const { resolved, platform, logger, engine, service } = parts;
-  const { secretApi: secret, limits } = resolved;
+  const { limits } = resolved;
+  const secrets = new ApiSecrets(resolved);
+  if (parts.reloader) parts.reloader.applied = () => secrets.update(resolved);
   const monotonicMs = (): number => platform.clock.monotonicMs();
-  const gate = openGate(parts);
+  const gate = openGate(parts, secrets);
   const stream = createStreamServer({
     service,
     platform,
     logger,
-    proofs: secret === null ? null : proofsOfSecret(secret, platform.entropy, parts.stretch),
+    proofs: proofsOfSecrets(secrets, platform.entropy, parts.stretch, (one) => gate.ownerOf(one)),
     gate,
     limits: streamLimits(limits, parts.messageBytes),
     endpoint: parts.monitor?.endpoint('stream'),
@@ -79,15 +84,11 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
   return { app, stream, hrana: app.hrana };
 }
 
-function openGate({ resolved, platform, logger, service, stretch }: ApiServersOptions): NodeGate {
-  const {
-    secretApi: secret,
-    secretRaft,
-    jwt,
-    limits,
-    audit: level,
-    auditValues: values,
-  } = resolved;
+function openGate(
+  { resolved, platform, logger, service, stretch }: ApiServersOptions,
+  secret: ApiSecrets,
+): NodeGate {
+  const { secretRaft, jwt, limits, audit: level, auditValues: values } = resolved;
   // Audit lines are written even if the log level is above `info`.
   const auditLevel = ({ log }: ResolvedConfig) =>
     log === 'warn' || log === 'error' ? log : 'info';

@@ -47,8 +47,8 @@ test.for(['node', 'deno', 'bun'] as const)(
     expect(await fromPage()).toBe(200);
     expect(await metric(node.url, 'config_reload_ok')).toBe(0);
 
-    configure('sync = "os"\nlog = "error"', 'another-secret-than-before');
-    expect((await reload()).stdout).toContain('restart required for: sync, secretApi');
+    configure('sync = "os"\nlog = "error"\nsecretRaft = "another-secret-than-before"');
+    expect((await reload()).stdout).toContain('restart required for: sync, secretRaft');
     expect(await fromPage()).toBe(403);
     expect(await metric(node.url, 'config_restart_keys')).toBe(2);
     expect(await metric(node.url, 'disk_free_bytes')).toBeGreaterThan(0);

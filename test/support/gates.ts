@@ -30,7 +30,7 @@ export function gateWith(service: NodeService, right: Right): Gate {
     grant: { rights: [right] },
     expiresAt: null,
   } as const;
-  return Object.assign(gateOf(service), {
-    owner: guardedCaller(hostOf(service), holder, FOREVER, null),
+  return Object.defineProperty(gateOf(service), 'owner', {
+    value: guardedCaller(hostOf(service), holder, FOREVER, null),
   });
 }

@@ -19,6 +19,7 @@ import {
 } from '../../wire/token-proof.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
+import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secrets.ts';
 import { equalsSecret } from './credentials/bearer.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
@@ -42,10 +43,12 @@ const JWT_TTL_MS = 600_000;
 /** A JWT is cached under the last characters of its signature. */
 const JWT_KEY_LENGTH = 16;
 const NOT_VALID = 'the token is invalid, revoked or expired';
+/** Signs the tickets of a node that requires no token, which never checks them. */
+const NO_SECRET = new ApiSecret('');
 
 export interface GateOptions extends GuardContext {
-  /** Null disables authentication. */
-  readonly secret: string | null;
+  /** Null, or an empty set, disables authentication. */
+  readonly secret: ApiSecrets | string | null;
   /** Also part of the signing key of tickets. */
   readonly secretRaft?: string | null;
   readonly jwt?: ResolvedJwt | null;
@@ -63,9 +66,11 @@ interface CachedCaller {
 
 export class NodeGate implements Gate {
   readonly required: boolean;
-  readonly owner: Caller;
   readonly auditsReads: boolean;
   readonly #options: GateOptions;
+  readonly #secrets: ApiSecrets;
+  readonly #owners = new WeakMap<ApiSecret, Caller>();
+  readonly #signers = new WeakMap<ApiSecret, Tickets>();
   /** Undefined on observers. */
   readonly #table: TokenTable | undefined;
   readonly #lifetimes: Lifetimes;
@@ -80,44 +85,63 @@ export class NodeGate implements Gate {
   readonly #throttle: RefusalThrottle;
   readonly #failures = new RateLimiter(FAILURES_PER_SECOND, FAILURE_BURST);
   #tooMany: QuorliteError | undefined;
-  #signer: Tickets | undefined;
+  /** The caller of a node that requires no token. */
+  #anyone: Caller | undefined;
 
   constructor(options: GateOptions) {
     const { service, platform, limits, secret, audit } = options;
     this.#options = options;
-    this.required = secret !== null;
+    this.#secrets = secret instanceof ApiSecrets ? secret : new ApiSecrets({ secretApi: secret });
+    this.required = this.#secrets.accepted.length > 0;
     this.auditsReads = audit?.level === 'all';
     this.#table = service.inside && new TokenTable(service, service.inside, platform);
     this.#lifetimes = new Lifetimes(platform, this.#table);
     this.#verifications = new VerificationQueue(limits.maxConnections);
     this.#throttle = new RefusalThrottle(platform, limits.maxConnections / 2);
-    const [kind, name] = this.required
-      ? (['secret', 'api'] as const)
-      : (['open', 'local'] as const);
+  }
+
+  get owner(): Caller {
+    const [secret] = this.#secrets.accepted;
+    return secret ? this.ownerOf(secret) : (this.#anyone ??= this.#createOwner('open', FOREVER));
+  }
+
+  ownerOf(secret: ApiSecret): Caller {
+    let owner = this.#owners.get(secret);
+    if (owner === undefined)
+      this.#owners.set(secret, (owner = this.#createOwner('secret', secret)));
+    return owner;
+  }
+
+  /** Both secrets have the same id, so that a client keeps its transactions when it switches. */
+  #createOwner(kind: 'open' | 'secret', lifetime: Lifetime): Caller {
+    const name = kind === 'secret' ? 'api' : 'local';
     const holder: Holder = { kind, name, id: name, grant: { rights: ['admin'] }, expiresAt: null };
-    this.owner = audit
-      ? guardedCaller(options, holder, FOREVER, null)
-      : {
-          name,
-          id: name,
-          holder,
-          service,
-          needs() {},
-          audit() {},
-          connect: () => () => {},
-          onEnd: FOREVER.onEnd,
-        };
+    if (this.#options.audit) return guardedCaller(this.#options, holder, lifetime, null);
+    return {
+      name,
+      id: name,
+      holder,
+      service: this.#options.service,
+      needs() {
+        if (lifetime.hasEnded()) throw secretWithdrawn();
+      },
+      audit() {},
+      connect: () => () => {},
+      onEnd: lifetime.onEnd,
+    };
   }
 
   admit(token: string | null, connection?: object): Caller | Promise<Caller> {
-    const { secret, jwt } = this.#options;
-    if (secret === null) return this.owner;
+    const { jwt } = this.#options;
+    if (!this.required) return this.owner;
     if (token === null)
       throw this.#failure('a token is required: send Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
     const cached = this.#cachedToken(token) ?? this.#cachedJwt(token);
     if (cached !== undefined && !cached.lifetime.hasEnded()) return cached.caller;
-    if (equalsSecret(token, secret)) return this.owner;
+    for (const secret of this.#secrets.accepted) {
+      if (equalsSecret(token, secret.text)) return this.ownerOf(secret);
+    }
     const id = tokenId(token);
     if (id !== undefined) return this.#admitToken(id, token);
     if (jwt && isJwt(token)) return this.#admitJwt(token, jwt, connection);
@@ -136,32 +160,44 @@ export class NodeGate implements Gate {
     throw new QuorliteError('UNAUTHENTICATED', NOT_VALID);
   }
 
-  ticketFor({ holder }: Caller): ReturnType<Gate['ticketFor']> {
+  ticketFor(caller: Caller): ReturnType<Gate['ticketFor']> {
+    const { holder } = caller;
+    const { accepted } = this.#secrets;
+    // A ticket for a secret is signed with that secret, so that it is withdrawn with it.
+    const signer = accepted.find((one) => this.#owners.get(one) === caller) ?? accepted[0];
+    if (holder.kind === 'secret') caller.needs('read');
     const expiresAt = Math.floor(this.#options.platform.clock.wallMs()) + TICKET_MS;
-    const token = this.#tickets.issue(holder.kind === 'jwt' ? holder : holder.id, expiresAt);
+    const token = this.#tickets(signer ?? NO_SECRET).issue(
+      holder.kind === 'jwt' ? holder : holder.id,
+      expiresAt,
+    );
     return { token, expiresAt };
   }
 
   async redeem(ticket: string): Promise<Caller> {
     if (!this.required) return this.owner;
-    const holder = this.#tickets.read(ticket, this.#options.platform.clock.wallMs());
-    if (holder === null) {
-      throw this.#failure(
-        'access_token must be a token from POST /v1/tokens/sse, at most one minute old',
-      );
+    for (const secret of this.#secrets.accepted) {
+      const holder = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
+      if (holder === null) continue;
+      if (holder === this.owner.id) return this.ownerOf(secret);
+      if (typeof holder === 'object') return this.#requireValid(this.#createCaller(holder)).caller;
+      return (await this.#stored(holder, () => true)).caller;
     }
-    if (holder === this.owner.id) return this.owner;
-    if (typeof holder === 'object') return this.#requireValid(this.#createCaller(holder)).caller;
-    return (await this.#stored(holder, () => true)).caller;
+    throw this.#failure(
+      'access_token must be a token from POST /v1/tokens/sse, at most one minute old',
+    );
   }
 
   refusalDelay(): Promise<void> | undefined {
     return this.#throttle.delay();
   }
 
-  get #tickets(): Tickets {
-    const { secret, secretRaft, stretch } = this.#options;
-    return (this.#signer ??= new Tickets(JSON.stringify([secret, secretRaft]), stretch));
+  #tickets(secret: ApiSecret): Tickets {
+    const { secretRaft, stretch } = this.#options;
+    const signer =
+      this.#signers.get(secret) ?? new Tickets(JSON.stringify([secret.text, secretRaft]), stretch);
+    this.#signers.set(secret, signer);
+    return signer;
   }
 
   #cachedToken(token: string): CachedCaller | undefined {

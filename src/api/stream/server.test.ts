@@ -153,7 +153,7 @@ describe('stream server', () => {
       service: service as unknown as NodeService,
       platform,
       logger: silentLogger,
-      proofs: verifier && new TokenProofs(() => verifier),
+      proofs: verifier && new TokenProofs(() => [verifier]),
       limits: { ...STREAM_LIMITS, ...limits },
       gate: role === 'admin' ? undefined : gateWith(service as unknown as NodeService, role),
     });

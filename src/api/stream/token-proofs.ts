@@ -13,25 +13,31 @@ import {
   UNSTRETCHED,
 } from '../../wire/token-proof.ts';
 import type { Caller, Gate } from '../access/contract.ts';
+import type { ApiSecret, ApiSecrets } from '../access/credentials/api-secrets.ts';
 import { RateLimiter } from '../access/rate-limiter.ts';
 
 /** The result of a valid proof. Empty if no proof is required. */
 export interface Proved {
-  /** Absent for the API secret. */
-  readonly caller?: Caller;
+  /** Absent for the gate's owner. */
+  readonly caller?: Caller | undefined;
   /** The node's own proof. */
   readonly signature?: Uint8Array | undefined;
 }
 
-/** Checks proofs of the API secret, and delegates other tokens to the gate. */
+/** An accepted API secret. All have the same salt, because a challenge names only one. */
+export interface SecretVerifier extends TokenVerifier {
+  readonly caller?: Caller | undefined;
+}
+
+/** Checks proofs of the API secrets, and delegates other tokens to the gate. */
 export class TokenProofs {
   readonly transcript: typeof proofTranscript = proofTranscript;
   /** Limits the warnings logged for refused clients. */
   readonly refusals: RateLimiter = new RateLimiter(5, 50);
-  readonly #ofSecret: () => TokenVerifier;
+  readonly #ofSecrets: () => readonly SecretVerifier[];
 
-  constructor(ofSecret: () => TokenVerifier) {
-    this.#ofSecret = ofSecret;
+  constructor(ofSecrets: () => readonly SecretVerifier[]) {
+    this.#ofSecrets = ofSecrets;
   }
 
   /**
@@ -39,7 +45,7 @@ export class TokenProofs {
    * exist.
    */
   derivationOf(identity: string): typeof UNSTRETCHED {
-    return identity === '' ? this.#ofSecret() : UNSTRETCHED;
+    return identity === '' ? this.#ofSecrets()[0]! : UNSTRETCHED;
   }
 
   /** Fails with `UNAUTHENTICATED`. */
@@ -64,15 +70,33 @@ export class TokenProofs {
     }
     if (identity !== '' && gate)
       return gate.prove(identity, isProved).then((caller) => ({ caller, signature }));
-    if (identity === '' && isProved(this.#ofSecret())) return { signature };
+    const secret = identity === '' ? this.#ofSecrets().find(isProved) : undefined;
+    if (secret) return { caller: secret.caller, signature };
     throw new QuorliteError('UNAUTHENTICATED', 'the token is invalid or revoked');
   }
 }
 
-/** The verifier is derived on first use, because its thousands of hashes would slow every start. */
-export function proofsOfSecret(secret: string, entropy: Entropy, stretch?: Stretch): TokenProofs {
+/**
+ * Null if the node requires no token. A verifier is derived on first use, because its thousands of
+ * hashes would slow every start.
+ */
+export function proofsOfSecrets(
+  secrets: ApiSecrets,
+  entropy: Entropy,
+  stretch?: Stretch,
+  callerOf?: (secret: ApiSecret) => Caller,
+): TokenProofs | null {
+  if (secrets.accepted.length === 0) return null;
   const salt = new Uint8Array(SALT_BYTES);
   entropy.fill(salt);
-  let verifier: TokenVerifier | null = null;
-  return new TokenProofs(() => (verifier ??= createTokenVerifier(secret, salt, stretch)));
+  const verifiers = new WeakMap<ApiSecret, SecretVerifier>();
+  function verifierOf(secret: ApiSecret): SecretVerifier {
+    const verifier = verifiers.get(secret) ?? {
+      ...createTokenVerifier(secret.text, salt, stretch),
+      caller: callerOf?.(secret),
+    };
+    verifiers.set(secret, verifier);
+    return verifier;
+  }
+  return new TokenProofs(() => secrets.accepted.map(verifierOf));
 }

@@ -6,7 +6,8 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
-import { proofsOfSecret } from '../../api/stream/token-proofs.ts';
+import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
+import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
@@ -71,13 +72,13 @@ export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Pr
 
 function hostedNode(parts: CoreParts, core: Core): HostedNode {
   const { config, platform, logger, storage, tabs } = parts;
-  const { advertise, limits, secretApi } = config.node;
+  const { advertise, limits } = config.node;
   const service = loggedService(core.service, { resolved: config.node, platform, logger });
   const stream = createStreamServer({
     service,
     platform,
     logger,
-    proofs: secretApi === null ? null : proofsOfSecret(secretApi, platform.entropy),
+    proofs: proofsOfSecrets(new ApiSecrets(config.node), platform.entropy),
     limits: streamLimits(limits),
   });
   const stopServing = isTabUrl(advertise)

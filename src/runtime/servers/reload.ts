@@ -17,6 +17,8 @@ import type { ProcessLog } from './process-log.ts';
 export class Reloader {
   /** Updated in place when `origins` changes. */
   readonly originPolicy: OriginPolicy;
+  /** Called when the running configuration has been updated in place. */
+  applied: (() => void) | undefined;
   /** Supplies the configuration for `reload` without an argument. */
   read: (() => NodeConfig | Promise<NodeConfig>) | undefined;
   readonly #running: ResolvedConfig;
@@ -60,6 +62,7 @@ export class Reloader {
     const policy = policyOf(this.#running, next.origins);
     const reloaded = applyReload(this.#running, next);
     Object.assign(this.originPolicy, policy);
+    this.applied?.();
     this.#log.configure(next);
     this.#given = config;
     return reloaded;

@@ -60,7 +60,7 @@ export function serveClients(
     service,
     platform,
     logger: silentLogger,
-    proofs: token ? new TokenProofs(() => token.verifier) : null,
+    proofs: token ? new TokenProofs(() => [token.verifier]) : null,
     limits: { ...streamLimits(DEFAULT_LIMITS), ...limits },
     gate: new NodeGate({
       service,

@@ -16,7 +16,7 @@ interface Subscription {
   readonly listener: (error: QuorliteError) => void;
 }
 
-/** The lifetime of the API secret. */
+/** The lifetime of the caller of a node that requires no token. */
 export const FOREVER: Lifetime = {
   hasEnded: () => false,
   whenCurrent: (done) => done(null),
