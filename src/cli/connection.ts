@@ -6,6 +6,7 @@ import { resolveTls } from '../config/tls.ts';
 import type { TlsConfig } from '../config/tls-config.ts';
 import { readSecret } from '../runtime/servers/config.ts';
 import type { Tls } from '../runtime/tls/tls.ts';
+import { QuorliteError } from '../wire/error.ts';
 import type { FlagSpecs, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 
@@ -52,7 +53,8 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
     if ('problem' in parsed) throw new UsageError(parsed.problem);
     return parsed.url;
   });
-  const reference = flags.text('token') ?? env['QUORLITE_TOKEN'] ?? env['QUORLITE_SECRET_API'];
+  const reference =
+    flags.text('token') ?? (env['QUORLITE_TOKEN'] || env['QUORLITE_SECRET_API'] || undefined);
   return {
     urls: checked,
     token: reference === undefined ? undefined : readSecret(reference, 'token'),
@@ -83,6 +85,12 @@ export async function fetchOf(tls: Target['tls']): Promise<typeof fetch> {
 
 /** The client connects on its first call. */
 export async function openClient(target: Target): Promise<Client> {
+  const plain = target.urls.find((url) => url.startsWith('http:'));
+  if (plain !== undefined && target.tls && !target.tls.allowPlain) {
+    throw new QuorliteError('BAD_REQUEST', `tls is set, but ${plain} is not encrypted`, {
+      hint: 'use https://. For a node without TLS, omit --tls and unset QUORLITE_TLS for this command',
+    });
+  }
   const { connect } = await import('../runtime/servers/connect.ts');
   return connect(target.urls, {
     token: target.token,

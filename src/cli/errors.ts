@@ -107,6 +107,10 @@ function explain(error: unknown, output: Output, where: string): string[] {
 }
 
 function hintOf({ code, hint }: QuorliteError): string | undefined {
+  // The node has no API secret, so a token is the cause and not the cure.
+  if (code === 'UNAUTHENTICATED' && hint?.startsWith('omit the token')) {
+    return 'omit --token, and unset QUORLITE_TOKEN and QUORLITE_SECRET_API for this command';
+  }
   return (
     OVERRIDING_HINTS[code] ??
     hint?.replace('`slow: true`', '--slow (.slow on in the shell)') ??

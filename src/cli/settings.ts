@@ -1,5 +1,5 @@
 /** `quorlite settings`: shows and changes cluster settings. */
-import { parseAmount } from '../config/units.ts';
+import { parseAmount, unitsHint } from '../config/units.ts';
 import { SETTINGS, type SettingName } from '../state-machine/settings.ts';
 import { didYouMean } from '../wire/did-you-mean.ts';
 import type { Command, Invocation } from './command.ts';
@@ -76,7 +76,7 @@ function readPatch(words: readonly string[]): { [name: string]: number } {
     const value = parseAmount(text, kind);
     if (!Number.isInteger(value) || value < spec.min || value > spec.max) {
       throw new UsageError(
-        `${name} must be a whole number from ${spec.min} to ${spec.max}, not "${text}"`,
+        `${name} must be a whole number from ${spec.min} to ${spec.max}, not "${text}"${unitsHint(text, kind)}`,
       );
     }
     patch[name] = value;

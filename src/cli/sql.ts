@@ -40,11 +40,15 @@ export const sqlCommand: Command = {
   },
   details: `${URL_DETAILS}
 
-In the shell, .help lists the dot commands. A script from -c, a file or a pipe stops at the first error. Files must be
-UTF-8, or UTF-16 with a byte-order mark. --json implies --format json.`,
+In the shell, .help lists the dot commands. A script from -c, a file or a pipe stops at the first error. As in sqlite3,
+each statement commits by itself, so earlier statements remain applied. To apply all or nothing, put the statements
+between BEGIN and COMMIT.
+
+Files must be UTF-8, or UTF-16 with a byte-order mark. --json implies --format json.`,
   examples: [
     'quorlite sql',
     'quorlite sql -c "SELECT count(*) FROM users" --format csv',
+    'quorlite sql -c "BEGIN; DELETE FROM orders; DELETE FROM users; COMMIT"',
     'quorlite sql -f schema.sql',
     'quorlite sql http://10.0.0.1:4001 --token env:TOKEN < schema.sql',
   ],

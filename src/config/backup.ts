@@ -3,7 +3,7 @@ import { didYouMean } from '../wire/did-you-mean.ts';
 import type { BackupConfig, ResolvedBackup } from './backup-config.ts';
 import { configError } from './config-error.ts';
 import type { ResolveContext } from './resolved-config.ts';
-import { parseAmount } from './units.ts';
+import { parseAmount, unitsHint } from './units.ts';
 import { checkBoolean, isRecord, show } from './validators.ts';
 
 /** Options that are redacted in output. */
@@ -67,6 +67,9 @@ function contradiction(
   const { to, continuous, accessKeyId, secretAccessKey, privateKey, publicKey } = backup;
   if (/,\s*(s3:|\.*\/|age1)/.test(to))
     return '.to must be a single destination; add options as NAME=VALUE';
+  if (/\p{Cc}/u.test(to)) {
+    return ".to contains a control character; in TOML, put a path with backslashes in single quotes: 'D:\\backups'";
+  }
   const idle = ['interval', 'spoolBytes'].find((name) => !continuous && given[name] !== undefined);
   if (idle !== undefined) return `.${idle} has no effect while continuous is false`;
   if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';
@@ -98,7 +101,7 @@ function amount(kind: 'ms' | 'bytes', fallback: string, min: string, max: string
   return (value = fallback, refuse) => {
     const number = parseAmount(String(value), kind);
     if (number >= parseAmount(min, kind) && number <= parseAmount(max, kind)) return number;
-    return refuse(`must be from ${min} to ${max}, not ${show(value)}`);
+    return refuse(`must be from ${min} to ${max}, not ${show(value)}${unitsHint(value, kind)}`);
   };
 }
 

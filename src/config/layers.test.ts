@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { resolveBackup } from './backup.ts';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from './layers.ts';
 
 describe('TOML', () => {
@@ -110,5 +111,27 @@ test('flags override the environment, which overrides TOML; tables merge by memb
     sync: 'environment QUORLITE_SYNC',
     role: 't:3',
     limits: 'flag --limits, t:4',
+  });
+});
+
+describe('common mistakes', () => {
+  test.each(['nodes', 'limits', 'backup'])(
+    'a key that is appended after [%s] is located',
+    (table) => {
+      const text = `id = 1\n[${table}]\nexpectExisting = true`;
+      expect(() => tomlLayer(text, 'q.toml')).toThrow(
+        `expectExisting in q.toml:3 is inside the table [${table}]`,
+      );
+    },
+  );
+
+  test('an unknown unit is answered with the units that work', () => {
+    expect(() => tomlLayer('limits.pageCacheBytes = "1GB"', 'q.toml')).toThrow('KiB, MiB and GiB');
+    expect(() => resolveBackup({ to: './backups', keep: '4w' }, {})).toThrow('m, h and d');
+  });
+
+  test('backslashes that TOML has read as escapes are not taken for a directory', () => {
+    const { backup } = tomlLayer('backup.to = "D:\\backups\\new"', 'q.toml').values;
+    expect(() => resolveBackup(backup, {})).toThrow('single quotes');
   });
 });

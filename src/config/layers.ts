@@ -51,10 +51,30 @@ export function tomlLayer(text: string, file: string): ConfigLayer {
       );
     }
     origins[key] = origin;
+    checkPlacement(key, values[key], lines, file);
   }
   const members: { [name: string]: string } = {};
   for (const [name, line] of lines) if (name.includes('.')) members[name] = `${file}:${line}`;
   return { values: normalize(values, origins, members), origins, members };
+}
+
+/** In TOML, a key that is appended to the file belongs to the last table. No table has such a member. */
+function checkPlacement(
+  table: string,
+  value: unknown,
+  lines: ReadonlyMap<string, number>,
+  file: string,
+): void {
+  const key = isRecord(value) ? Object.keys(value).find(isConfigKey) : undefined;
+  const line = lines.get(`${table}.${key}`);
+  if (line === undefined) return;
+  throw new QuorliteError(
+    'CONFIG_INVALID',
+    `${key} in ${file}:${line} is inside the table [${table}]`,
+    {
+      hint: 'move that line above the first [table] of the file',
+    },
+  );
 }
 
 /** Reads `QUORLITE_*` variables; empty ones count as unset. Throws `CONFIG_INVALID` for unknown ones. */

@@ -30,6 +30,13 @@ export function parseAmount(text: string, kind: AmountKind): number {
   return unit === undefined || unit.kind !== kind ? Number.NaN : value * unit.factor;
 }
 
+/** Names the units of `kind`, for the message about a `value` that could not be parsed. Otherwise ''. */
+export function unitsHint(value: unknown, kind: string): string {
+  if (typeof value !== 'string' || (kind !== 'bytes' && kind !== 'ms')) return '';
+  if (!Number.isNaN(parseAmount(value, kind))) return '';
+  return `; the units are ${kind === 'bytes' ? 'B, KiB, MiB and GiB' : 'ms, s, m, h and d'}`;
+}
+
 /** Formats a size, such as `8 MiB`, `1.5 GiB` or `300 B`. */
 export function formatBytes(bytes: number): string {
   const names = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];

@@ -1,6 +1,7 @@
 /** Validators for configuration values. */
 import { didYouMean } from '../wire/did-you-mean.ts';
 import { parseHostPort, parseNodeUrl } from './address.ts';
+import { unitsHint } from './units.ts';
 
 /** Returns the predicate of an error message (`must be …`), or null if the value is valid. */
 export type Check = (value: unknown) => string | null;
@@ -28,7 +29,7 @@ export function integerWithin(min: number, max: number, unit: string = ''): Chec
   return (value) =>
     Number.isInteger(value) && (value as number) >= min && (value as number) <= max
       ? null
-      : `must be a whole number from ${range}, not ${show(value)}`;
+      : `must be a whole number from ${range}, not ${show(value)}${unitsHint(value, unit)}`;
 }
 
 /** Accepts a list without duplicates. */

@@ -10,7 +10,7 @@ import { CONFIG_KEY_NAMES, type ConfigKey } from '../../src/config/keys.ts';
 import { type LimitName, NODE_LIMITS } from '../../src/config/limits.ts';
 import { LIMIT_HELP } from '../../src/config/limits-help.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
-import { formatBytes } from '../../src/config/units.ts';
+import { formatBytes, parseAmount } from '../../src/config/units.ts';
 import { SETTINGS, type SettingName } from '../../src/state-machine/settings.ts';
 import {
   COLUMNS_MAX,
@@ -130,8 +130,16 @@ function unitOf(name: string): string {
 }
 
 function amount(value: number, unit: string): string {
-  if (unit === 'bytes') return formatBytes(value);
+  if (unit === 'bytes') return exactBytes(value);
   return unit === 'ms' ? duration(value) : plain(value);
+}
+
+/** A rounded limit would be rejected when a reader copies it. */
+function exactBytes(bytes: number): string {
+  const forms = [formatBytes(bytes), `${bytes / 2 ** 20} MiB`, `${bytes / 2 ** 10} KiB`];
+  const isExact = (text: string): boolean =>
+    /^\d+(\.\d)? /.test(text) && parseAmount(text, 'bytes') === bytes;
+  return forms.find(isExact) ?? `${bytes} B`;
 }
 
 function duration(ms: number): string {
