@@ -1,20 +1,34 @@
 /** `quorlite cluster`: shows the cluster's status and changes its membership. */
-import type { CallOptions, Client } from '../client/contract.ts';
+import type { CallOptions, Client, MemberOptions } from '../client/contract.ts';
 import { readNodes } from '../config/key-syntax.ts';
 import { checkNodes } from '../config/validators.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { healthLine } from './backup/report.ts';
-import { type Command, ExitCode, entryOf, type Invocation } from './command.ts';
+import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, type Target, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output, Tone } from './output.ts';
 import { settingsCommand } from './settings.ts';
+import { createNodeRequest } from './survey/node-request.ts';
 import { renderTable } from './table.ts';
 import { UsageError } from './usage.ts';
 
 const MAX_WORDS = 100;
 
 const BUSY_PAUSE_MS = 100;
+const LEADER_VIEW_MS = 2000;
+
+const CHANGE_FLAGS: FlagSpecs = {
+  'dry-run': {
+    type: 'boolean',
+    help: 'Check whether the change would be accepted; change nothing',
+  },
+  force: {
+    type: 'boolean',
+    help: 'Make the change even if it leaves no reachable majority, which stops all writes',
+  },
+  ...CONNECTION_FLAGS,
+};
 
 const COMMANDS: readonly Command[] = [
   {
@@ -33,19 +47,20 @@ const COMMANDS: readonly Command[] = [
     words: 'N=URL [URL…]',
     maxWords: MAX_WORDS,
     flags: {
-      ...CONNECTION_FLAGS,
       learner: { type: 'boolean', help: 'Keep the new member a learner, which does not vote' },
+      ...CHANGE_FLAGS,
     },
-    details: `Start the new node first: quorlite serve --id N --nodes …,N=URL. ${URL_DETAILS}`,
+    details: `Start the new node first: quorlite serve --id N --nodes …,N=URL --expect-existing. A node with an unused id then joins
+automatically, so this command is needed only for an id that was removed, or if the node cannot reach a member.
+--dry-run does not contact the new node.
+
+${URL_DETAILS}`,
     examples: ['quorlite cluster add 4=http://10.0.0.4:4001 http://10.0.0.1:4001'],
     run: add,
   },
-  memberCommand('remove', 'Remove a member permanently', (client, id, options) =>
-    client.cluster.remove(id, options),
-  ),
-  memberCommand('promote', 'Promote a learner to a voter', (client, id, options) =>
-    client.cluster.promote(id, options),
-  ),
+  memberCommand('remove', 'Remove a member permanently'),
+  memberCommand('promote', 'Promote a learner to a voter'),
+  memberCommand('demote', 'Demote a voter to a learner until it is promoted again'),
   {
     name: 'transfer',
     summary: 'Transfer leadership to member N, or to the most up-to-date voter',
@@ -76,28 +91,29 @@ export const clusterCommand: Command = {
   ],
 };
 
-function memberCommand(
-  name: string,
-  summary: string,
-  change: (client: Client, id: number, options: CallOptions) => Promise<ClusterStatus>,
-): Command {
+function memberCommand(name: 'remove' | 'promote' | 'demote', summary: string): Command {
   return {
     name,
     summary,
     words: 'N [URL…]',
     maxWords: MAX_WORDS,
-    flags: CONNECTION_FLAGS,
-    details: `N is the member's node ID, as shown by quorlite cluster status. ${URL_DETAILS}`,
-    examples: [`quorlite cluster ${name} 3 http://10.0.0.1:4001`],
+    flags: CHANGE_FLAGS,
+    details: `N is the member's node ID, as shown by quorlite cluster status. The change is refused if a majority of the resulting
+voters is not reachable.
+
+${URL_DETAILS}`,
+    examples: [
+      `quorlite cluster ${name} 3 --dry-run`,
+      `quorlite cluster ${name} 3 http://10.0.0.1:4001`,
+    ],
     run: async (invocation) => {
       const [word, ...urls] = invocation.words;
       const id = memberNumber(word);
       if (id === null)
         throw new UsageError('the node ID is missing or invalid', `quorlite cluster ${name} N`);
-      const target = targetOf(invocation, urls);
-      const after = await changeCluster(target, (client) => change(client, id, options(target)));
-      printStatus(after, invocation.output);
-      return ExitCode.ok;
+      return changeMember(invocation, urls, { id, voter: name === 'promote' }, (client, given) =>
+        client.cluster[name](id, given),
+      );
     },
   };
 }
@@ -107,8 +123,57 @@ async function status(invocation: Invocation): Promise<number> {
   const clusterStatus = await withClient(target, (client) =>
     client.cluster.status(options(target)),
   );
-  printStatus(clusterStatus, invocation.output);
+  printStatus(await withProgress(clusterStatus, target), invocation.output);
   return clusterStatus.leader === null ? ExitCode.noQuorum : ExitCode.ok;
+}
+
+/** Adds the replication progress of the other members, which only the leader knows. */
+async function withProgress(own: ClusterStatus, target: Target): Promise<ClusterStatus> {
+  if (own.leader === null || own.role === 'leader') return own;
+  const timeoutMs = Math.min(target.timeoutMs, LEADER_VIEW_MS);
+  const request = await createNodeRequest({ ...target, timeoutMs });
+  const ownUrl = own.members.find(({ replica }) => replica === own.replica)?.url;
+  for (const url of target.urls.filter((one) => one === ownUrl || !target.urls.includes(ownUrl!))) {
+    const view: ClusterStatus | null = await request(url, '/v1/cluster?view=leader')
+      .then(JSON.parse)
+      .catch(() => null);
+    if (view?.role !== 'leader' || view.clusterId !== own.clusterId) continue;
+    const members = own.members.map((member) => {
+      const seen = view.members.find(({ replica }) => replica === member.replica);
+      if (!seen || member.replica === own.replica) return member;
+      return { ...member, matchIndex: seen.matchIndex, lagMs: seen.lagMs };
+    });
+    return { ...own, members };
+  }
+  return own;
+}
+
+/** `wanted` is the member's role after the change, for the report of a dry run. */
+async function changeMember(
+  invocation: Invocation,
+  urls: readonly string[],
+  wanted: { readonly id: number; readonly voter: boolean; readonly keepsVote?: boolean },
+  change: (client: Client, options: MemberOptions) => Promise<ClusterStatus>,
+): Promise<number> {
+  const { flags, output } = invocation;
+  const target = targetOf(invocation, urls);
+  const dryRun = flags.on('dry-run');
+  const given = { ...options(target), force: flags.on('force'), dryRun };
+  const after = await changeCluster(target, (client) => change(client, given));
+  if (!dryRun) {
+    printStatus(after, output);
+    return ExitCode.ok;
+  }
+  const ids = new Set(after.members.filter(({ voter }) => voter).map(({ id }) => id));
+  if (wanted.voter) ids.add(wanted.id);
+  else if (!wanted.keepsVote) ids.delete(wanted.id);
+  const voters = [...ids].sort((a, b) => a - b);
+  output.result({ dryRun, voters }, () => {
+    output.line('dry run: the change would be accepted; nothing was changed');
+    const quorum = (voters.length >> 1) + 1;
+    output.line(`voters afterwards: ${voters.join(', ')}; a write would need ${quorum} of them`);
+  });
+  return ExitCode.ok;
 }
 
 async function add(invocation: Invocation): Promise<number> {
@@ -122,12 +187,10 @@ async function add(invocation: Invocation): Promise<number> {
   }
   const [id, url] = Object.entries(member as { [id: string]: string })[0]!;
   const voter = !invocation.flags.on('learner');
-  const target = targetOf(invocation, urls);
-  const after = await changeCluster(target, (client) =>
-    client.cluster.add({ id: Number(id), url, voter }, options(target)),
+  const added = { id: Number(id), url, voter };
+  return changeMember(invocation, urls, { ...added, keepsVote: true }, (client, given) =>
+    client.cluster.add(added, given),
   );
-  printStatus(after, invocation.output);
-  return ExitCode.ok;
 }
 
 async function transfer(invocation: Invocation): Promise<number> {

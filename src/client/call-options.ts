@@ -2,7 +2,7 @@
  * Validates the arguments of client calls and applies defaults. Invalid arguments throw
  * `BAD_REQUEST`.
  */
-import type { Consistency } from '../node/contract.ts';
+import type { Consistency, MemberChangeFlags } from '../node/contract.ts';
 import { badRequest } from '../wire/error.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
@@ -98,6 +98,17 @@ function checkConsistency(consistency: Consistency): void {
 export function checkMember(id: number): void {
   if (Number.isSafeInteger(id) && id > 0) return;
   throw badRequest('a node id must be a positive integer');
+}
+
+/** Omits flags that are off, because nodes before release 0.3 reject them. */
+export function memberFlags(options: MemberChangeFlags | undefined): MemberChangeFlags {
+  // Unknown options are otherwise ignored, but a misspelled dry run would make the change.
+  const typo = Object.keys(options ?? {}).find((name) => name !== 'dryRun' && /^dry/i.test(name));
+  if (typo !== undefined) throw badRequest(`unknown option '${typo}': use dryRun`);
+  return {
+    ...(options?.force === true && { force: true }),
+    ...(options?.dryRun && { dryRun: true }),
+  };
 }
 
 export function checkAddress(url: string): void {

@@ -11,10 +11,17 @@ import { createTokens } from '../modules/tokens/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
+import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
 import type { RestoreRequest } from '../node/restore-contract.ts';
 import { badRequest } from '../wire/error.ts';
-import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
-import type { Backups, CallOptions, Client, IntegerMode } from './contract.ts';
+import {
+  checkAddress,
+  checkMember,
+  createCallLimits,
+  freshness,
+  memberFlags,
+} from './call-options.ts';
+import type { Backups, CallOptions, Client, IntegerMode, MemberOptions } from './contract.ts';
 import { Dates } from './dates.ts';
 import type { Driver } from './driver.ts';
 import { importer } from './importer.ts';
@@ -62,6 +69,13 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
   );
   const calls = createModuleCalls(transport, integers, callLimits);
   const { lock, close, ...locks } = createLocks(calls, transport);
+  async function changeMember(
+    request: MemberRequest,
+    options?: MemberOptions,
+  ): Promise<ClusterStatus> {
+    checkMember(request.id);
+    return driver.admin({ ...request, ...memberFlags(options) }, callLimits(options));
+  }
   let interactive: ClientTransactions | undefined;
   const client: Client = {
     execute,
@@ -99,18 +113,12 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
     cluster: {
       status: async (options) => driver.status(callLimits(options)),
       add: async ({ id, url, voter = true }, options) => {
-        checkMember(id);
         checkAddress(url);
-        return driver.admin({ op: 'addMember', id, url, voter }, callLimits(options));
+        return changeMember({ op: 'addMember', id, url, voter }, options);
       },
-      remove: async (id, options) => {
-        checkMember(id);
-        return driver.admin({ op: 'removeMember', id }, callLimits(options));
-      },
-      promote: async (id, options) => {
-        checkMember(id);
-        return driver.admin({ op: 'promote', id }, callLimits(options));
-      },
+      remove: (id, options) => changeMember({ op: 'removeMember', id }, options),
+      promote: (id, options) => changeMember({ op: 'promote', id }, options),
+      demote: (id, options) => changeMember({ op: 'demote', id }, options),
       transfer: async (to, options) => {
         if (to !== undefined) checkMember(to);
         return driver.admin({ op: 'transfer', to }, callLimits(options));

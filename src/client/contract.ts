@@ -11,8 +11,8 @@ import type { Topics } from '../modules/topics/client.ts';
 import type { ModulePart } from '../modules/transaction-parts.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { BackupEntry } from '../node/backup-contract.ts';
+import type { ClusterStatus, MemberChangeFlags, Metric } from '../node/contract.ts';
 import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
-import type { ClusterStatus, Metric } from '../node/contract.ts';
 import type {
   RestoreRequest,
   RestoreResult,
@@ -45,6 +45,9 @@ export type * from './statements.ts';
 
 /** Options of `export`: the tables, the file format and the read consistency. */
 export interface ExportOptions extends ExportForm, FreshnessOptions {}
+
+/** Options of a membership change. */
+export interface MemberOptions extends CallOptions, MemberChangeFlags {}
 
 /** Options of `txn`. */
 export interface TxnOptions extends ExecuteOptions {
@@ -403,7 +406,10 @@ export interface Client extends ChangeFeed, Topics {
       options?: CallOptions,
     ): Promise<{ [name: string]: number }>;
   };
-  /** Cluster membership and leadership. Changes require admin rights. */
+  /**
+   * Cluster membership and leadership. Changes require admin rights. A membership change whose result
+   * has no reachable majority fails with `BAD_REQUEST`, unless `force` is set.
+   */
   readonly cluster: {
     /** Returns the status of the cluster as the responding node sees it. */
     status(options?: CallOptions): Promise<ClusterStatus>;
@@ -416,12 +422,14 @@ export interface Client extends ChangeFeed, Topics {
      */
     add(
       member: { id: number; url: string; voter?: boolean },
-      options?: CallOptions,
+      options?: MemberOptions,
     ): Promise<ClusterStatus>;
     /** Removes a member from the cluster. */
-    remove(id: number, options?: CallOptions): Promise<ClusterStatus>;
+    remove(id: number, options?: MemberOptions): Promise<ClusterStatus>;
     /** Promotes a learner to voter. */
-    promote(id: number, options?: CallOptions): Promise<ClusterStatus>;
+    promote(id: number, options?: MemberOptions): Promise<ClusterStatus>;
+    /** Demotes a voter to learner. It stays a learner until it is promoted. Requires feature level 3. */
+    demote(id: number, options?: MemberOptions): Promise<ClusterStatus>;
     /** Transfers leadership to node `to`, or by default to the most up-to-date voter. */
     transfer(to?: number, options?: CallOptions): Promise<ClusterStatus>;
   };

@@ -4,7 +4,13 @@
  */
 
 import type { BackupRequest } from '../node/backup-contract.ts';
-import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
+import type {
+  AdminRequest,
+  ClusterStatus,
+  Consistency,
+  Metric,
+  NodeService,
+} from '../node/contract.ts';
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
@@ -61,13 +67,6 @@ export interface DriverStream {
   close(): void;
 }
 
-/** A membership change or leadership transfer. */
-export type DriverAdmin =
-  | { readonly op: 'addMember'; readonly id: number; readonly url: string; readonly voter: boolean }
-  | { readonly op: 'removeMember'; readonly id: number }
-  | { readonly op: 'promote'; readonly id: number }
-  | { readonly op: 'transfer'; readonly to?: number | undefined };
-
 /**
  * The transport between a `Client` and a node, embedded or remote. Applications do not call it
  * directly.
@@ -95,7 +94,7 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   status(limits: CallLimits): Promise<ClusterStatus>;
   settings(limits: CallLimits): Promise<{ readonly [name: string]: number }>;
   metrics(limits: CallLimits): Promise<readonly Metric[]>;
-  admin(request: DriverAdmin, limits: CallLimits): Promise<ClusterStatus>;
+  admin(request: AdminRequest, limits: CallLimits): Promise<ClusterStatus>;
   statements(request: StatementsRequest, limits: CallLimits): Promise<StatementList>;
   backup<T>(request: BackupRequest, limits: CallLimits): Promise<T>;
   snapshot(limits: CallLimits): Promise<{ readonly index: number }>;

@@ -12,6 +12,7 @@ export type {
   ExportOptions,
   IntegerMode,
   LiveOptions,
+  MemberOptions,
   Query,
   QueryOptions,
   ReadOptions,

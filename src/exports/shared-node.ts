@@ -4,6 +4,8 @@ export type { BackupConfig } from '../config/backup-config.ts';
 export type { TlsConfig } from '../config/tls-config.ts';
 export type {
   AdminRequest,
+  MemberChangeFlags,
+  MemberRequest,
   AppliedChange,
   ClusterStatus,
   Consistency,

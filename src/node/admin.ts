@@ -1,15 +1,23 @@
 /**
- * Administrative requests: add, remove or promote a member, and transfer leadership. Any node
- * accepts them, forwards them to the leader, and retries after a leader change. Deadlines are
+ * Administrative requests: add, remove, promote or demote a member, and transfer leadership. Any
+ * node accepts them, forwards them to the leader, and retries after a leader change. Deadlines are
  * monotonic times, and nothing is proposed after its deadline.
  */
 import type { Raft } from '../raft/contract.ts';
 import { bestSuccessor } from '../raft/successor.ts';
 import type { ReplicaId } from '../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import type { AdminRequest, Callback, ClusterStatus } from './contract.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { DEMOTES_FROM_LEVEL } from '../wire/membership.ts';
+import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
 import type { NodeInside } from './inside.ts';
-import type { MembershipManager } from './members/membership-manager.ts';
+import { levelsOf } from './members/feature-levels.ts';
+import { keepsMajority, majorityRefusal, type PlannedChange } from './members/majority.ts';
+import {
+  cannotDemote,
+  type MembershipManager,
+  UNCONFIRMED,
+  type Waiter,
+} from './members/membership-manager.ts';
 
 /** Delay before a request is retried. */
 const RETRY_MS = 50;
@@ -59,8 +67,8 @@ export class Admin {
       open = false;
       this.#open.delete(finish);
       cancel();
-      if (error) done(error, null);
-      else done(null, this.#node.status());
+      if (!error) done(null, this.#node.status());
+      else done(isDryRun(request) ? amendError(error, { outcome: 'not-applied' }) : error, null);
     };
     const { term } = this.#raft;
     const inForce = (polls: number): void => {
@@ -80,7 +88,7 @@ export class Admin {
     this.#open.add(finish);
     const marginMs = Math.min(MARGIN_MS, timeoutMs / MARGIN_DIVISOR);
     this.#attempt(request, deadline - marginMs, (error) => {
-      if (error) finish(error);
+      if (error || isDryRun(request)) finish(error);
       else inForce(MAX_POLLS);
     });
   }
@@ -94,7 +102,8 @@ export class Admin {
       else if (deadline - this.#node.now() <= RETRY_MS) {
         done(error?.outcome === 'unknown' ? error : noLeader());
       } else {
-        const next = error?.outcome === 'unknown' ? inDoubt(request, done) : done;
+        const isInDoubt = error?.outcome === 'unknown' && !isDryRun(request);
+        const next = isInDoubt ? inDoubt(request, done) : done;
         this.#after(RETRY_MS, () => this.#attempt(request, deadline, next));
       }
     };
@@ -103,16 +112,69 @@ export class Admin {
       return;
     }
     const { role, leader } = this.#raft;
-    const peer = this.#node.peers.connected(leader);
+    const hello = this.#node.peers.connected(leader)?.peer.hello;
     if (role === 'leader') this.lead(request, deadline, retry);
-    else if (!peer?.heardAt) retry(new QuorliteError('NOT_LEADER', 'no leader is known'));
-    else {
-      // Convert the deadline to the leader's clock, which showed `theirSentAt` no later than ours
-      // showed `heardAt`.
-      const until = peer.theirSentAt + (deadline - peer.heardAt);
-      const forwarded = { op: 'admin', request, timeoutMs: left, until } as const;
-      this.#node.requests.ask(leader, forwarded, left + MARGIN_MS, (error) => retry(error));
+    else if (request.op === 'transfer' || !hello || levelsOf(hello)[1] >= DEMOTES_FROM_LEVEL) {
+      this.#forward(leader, request, deadline, retry);
+    } else this.#forwardToOlder(leader, request, deadline, retry);
+  }
+
+  #forward(leader: ReplicaId, request: AdminRequest, deadline: number, done: Done): void {
+    const peer = this.#node.peers.connected(leader);
+    if (!peer?.heardAt) {
+      done(new QuorliteError('NOT_LEADER', 'no leader is known'));
+      return;
     }
+    const timeoutMs = deadline - this.#node.now();
+    // Convert the deadline to the leader's clock, which showed `theirSentAt` no later than ours
+    // showed `heardAt`.
+    const until = peer.theirSentAt + (deadline - peer.heardAt);
+    const forwarded = { op: 'admin', request, timeoutMs, until } as const;
+    this.#node.requests.ask(leader, forwarded, timeoutMs + MARGIN_MS, (error) => done(error));
+  }
+
+  /**
+   * A leader before release 0.3 does not check the majority, ignores `dryRun`, and never responds to
+   * `demote`. So this node does the check, and forwards only a real change.
+   */
+  #forwardToOlder(leader: ReplicaId, request: MemberRequest, deadline: number, done: Done): void {
+    if (request.op === 'demote') {
+      done(cannotDemote());
+      return;
+    }
+    const checked: Done = (error) => {
+      // This node may not have applied the entry that added the member.
+      const isAccepted = error === null || error.code === 'NOT_FOUND';
+      if (request.dryRun || !isAccepted) done(error);
+      else this.#forward(leader, request, deadline, done);
+    };
+    this.#check(request, deadline, checked);
+  }
+
+  /** Reports whether a change would be accepted, without making it or dialling a new node. */
+  #check(request: MemberRequest, deadline: number, done: Done): void {
+    const node = this.#node;
+    const since = node.now();
+    const { leader } = this.#raft;
+    const verdict = (planned: PlannedChange): QuorliteError | null | undefined => {
+      if (request.force || keepsMajority(node, planned, since)) return null;
+      const refusal = majorityRefusal(node, planned, since);
+      if (refusal || node.now() + RETRY_MS < deadline) return refusal;
+      return new QuorliteError('TIMEOUT', `${UNCONFIRMED}; nothing was changed`);
+    };
+    const poll = (): void => {
+      let error: QuorliteError | null | undefined = this.#stopped;
+      try {
+        if (this.#raft.leader !== leader)
+          error ??= new QuorliteError('NOT_LEADER', 'the leader changed');
+        error ??= verdict(node.membership.plan(request));
+      } catch (thrown) {
+        error = asQuorliteError(thrown);
+      }
+      if (error === undefined) this.#after(RETRY_MS, poll);
+      else done(error);
+    };
+    poll();
   }
 
   /** Runs a request as the leader. */
@@ -142,23 +204,22 @@ export class Admin {
         'the request reached the leader after its deadline; nothing was changed',
       );
     }
-    switch (request.op) {
-      case 'addMember':
-        this.#add(request, deadline, done);
-        return;
-      case 'removeMember':
-        membership.remove(request.id, deadline, done);
-        return;
-      case 'promote':
-        this.#promote(request.id, deadline, done);
-        return;
-      case 'transfer':
-        this.#transfer(request.to, deadline, done);
+    if (request.op === 'transfer') {
+      this.#transfer(request.to, deadline, done);
+      return;
     }
+    const waiter = { deadline, checkedSince: request.force ? undefined : this.#node.now(), done };
+    if (request.dryRun) this.#check(request, deadline, done);
+    else if (request.op === 'addMember') this.#add(request, waiter);
+    else if (request.op === 'promote') {
+      membership.join(membership.member(request.id), { ...waiter, voter: true, isPromotion: true });
+    } else if (request.op === 'removeMember' || request.op === 'demote') {
+      membership.leave(request, waiter);
+    } else throw new QuorliteError('NOT_SUPPORTED', 'the leader does not support this request');
   }
 
-  #add(request: AdminRequest & { op: 'addMember' }, deadline: number, done: Done): void {
-    const { id, url, voter } = request;
+  #add({ id, url, voter }: MemberRequest & { op: 'addMember' }, waiter: Waiter): void {
+    const { deadline, done } = waiter;
     const refusal = this.#node.membership.refuseAddress(id, url);
     const self = this.#raft;
     if (
@@ -171,7 +232,7 @@ export class Admin {
     }
     this.#invite(id, url, deadline, (error, replica) => {
       if (error || replica === null) done(error);
-      else this.#node.membership.join({ replica, node: id, url }, voter, deadline, done);
+      else this.#node.membership.join({ replica, node: id, url }, { ...waiter, voter });
     });
   }
 
@@ -182,24 +243,13 @@ export class Admin {
     else this.#node.invitations.invite(id, url, deadline - this.#node.now(), invited);
   }
 
-  #promote(node: number, deadline: number, done: Done): void {
-    const member = this.#member(node);
-    this.#node.membership.promote(member, deadline, done);
-  }
-
-  #member(node: number): { replica: ReplicaId; node: number; url: string } {
-    const member = this.#raft.membership.members.find((one) => one.node === node);
-    if (!member)
-      throw new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`);
-    return member;
-  }
-
   #transfer(to: number | undefined, deadline: number, done: Done): void {
     const raft = this.#raft;
     if (to === undefined && raft.membership.voters.length === 1) {
       throw new QuorliteError('BAD_REQUEST', 'cannot transfer leadership: there is no other voter');
     }
-    const target = to === undefined ? bestSuccessor(raft) : this.#member(to).replica;
+    const target =
+      to === undefined ? bestSuccessor(raft) : this.#node.membership.member(to).replica;
     if (target === raft.id) {
       done(null);
       return;
@@ -279,8 +329,13 @@ function isInForce(request: AdminRequest, status: ClusterStatus, term: number): 
   }
   const member = status.members.find(({ id }) => id === request.id);
   if (request.op === 'removeMember') return member === undefined || status.node === request.id;
+  if (request.op === 'demote') return member?.voter !== true;
   const wantsVote = request.op === 'promote' || request.voter;
   return member !== undefined && (member.voter || !wantsVote);
+}
+
+function isDryRun(request: AdminRequest): boolean {
+  return request.op !== 'transfer' && request.dryRun === true;
 }
 
 function noLeader(): QuorliteError {

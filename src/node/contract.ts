@@ -232,11 +232,33 @@ export interface Health {
   readonly reasons: readonly string[];
 }
 
+/** Options of a membership change. */
+export interface MemberChangeFlags {
+  /**
+   * Makes the change even if its result has no reachable majority. Writes then fail until enough voters are reachable.
+   */
+  readonly force?: boolean | undefined;
+  /** Only checks the change: it fails as the change would, and otherwise returns the unchanged status. */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** A membership change. It fails with `BAD_REQUEST` if its result has no reachable majority. */
+export type MemberRequest = MemberChangeFlags &
+  (
+    | {
+        readonly op: 'addMember';
+        readonly id: number;
+        readonly url: string;
+        readonly voter: boolean;
+      }
+    | { readonly op: 'removeMember'; readonly id: number }
+    | { readonly op: 'promote'; readonly id: number }
+    | { readonly op: 'demote'; readonly id: number }
+  );
+
 /** A membership change or leadership transfer. Any node accepts it and forwards it to the leader. */
 export type AdminRequest =
-  | { readonly op: 'addMember'; readonly id: number; readonly url: string; readonly voter: boolean }
-  | { readonly op: 'removeMember'; readonly id: number }
-  | { readonly op: 'promote'; readonly id: number }
+  | MemberRequest
   | { readonly op: 'transfer'; readonly to?: number | undefined };
 
 /** Selects a range of the log. */

@@ -90,12 +90,13 @@ function afterChanges(before: Membership, changes: readonly MemberChange[]): Mem
   return withMemberInfo(joint, infos);
 }
 
-/** Bars the node ids of removals that ask for it, and unbars those of added members. */
+/** Bars the node ids of changes that ask for it, and unbars those of added members. */
 function withBarred(membership: Membership, changes: readonly MemberChange[]): Membership {
   const { members, barred = [] } = membership;
   const numbers = new Set(barred);
   for (const change of changes) {
-    if (change.type !== 'remove') numbers.delete(change.member.node);
+    if (change.type === 'learner' && change.bars) numbers.add(change.member.node);
+    else if (change.type !== 'remove') numbers.delete(change.member.node);
     else if (change.bars) {
       const info = members.find(({ replica }) => replica === change.replica);
       // A replacement replica may already have the same node id.

@@ -14,23 +14,27 @@ const MEMBERSHIP = record<Membership>({
   members: list(MEMBER),
 });
 
-/** A removal that bars the node has its own tag. */
-const CODED_CHANGE = oneOf<MemberChange | { readonly type: 'bar'; readonly replica: ReplicaId }>(
-  'member change',
-  {
-    voter: record({ member: MEMBER }),
-    learner: record({ member: MEMBER }),
-    remove: record({ replica: UINT }),
-    bar: record({ replica: UINT }),
-  },
-);
+/** A change that bars the node has its own tag. */
+const CODED_CHANGE = oneOf<
+  | MemberChange
+  | { readonly type: 'bar'; readonly replica: ReplicaId }
+  | { readonly type: 'demote'; readonly member: MemberInfo }
+>('member change', {
+  voter: record({ member: MEMBER }),
+  learner: record({ member: MEMBER }),
+  remove: record({ replica: UINT }),
+  bar: record({ replica: UINT }),
+  demote: record({ member: MEMBER }),
+});
 const CHANGE: Layout<MemberChange> = {
   write(out, change) {
-    const bars = change.type === 'remove' && change.bars === true;
-    CODED_CHANGE.write(out, bars ? { ...change, type: 'bar' } : change);
+    if (change.type === 'voter' || !change.bars) CODED_CHANGE.write(out, change);
+    else if (change.type === 'remove') CODED_CHANGE.write(out, { ...change, type: 'bar' });
+    else CODED_CHANGE.write(out, { ...change, type: 'demote' });
   },
   read(input) {
     const change = CODED_CHANGE.read(input);
+    if (change.type === 'demote') return { ...change, type: 'learner', bars: true };
     return change.type === 'bar' ? { ...change, type: 'remove', bars: true } : change;
   },
 };

@@ -24,8 +24,9 @@ export interface Membership {
   /** Node id and address of each replica above. */
   readonly members: readonly MemberInfo[];
   /**
-   * Node ids that an operator removed, newest last. A node with such an id cannot rejoin until it
-   * is added explicitly. Absent if there are none. Requires feature level 2.
+   * Node ids that an operator removed or demoted, newest last. A removed node cannot rejoin, and a
+   * demoted one gets no vote, until an operator adds or promotes it. Absent if there are none.
+   * Requires feature level 2.
    */
   readonly barred?: readonly number[] | undefined;
 }
@@ -33,10 +34,18 @@ export interface Membership {
 /** The feature level that introduced barred node ids. */
 export const BARS_FROM_LEVEL = 2;
 
+/** The feature level that introduced demotions. */
+export const DEMOTES_FROM_LEVEL = 3;
+
 /** A change to one replica. */
 export type MemberChange =
   | { readonly type: 'voter'; readonly member: MemberInfo }
-  | { readonly type: 'learner'; readonly member: MemberInfo }
+  | {
+      readonly type: 'learner';
+      readonly member: MemberInfo;
+      /** Also bars its node id, so that it stays a learner. Requires feature level 3. */
+      readonly bars?: true | undefined;
+    }
   | {
       readonly type: 'remove';
       readonly replica: ReplicaId;

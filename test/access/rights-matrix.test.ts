@@ -101,6 +101,7 @@ const HTTP: readonly Row[] = [
   ...rows(
     'admin',
     `POST /v1/cluster/members, DELETE /v1/cluster/members/9, POST /v1/cluster/members/9/promote,
+    POST /v1/cluster/members/9/demote,
     PATCH /v1/settings, POST /v1/snapshot, POST /v1/backups, GET /v1/backups, GET /v1/backups/x,
     POST /v1/backups/verify, POST /v1/restore, POST /v1/import, DELETE /v1/import, GET /v1/slow-queries,
     POST /v1/config/reload, GET /v1/webhooks, PUT /v1/webhooks/x, DELETE /v1/webhooks/x, GET /v1/tokens,

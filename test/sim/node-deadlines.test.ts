@@ -43,6 +43,7 @@ const REQUESTS: readonly AdminRequest[] = [
   { op: 'removeMember', id: 1 },
   { op: 'removeMember', id: 3 },
   { op: 'promote', id: 2 },
+  { op: 'removeMember', id: 2, dryRun: true },
   { op: 'transfer' },
   { op: 'transfer', to: 3 },
 ];
@@ -152,7 +153,7 @@ describe('after the deadline', () => {
     ask(cluster, leader, { op: 'addMember', id: 4, url: urlOf(4), voter: false }, 5000);
     cluster.world.run(3000);
     for (const { process } of [asking, third]) process.disk.hang(HANG_MS / 2);
-    const first = ask(cluster, leader, { op: 'removeMember', id: third.id }, 300);
+    const first = ask(cluster, leader, { op: 'removeMember', id: third.id, force: true }, 300);
     const [short, long] = [300, 5000].map((ms) =>
       ask(cluster, leader, { op: 'removeMember', id: 4 }, ms),
     );
@@ -175,7 +176,7 @@ describe('after the deadline', () => {
   test('a change proposed by an isolated leader has an unknown outcome', () => {
     const [cluster, leader, , third] = three('cut off');
     cluster.world.network.isolate(leader.process.name);
-    const asked = ask(cluster, leader, { op: 'removeMember', id: third.id }, 6000);
+    const asked = ask(cluster, leader, { op: 'removeMember', id: third.id, force: true }, 6000);
     cluster.world.run(7000);
     expect(asked.answers[0]!.error).toMatchObject({ outcome: 'unknown' });
   });

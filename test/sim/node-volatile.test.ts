@@ -367,6 +367,21 @@ describe('membership', () => {
     expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1, 1]);
   });
 
+  test('a demoted voter loses its vote, still serves the entries, and votes again when it is promoted', () => {
+    const cluster = founded(18);
+    change(cluster, 1, { key: 'a', set: 1 });
+    for (const id of [1, 2, 3]) {
+      expect(administer(cluster, 1, { op: 'demote', id })).toBeNull();
+      cluster.world.run(3000);
+      change(cluster, id, { key: 'a', set: id + 1 });
+      expect(valuesAt(cluster, id, ['a'])).toEqual([id + 1]);
+      expect(gauges(cluster, 'is_voter')).toEqual([1, 2, 3].map((one) => Number(one !== id)));
+      expect(administer(cluster, 1, { op: 'promote', id })).toBeNull();
+      cluster.world.run(3000);
+      expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
+    }
+  });
+
   test('a majority of the previous voters does not serve reads once there is a new epoch', () => {
     let isDeaf = true;
     const cluster = founded(14, {

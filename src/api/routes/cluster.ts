@@ -3,7 +3,7 @@
  * taken effect.
  */
 import { parseNodeUrl } from '../../config/address.ts';
-import type { AdminRequest, ClusterStatus } from '../../node/contract.ts';
+import type { AdminRequest, ClusterStatus, MemberChangeFlags } from '../../node/contract.ts';
 import type { Call } from '../context.ts';
 import {
   digits,
@@ -35,9 +35,24 @@ const urlShape: Shape<string> = {
 interface WaitBody {
   readonly timeoutMs?: number;
 }
-const waitBody: Shape<WaitBody> = object<WaitBody>({ timeoutMs: timeoutShape }, []);
 
-interface AddBody extends WaitBody {
+const FLAG_HELP = {
+  force: 'Make the change even if its result has no reachable majority',
+  dryRun: 'Only check the change, and return the unchanged status',
+};
+
+interface ChangeBody extends WaitBody {
+  readonly force?: boolean;
+  readonly dryRun?: boolean;
+}
+const CHANGE_FIELDS = {
+  force: flag(FLAG_HELP.force),
+  dryRun: flag(FLAG_HELP.dryRun),
+  timeoutMs: timeoutShape,
+};
+const changeBody: Shape<ChangeBody> = object<ChangeBody>(CHANGE_FIELDS, []);
+
+interface AddBody extends ChangeBody {
   readonly id: number;
   readonly url: string;
   readonly voter?: boolean;
@@ -47,7 +62,7 @@ const addBody: Shape<AddBody> = object<AddBody>(
     id: nodeId,
     url: urlShape,
     voter: flag('Add the node as a voter (default). If false, it remains a learner'),
-    timeoutMs: timeoutShape,
+    ...CHANGE_FIELDS,
   },
   ['id', 'url'],
 );
@@ -141,7 +156,8 @@ async function change(
   const status = await untilDone<ClusterStatus>(call, (resolve, reject) => {
     call.outcome = 'unknown';
     call.api.service.admin(request, timeoutMs, (error, value) => {
-      call.outcome = error === null ? 'applied' : error.outcome;
+      const isDryRun = 'dryRun' in request && request.dryRun;
+      call.outcome = error?.outcome ?? (isDryRun ? 'not-applied' : 'applied');
       if (error === null) resolve(value!);
       else reject(error);
     });
@@ -152,6 +168,34 @@ async function change(
 
 function memberOf(call: Call<unknown>): number {
   return nodeId.read(digits(call.path['id']), ['id']);
+}
+
+/** Omits flags that are off, because an observer may forward them to a node of an earlier release. */
+function flagsOf({ force, dryRun }: ChangeBody): MemberChangeFlags {
+  return { ...(force && { force }), ...(dryRun && { dryRun }) };
+}
+
+const switchShape = oneOf('Whether the option is on', ['true', 'false'] as const);
+
+function remove(call: Call): Promise<Response> {
+  const isOn = (name: string): boolean =>
+    switchShape.read(call.query?.get(name) ?? 'false', [name]) === 'true';
+  const flags = flagsOf({ force: isOn('force'), dryRun: isOn('dryRun') });
+  return change(call, { op: 'removeMember', id: memberOf(call), ...flags }, timeoutQuery(call));
+}
+
+function roleRoute(op: 'promote' | 'demote', summary: string): AnyRoute {
+  return route<ChangeBody>({
+    method: 'POST',
+    path: `/v1/cluster/members/:id/${op}`,
+    summary,
+    access: 'admin',
+    body: changeBody,
+    bodyOptional: true,
+    response: clusterSchema,
+    handle: (call) =>
+      change(call, { op, id: memberOf(call), ...flagsOf(call.body) }, call.body.timeoutMs),
+  });
 }
 
 const VIEW_MS = 1000;
@@ -192,7 +236,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     response: clusterSchema,
     handle(call) {
       const { id, url, voter = true, timeoutMs } = call.body;
-      return change(call, { op: 'addMember', id, url, voter }, timeoutMs);
+      return change(call, { op: 'addMember', id, url, voter, ...flagsOf(call.body) }, timeoutMs);
     },
   }),
   route({
@@ -200,20 +244,16 @@ export const clusterRoutes: readonly AnyRoute[] = [
     path: '/v1/cluster/members/:id',
     summary: 'Remove a node',
     access: 'admin',
-    query: { timeoutMs: 'Request timeout in milliseconds' },
+    query: {
+      force: `If "true": ${FLAG_HELP.force.toLowerCase()}`,
+      dryRun: `If "true": ${FLAG_HELP.dryRun.toLowerCase()}`,
+      timeoutMs: 'Request timeout in milliseconds',
+    },
     response: clusterSchema,
-    handle: (call) => change(call, { op: 'removeMember', id: memberOf(call) }, timeoutQuery(call)),
+    handle: remove,
   }),
-  route<WaitBody>({
-    method: 'POST',
-    path: '/v1/cluster/members/:id/promote',
-    summary: 'Promote a learner to voter',
-    access: 'admin',
-    body: waitBody,
-    bodyOptional: true,
-    response: clusterSchema,
-    handle: (call) => change(call, { op: 'promote', id: memberOf(call) }, call.body.timeoutMs),
-  }),
+  roleRoute('promote', 'Promote a learner to voter'),
+  roleRoute('demote', 'Demote a voter to learner'),
   route<TransferBody>({
     method: 'POST',
     path: '/v1/cluster/transfer',

@@ -80,9 +80,10 @@ export function parseArgument(text: string): JsonObject {
 }
 
 const ADMIN_FIELDS = {
-  addMember: ['op', 'id', 'url', 'voter'],
-  removeMember: ['op', 'id'],
-  promote: ['op', 'id'],
+  addMember: ['op', 'id', 'url', 'voter', 'force', 'dryRun'],
+  removeMember: ['op', 'id', 'force', 'dryRun'],
+  promote: ['op', 'id', 'force', 'dryRun'],
+  demote: ['op', 'id', 'force', 'dryRun'],
   transfer: ['op', 'to'],
 } as const;
 
@@ -98,14 +99,21 @@ function readAdmin(argument: JsonObject): AdminRequest {
     return { op, to: argument['to'] === undefined ? undefined : nodeId(argument['to']) };
   }
   const id = nodeId(argument['id']);
-  if (op === 'removeMember' || op === 'promote') return { op, id };
+  const flags: { force?: true; dryRun?: true } = {};
+  for (const name of ['force', 'dryRun'] as const) {
+    if (argument[name] === true) flags[name] = true;
+    else if (argument[name] !== undefined && argument[name] !== false) {
+      throw new QuorliteError('BAD_REQUEST', `${name} must be true or false`);
+    }
+  }
+  if (op === 'removeMember' || op === 'promote' || op === 'demote') return { op, id, ...flags };
   const { url, voter } = argument;
   if (typeof url !== 'string' || url === '') {
     throw new QuorliteError('BAD_REQUEST', 'a member needs a url');
   }
   if (typeof voter !== 'boolean')
     throw new QuorliteError('BAD_REQUEST', 'voter must be true or false');
-  return { op: 'addMember', id, url, voter };
+  return { op: 'addMember', id, url, voter, ...flags };
 }
 
 function readStatements({ cancel }: JsonObject): StatementsRequest {

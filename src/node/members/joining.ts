@@ -30,6 +30,8 @@ export class Joining {
   #asking = false;
   /** The reason why the cluster rejects this node, or ''. */
   #refusal = '';
+  /** The member that was asked last knew no leader. */
+  #isLeaderless = false;
   /** Consecutive requests that timed out. */
   #timeouts = 0;
   /** Requests that failed for any reason. */
@@ -54,7 +56,10 @@ export class Joining {
 
   waiting(refused: boolean): string {
     const what = this.#bootstrap.waiting(refused);
-    return this.#refusal === '' ? what : `${what}; ${this.#refusal}`;
+    const leaderless = this.#isLeaderless
+      ? 'that cluster had no leader when last asked: run quorlite doctor with the URLs of all nodes'
+      : '';
+    return [what, this.#refusal, leaderless].filter(Boolean).join('; ');
   }
 
   /** Stores a bootstrap promise. Returns false if that failed. */
@@ -64,8 +69,9 @@ export class Joining {
 
   #wantsPromotion(): boolean {
     const { replica, options, self } = this.#node;
-    const { learners, outgoing } = replica.raft.membership;
-    return options.role === 'voter' && outgoing.length === 0 && learners.includes(self);
+    const { learners, outgoing, barred } = replica.raft.membership;
+    if (options.role !== 'voter' || outgoing.length > 0) return false;
+    return learners.includes(self) && !barred?.includes(options.node);
   }
 
   /**
@@ -164,6 +170,7 @@ export class Joining {
     } as const;
     node.requests.ask(hello.replica, request, this.#timeoutMs(), (error) => {
       this.#refusal = error?.code === 'NOT_READY' ? error.message : '';
+      this.#isLeaderless = error?.code === 'NOT_LEADER';
       // Only an operator can lift a refusal, by inviting the node, so retry slowly.
       if (this.#refusal === '') this.#asking = false;
       else node.options.platform.timers.after(ASK_MAX_MS, () => (this.#asking = false));

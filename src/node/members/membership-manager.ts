@@ -1,31 +1,41 @@
 /**
  * Membership changes on the leader, one at a time. A new node joins as a learner and is promoted
  * when it has caught up. It replaces a lost replica with the same node id in one joint change
- * (rules M1, M3, M6, M10).
+ * (rules M1, M3, M6, M10). A change that an operator requests must leave a reachable majority.
  */
 import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { LevelRange } from '../../wire/feature-level.ts';
+import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
 import {
   BARS_FROM_LEVEL,
+  DEMOTES_FROM_LEVEL,
   type MemberChange,
   type MemberInfo,
   onlyVoter,
 } from '../../wire/membership.ts';
+import type { MemberRequest } from '../contract.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
+import type { HibernatingLearners } from './hibernation.ts';
+import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.ts';
 
 /** A learner this close to the commit index may be promoted. */
 const PROMOTION_GAP = 64;
 const BUSY = 'timed out waiting for another membership change';
+export const UNCONFIRMED = 'timed out waiting for a majority of the voters to respond';
+
+type ManagerNode = ConnectedNode & {
+  readonly features: FeatureLevels;
+  readonly sleepers: HibernatingLearners;
+};
 
 type Done = (error: QuorliteError | null) => void;
 
 /** A caller that waits for a change. */
-interface Waiter {
+export interface Waiter {
   /** For a join: the member should become a voter. */
   readonly voter?: boolean;
   /**
@@ -36,6 +46,11 @@ interface Waiter {
   readonly levels?: LevelRange | undefined;
   /** Monotonic time after which nothing is proposed for this caller. */
   readonly deadline: number;
+  /**
+   * When the request arrived, if its result must have a reachable majority. Absent for a forced
+   * change and for a node's own request.
+   */
+  readonly checkedSince?: number | undefined;
   readonly done: Done;
 }
 
@@ -48,13 +63,14 @@ interface Task {
 }
 
 export class MembershipManager {
-  readonly #node: ConnectedNode & { readonly features: FeatureLevels };
+  readonly #node: ManagerNode;
   readonly #joining = new Map<ReplicaId, Task>();
   readonly #removing = new Map<ReplicaId, Task>();
+  readonly #demoting = new Map<ReplicaId, Task>();
   /** Index of the entry after the last joint membership; Infinity until it is appended. */
   #sealedAt: LogIndex = 0;
 
-  constructor(node: ConnectedNode & { readonly features: FeatureLevels }) {
+  constructor(node: ManagerNode) {
     this.#node = node;
   }
 
@@ -62,7 +78,10 @@ export class MembershipManager {
     return this.#node.replica.raft;
   }
 
-  /** Handles a node's own request to join, which fails if an operator removed its id. */
+  /**
+   * Handles a node's own request to join. It fails if an operator removed the node's id, and yields
+   * no vote if an operator demoted it.
+   */
   letIn(
     member: MemberInfo,
     voter: boolean,
@@ -70,10 +89,9 @@ export class MembershipManager {
     done: Done,
     levels: LevelRange,
   ): void {
-    const { membership } = this.#raft;
-    const isIn = membership.members.some(({ replica }) => replica === member.replica);
-    if (isIn || !membership.barred?.includes(member.node)) {
-      this.join(member, voter, deadline, done, levels);
+    const wasDemoted = this.#wasDemoted(member.node);
+    if (wasDemoted || !this.#raft.membership.barred?.includes(member.node)) {
+      this.join(member, { voter: voter && !wasDemoted, levels, deadline, done });
       return;
     }
     const { node, url } = member;
@@ -83,24 +101,11 @@ export class MembershipManager {
   }
 
   /** Makes `member` a voter or a learner. */
-  join(
-    member: MemberInfo,
-    voter: boolean,
-    deadline: number,
-    done: Done,
-    levels?: LevelRange,
-  ): void {
-    this.#want(member, { voter, levels, deadline, done });
-  }
-
-  promote(member: MemberInfo, deadline: number, done: Done): void {
-    this.#want(member, { voter: true, isPromotion: true, deadline, done });
-  }
-
-  #want(member: MemberInfo, waiter: Waiter): void {
-    const refusal = this.#removing.has(member.replica)
-      ? beingRemoved(member)
-      : this.#refuseJoin(member);
+  join(member: MemberInfo, waiter: Waiter): void {
+    const refusal =
+      this.#removing.has(member.replica) || this.#demoting.has(member.replica)
+        ? isLeaving(member)
+        : this.#refuseJoin(member);
     if (refusal) {
       waiter.done(refusal);
       return;
@@ -141,42 +146,71 @@ export class MembershipManager {
     return this.#raft.membership.members.filter((member) => member.node === node);
   }
 
-  /** Removes a member; the leader itself is removed by its successor (rule M8). */
-  remove(node: number, deadline: number, done: Done): void {
-    // Prefer the lost replica to the new one that is about to replace it.
-    const holders = this.#holders(node);
-    const holder = holders.find((one) => !this.#isLive(one)) ?? holders[0];
-    if (!holder) {
-      done(new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`));
-      return;
+  /** The member that a request names. Throws `NOT_FOUND`. */
+  member(node: number): MemberInfo {
+    const [member] = this.#holders(node);
+    if (member) return member;
+    throw new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`);
+  }
+
+  /** The change that a request would make. Throws if the request is invalid. */
+  plan(request: MemberRequest): PlannedChange {
+    if (request.op === 'removeMember' || request.op === 'demote') {
+      return withoutVote(this.#leaver(request));
     }
+    if (request.op === 'promote') return this.#plannedPromotion(this.member(request.id));
+    const { id: node, url, voter } = request;
+    const refusal = this.refuseAddress(node, url);
+    if (refusal) throw refusal;
+    // A node that is not connected yet has no known replica id.
+    const replica = this.#holders(node).find((one) => this.#isLive(one))?.replica ?? 0;
+    return { changes: voter ? this.#promotion({ replica, node, url }) : [], expected: replica };
+  }
+
+  /** A learner that is catching up or hibernating may be slow to respond. */
+  #plannedPromotion(member: MemberInfo): PlannedChange {
+    const { replica } = member;
+    const isExpected = this.#isLive(member) || this.#node.sleepers.helloOf(replica) !== undefined;
+    return { changes: this.#promotion(member), expected: isExpected ? replica : undefined };
+  }
+
+  /** The replica to remove or demote. Throws if the request is invalid. */
+  #leaver({ op, id }: MemberRequest): MemberInfo {
     const { voters } = this.#raft.membership;
-    if (voters.length === 1 && voters[0] === holder.replica) {
-      done(new QuorliteError('BAD_REQUEST', 'the last voter cannot be removed'));
-      return;
+    const isDemotion = op === 'demote';
+    if (isDemotion && this.#node.replica.stateMachine.level < DEMOTES_FROM_LEVEL) {
+      throw cannotDemote();
     }
-    if (holder.replica === this.#node.self) {
-      this.#handOver(done);
-      return;
-    }
-    addWaiter(this.#removing, holder, { deadline, done });
-    // Otherwise it would rejoin as soon as it is removed.
-    const joining = this.#joining.get(holder.replica);
-    if (joining) end(this.#joining, joining, beingRemoved(holder));
+    // Prefer the lost replica to the new one that is about to replace it.
+    const member =
+      this.#holders(id).find((one) =>
+        isDemotion ? voters.includes(one.replica) : !this.#isLive(one),
+      ) ?? this.member(id);
+    if (voters.length > 1 || voters[0] !== member.replica) return member;
+    const what = `the last voter cannot be ${isDemotion ? 'demoted' : 'removed'}`;
+    throw new QuorliteError('BAD_REQUEST', what);
+  }
+
+  /** Removes or demotes a member. The leader leaves that to its successor (rule M8). */
+  leave(request: MemberRequest, waiter: Waiter): void {
+    const member = this.#leaver(request);
+    const tasks = request.op === 'demote' ? this.#demoting : this.#removing;
+    addWaiter(tasks, member, waiter);
+    // Otherwise it would rejoin as soon as it has left.
+    const joining = this.#joining.get(member.replica);
+    if (joining) end(this.#joining, joining, isLeaving(member));
     this.step();
   }
 
-  #handOver(done: Done): void {
+  /** Starts a leadership transfer once a successor is ready. The callers then retry on it. */
+  #handOver(tasks: Map<ReplicaId, Task>, task: Task): void {
     const target = bestSuccessor(this.#raft);
-    const refused = target === null ? 'not-caught-up' : this.#raft.transferLeadership(target);
+    if (target === null || this.#raft.transferLeadership(target) !== null) return;
     this.#node.replica.wake();
-    done(
-      refused === null
-        ? new QuorliteError(
-            'LEADER_CHANGED',
-            'the leader is transferring leadership before it is removed',
-          )
-        : new QuorliteError('MEMBERSHIP_BUSY', 'no other voter is ready to become leader'),
+    end(
+      tasks,
+      task,
+      new QuorliteError('LEADER_CHANGED', 'the leader is transferring leadership first'),
     );
   }
 
@@ -192,17 +226,25 @@ export class MembershipManager {
     }
     const now = this.#node.now();
     for (const task of this.#joining.values()) {
-      answer(this.#joining, task, ({ voter, isPromotion, levels, deadline }) => {
+      answer(this.#joining, task, ({ voter, isPromotion, levels, deadline, checkedSince }) => {
         if (isPromotion && !known(raft, task.member.replica)) return replaced(task.member);
         if (isMember(raft, task.member.replica, voter)) return null;
+        const since = isPromotion ? checkedSince : undefined;
+        const refusal = this.#refusal(task, this.#plannedPromotion(task.member), since);
+        if (refusal) return refusal;
         return deadline <= now ? this.#notJoined(task) : this.#tooOld(task, levels);
       });
     }
     const isSealed = this.#seal(raft);
     for (const task of this.#removing.values()) {
-      answer(this.#removing, task, ({ deadline }) => {
-        if (isSealed && !known(raft, task.member.replica)) return null;
-        return deadline <= now ? timedOut(task, BUSY) : undefined;
+      answer(this.#removing, task, (waiter) =>
+        isSealed && !known(raft, task.member.replica) ? null : this.#notLeft(task, waiter),
+      );
+    }
+    for (const task of this.#demoting.values()) {
+      answer(this.#demoting, task, (waiter) => {
+        if (!known(raft, task.member.replica)) return replaced(task.member);
+        return isSealed && isDemoted(raft, task.member) ? null : this.#notLeft(task, waiter);
       });
     }
     if (raft.membership.outgoing.length === 0) this.#proposeNext(raft);
@@ -251,15 +293,50 @@ export class MembershipManager {
     return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
   }
 
+  /** Why a removal or demotion has failed; undefined while it may still succeed. */
+  #notLeft(task: Task, { deadline, checkedSince }: Waiter): QuorliteError | undefined {
+    const planned = withoutVote(task.member);
+    const refusal = this.#refusal(task, planned, checkedSince);
+    if (refusal || deadline > this.#node.now()) return refusal;
+    if (!this.#isSafe(task, planned)) return timedOut(task, UNCONFIRMED);
+    return task.member.replica === this.#node.self
+      ? new QuorliteError('MEMBERSHIP_BUSY', 'no other voter is ready to become leader')
+      : timedOut(task, BUSY);
+  }
+
+  #refusal(
+    { proposed }: Task,
+    planned: PlannedChange,
+    since: number | undefined,
+  ): QuorliteError | undefined {
+    return proposed || since === undefined
+      ? undefined
+      : majorityRefusal(this.#node, planned, since);
+  }
+
+  /** Checked right before the proposal, because an earlier change may have used up the margin. */
+  #isSafe({ waiters }: Task, planned: PlannedChange): boolean {
+    return waiters.some(
+      ({ voter, checkedSince: since }) =>
+        voter !== false && (since === undefined || keepsMajority(this.#node, planned, since)),
+    );
+  }
+
   #proposeNext(raft: Raft): void {
-    for (const task of this.#removing.values()) {
-      // Older feature levels cannot bar a node id from rejoining.
-      const bars = this.#node.replica.stateMachine.level >= BARS_FROM_LEVEL;
-      this.#propose(
-        [{ type: 'remove', replica: task.member.replica, ...(bars && { bars }) }],
-        task,
-      );
-      return;
+    // Older feature levels cannot bar a node id from rejoining.
+    const bars = this.#node.replica.stateMachine.level >= BARS_FROM_LEVEL;
+    for (const tasks of [this.#removing, this.#demoting]) {
+      for (const task of tasks.values()) {
+        const { member } = task;
+        const isDemotion = tasks === this.#demoting;
+        const isDone = isDemotion ? isDemoted(raft, member) : !known(raft, member.replica);
+        if (isDone || !this.#isSafe(task, withoutVote(member))) continue;
+        const { replica } = member;
+        if (replica === this.#node.self) this.#handOver(tasks, task);
+        else if (isDemotion) this.#propose([{ type: 'learner', member, bars: true }], task);
+        else this.#propose([{ type: 'remove', replica, ...(bars && { bars }) }], task);
+        return;
+      }
     }
     for (const task of this.#joining.values()) {
       const changes = this.#changesFor(raft, task);
@@ -283,8 +360,9 @@ export class MembershipManager {
     for (const member of raft.membership.members) {
       const url = this.#advertised(member.replica);
       if (url === '' || url === member.url) continue;
-      const type = raft.membership.voters.includes(member.replica) ? 'voter' : 'learner';
-      return [{ type, member: { ...member, url } }];
+      const moved = { ...member, url };
+      const votes = raft.membership.voters.includes(member.replica);
+      return [votes ? { type: 'voter', member: moved } : this.#asLearner(moved)];
     }
     return null;
   }
@@ -295,26 +373,46 @@ export class MembershipManager {
     return replica === self ? options.url : (peers.connected(replica)?.peer.hello.url ?? '');
   }
 
-  #changesFor(raft: Raft, { member, waiters }: Task): MemberChange[] | null {
+  #changesFor(raft: Raft, task: Task): MemberChange[] | null {
+    const { member, waiters } = task;
     const voter = waiters.some((waiter) => waiter.voter);
-    const lost = this.#holders(member.node).filter((one) => one.replica !== member.replica);
-    const removals = lost.map(({ replica }) => ({ type: 'remove', replica }) as const);
+    const lost = this.#lostReplicas(member);
     const { voters } = raft.membership;
     // A future voter replaces the lost replica when it is promoted. A learner replaces a lost
     // learner immediately.
     const replaces = !voter && lost.every(({ replica }) => !voters.includes(replica));
     if (!known(raft, member.replica)) {
-      return [{ type: 'learner', member }, ...(replaces ? removals : [])];
+      return [this.#asLearner(member), ...(replaces ? lost.map(removal) : [])];
     }
     if (!voter || !caughtUp(raft, member.replica)) return null;
     // The lost replica is back, so its node id is in use after all.
     if (lost.some((one) => this.#isLive(one))) return null;
+    const changes = this.#promotion(member);
+    return this.#isSafe(task, { changes }) ? changes : null;
+  }
+
+  /** The other replicas with the same node id. */
+  #lostReplicas({ node, replica }: MemberInfo): MemberInfo[] {
+    return this.#holders(node).filter((one) => one.replica !== replica);
+  }
+
+  #promotion(member: MemberInfo): MemberChange[] {
+    const removals = this.#lostReplicas(member).map(removal);
     return [{ type: 'voter', member }, ...removals];
+  }
+
+  /** A demoted node stays demoted when its address or its replica changes. */
+  #asLearner(member: MemberInfo): MemberChange {
+    return { type: 'learner', member, ...(this.#wasDemoted(member.node) && { bars: true }) };
+  }
+
+  #wasDemoted(node: number): boolean {
+    return this.#holders(node).length > 0 && this.#raft.membership.barred?.includes(node) === true;
   }
 
   /** Fails all tasks. Callers retry on the next leader. */
   stop(error: QuorliteError): void {
-    for (const tasks of [this.#joining, this.#removing]) {
+    for (const tasks of [this.#joining, this.#removing, this.#demoting]) {
       for (const task of [...tasks.values()]) end(tasks, task, error);
     }
   }
@@ -356,18 +454,38 @@ function known(raft: Raft, replica: ReplicaId): boolean {
   return [voters, outgoing, learners].some((ids) => ids.includes(replica));
 }
 
+function isDemoted({ membership }: Raft, { replica, node }: MemberInfo): boolean {
+  return membership.learners.includes(replica) && membership.barred?.includes(node) === true;
+}
+
+function removal({ replica }: MemberInfo): MemberChange {
+  return { type: 'remove', replica };
+}
+
+/** A removal and a demotion leave the same voters. */
+function withoutVote(member: MemberInfo): PlannedChange {
+  return { changes: [removal(member)] };
+}
+
 function caughtUp(raft: Raft, replica: ReplicaId): boolean {
   const progress = raft.progress().find((one) => one.replica === replica);
   return progress?.active === true && progress.match + PROMOTION_GAP >= raft.commit;
 }
 
 function replaced({ node }: MemberInfo): QuorliteError {
-  const what = `node ${node} was replaced or removed before it could be promoted: see quorlite cluster status`;
+  const what = `node ${node} was replaced or removed in the meantime: see quorlite cluster status`;
   return new QuorliteError('NOT_FOUND', what);
 }
 
-function beingRemoved({ node }: MemberInfo): QuorliteError {
-  return new QuorliteError('NOT_READY', `node ${node} is being removed from the cluster`);
+function isLeaving({ node }: MemberInfo): QuorliteError {
+  return new QuorliteError('NOT_READY', `node ${node} is being removed or demoted`);
+}
+
+export function cannotDemote(): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `demoting a voter requires feature level ${DEMOTES_FROM_LEVEL}: run ${releaseOf(DEMOTES_FROM_LEVEL)} on all members. Nothing was changed`,
+  );
 }
 
 /** `why` is reported only if nothing was proposed. */

@@ -178,6 +178,7 @@ const membershipEntry = roundTrip<MembershipEntry>('wire/membership-entry', {
         changes: [
           { type: 'learner', member: any.member(random) },
           { type: 'remove', replica: 7, bars: true },
+          { type: 'learner', member: { replica: 8, node: 8, url: '' }, bars: true },
         ],
       },
       { type: 'leave' },

@@ -14,6 +14,7 @@ export interface Quorum {
 export type Change =
   | { readonly type: 'add'; readonly id: number; readonly voter: boolean }
   | { readonly type: 'promote'; readonly id: number }
+  | { readonly type: 'demote'; readonly id: number }
   | { readonly type: 'remove'; readonly id: number }
   | { readonly type: 'transfer'; readonly id: number };
 
@@ -54,11 +55,12 @@ export function forecast(
       after = count(before.voters + 1, before.up + (member?.reachable ? 1 : 0));
       if (!member?.reachable) warnings.push('The node is unreachable and cannot vote.');
       break;
+    case 'demote':
     case 'remove':
       if (member?.voter) after = count(before.voters - 1, before.up - (member.reachable ? 1 : 0));
       if (change.id === leader)
         warnings.push('The node is the leader. It transfers leadership first.');
-      if (change.id === self)
+      if (change.id === self && change.type === 'remove')
         warnings.push('The node serves this console, which will show stale data.');
       break;
     case 'transfer':
@@ -78,7 +80,7 @@ export function forecast(
   }
   if (after.up < after.needed) {
     warnings.push(
-      `Only ${after.up} of the ${after.needed} voters that a write needs are reachable.`,
+      `Only ${after.up} of the ${after.needed} voters that a write needs are reachable, so the cluster will refuse this change.`,
     );
   }
   const risky = after.spare < before.spare || after.up < after.needed;

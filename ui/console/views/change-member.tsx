@@ -12,6 +12,7 @@ import { ProblemNote } from './problem.tsx';
 const TITLES: { readonly [type in Change['type']]: (id: number) => string } = {
   add: (id) => `Add node ${id}`,
   promote: (id) => `Promote node ${id} to a voter`,
+  demote: (id) => `Demote node ${id} to a learner`,
   remove: (id) => `Remove node ${id}`,
   transfer: (id) => `Make node ${id} the leader`,
 };
@@ -19,6 +20,7 @@ const TITLES: { readonly [type in Change['type']]: (id: number) => string } = {
 const MEANINGS: { readonly [type in Change['type']]: string } = {
   add: 'The node replicates all data, then joins the cluster.',
   promote: 'The node becomes a voter and counts toward the quorum for writes and elections.',
+  demote: 'The node keeps replicating and serving reads, but no longer votes until it is promoted.',
   remove:
     'The node stops receiving log entries. Its data stays on disk, but it can rejoin only with an empty data directory.',
   transfer: 'The leader transfers leadership once that node has caught up. Writes pause briefly.',
@@ -29,7 +31,7 @@ interface DialogProps {
   readonly close: () => void;
 }
 
-/** Promotes or removes a member, or transfers leadership. */
+/** Promotes, demotes or removes a member, or transfers leadership. */
 export function ChangeMember(props: DialogProps & { readonly change: Change }): JSX.Element {
   const { status, change, close } = props;
   const { id, type } = change;
@@ -129,7 +131,8 @@ async function make({ type, id, ...rest }: Change, url: string): Promise<void> {
       break;
     }
     case 'promote':
-      await send(`v1/cluster/members/${id}/promote`, {});
+    case 'demote':
+      await send(`v1/cluster/members/${id}/${type}`, {});
       break;
     case 'remove':
       await send(`v1/cluster/members/${id}`, undefined, { method: 'DELETE' });

@@ -226,6 +226,16 @@ function Actions(props: {
           Promote
         </button>
       )}
+      {voter && (
+        <button
+          type="button"
+          class="button"
+          aria-label={`Demote node ${id}`}
+          onClick={() => decide('demote')}
+        >
+          Demote
+        </button>
+      )}
       <button
         type="button"
         class="button"
