@@ -26,10 +26,17 @@ function momentText({ index, time }: BackupMoment): string {
 }
 
 /** One-line summary, also shown by `cluster status`. */
-export function healthLine({ name, index, lagMs, problem }: BackupStatus, output: Output): string {
+export function healthLine(status: BackupStatus, output: Output): string {
+  const { name, index, lagMs, problem } = status;
   const lag = lagMs === 0 ? 'up to date' : `${(lagMs / 1000).toFixed(1)} s behind`;
-  const reach = name === null ? 'no backup yet' : `backed up to index ${index}, ${lag}`;
+  const reach = name === null ? unconfirmedBackup(status) : `backed up to index ${index}, ${lag}`;
   return problem === '' ? reach : output.paint('bad', `${reach}: ${problem}`);
+}
+
+/** A status without a backup does not prove an empty store: the node may have been unable to look. */
+export function unconfirmedBackup({ node, copying }: BackupStatus): string {
+  if (node === null) return 'latest backup unknown (no leader has reported it)';
+  return `latest backup unknown (node ${node} ${copying ? 'is writing one' : 'has not found or written one yet'})`;
 }
 
 export function printStatus(status: BackupStatus, output: Output): void {

@@ -1,25 +1,26 @@
 /** `quorlite doctor URL` checks for the cluster: leader, voters, releases, size and backups. */
+import { formatBytes } from '../../config/units.ts';
+import { unconfirmedBackup } from '../backup/report.ts';
 import { total } from '../survey/scrape.ts';
-import { isView, type Survey, viewsOf } from '../survey/survey.ts';
+import {
+  hasLostData,
+  isOwnView,
+  type Survey,
+  type SurveyedMember,
+  viewsOf,
+} from '../survey/survey.ts';
 import { type Finding, finding } from './finding.ts';
 import { checkMember } from './member.ts';
 
 /** Share of `maxPageCount` at which the database counts as nearly full. */
 const FULL_SHARE = 0.8;
+/** Free pages are reported when they reach both amounts. */
+const FREE_PAGES = { share: 0.25, bytes: 16 * 1024 * 1024 };
+const PAGE_BYTES = 4096;
 
 export function checkCluster(cluster: Survey): Finding[] {
-  const { best, members, foreignNodes: strangers } = cluster;
-  if (members.length === 0) {
-    const fix = 'start every node listed in nodes, with the same secretRaft: quorlite serve';
-    return [
-      finding(
-        'leader',
-        'fail',
-        `${best.url} has not joined a cluster yet: ${best.status.waiting}`,
-        fix,
-      ),
-    ];
-  }
+  const { members, foreignNodes: strangers } = cluster;
+  if (members.length === 0) return [checkEmpty(cluster)];
   return [
     ...[checkLeader, checkVoters, checkReleases, checkSize, checkBackups].map((check) =>
       check(cluster),
@@ -36,21 +37,45 @@ export function checkCluster(cluster: Survey): Finding[] {
   ];
 }
 
+/** No node that responded has data. That is normal before the first start, and a disaster after it. */
+function checkEmpty({ best }: Survey): Finding {
+  const fix =
+    'if another node may have the data, start it and run quorlite doctor with the URLs of all nodes. ' +
+    'If all data directories are lost, stop the nodes and restore a backup: quorlite restore --help. ' +
+    'For a new cluster, start every node listed in nodes, with the same secretRaft and without expectExisting';
+  const detail = `${best.url} has no data and has not joined a cluster yet: ${best.status.waiting}`;
+  return finding('leader', 'fail', detail, fix);
+}
+
 function checkLeader({ best, members }: Survey): Finding {
-  const { leader, term, clusterId } = best.status;
+  const { leader, term, clusterId, node } = best.status;
   const voters = members.filter(({ member }) => member.voter);
-  const unreachable = voters.filter(({ member, view }) => !member.reachable && !isView(view));
-  if (2 * unreachable.length >= voters.length) {
-    const ids = unreachable.map(({ member }) => member.id).join(' and ');
-    const detail = `no majority: ${unreachable.length} of ${voters.length} voters are unreachable, so writes are unavailable`;
-    const fix = `start node ${ids}. Only if their data is permanently lost, stop all nodes and run on node ${best.status.node}: quorlite cluster recover --help`;
+  const emptied = voters.filter(hasLostData);
+  const unreachable = voters.filter(
+    (one) => !one.member.reachable && !isOwnView(one) && !hasLostData(one),
+  );
+  const isMinority = (lost: number): boolean => 2 * lost < voters.length;
+  if (!isMinority(emptied.length + unreachable.length)) {
+    const causes = [
+      unreachable.length > 0 && `${unreachable.length} of ${voters.length} voters are unreachable`,
+      emptied.length > 0 && `node ${idsOf(emptied)} restarted without the old data and cannot vote`,
+    ];
+    const detail = `no majority: ${causes.filter(Boolean).join(', and ')}, so writes are unavailable`;
+    const restart = isMinority(emptied.length)
+      ? `start node ${idsOf(unreachable)}, or restore the network path to it`
+      : `if the old data directory of node ${idsOf(emptied)} still exists, such as on a volume that is not mounted, restart the node with it`;
+    const fix = `${restart}. Only if that data is permanently lost, stop all nodes and run on node ${node}: quorlite cluster recover --help`;
     return finding('leader', 'fail', detail, fix);
   }
   if (leader !== null)
     return finding('leader', 'ok', `node ${leader} leads cluster ${clusterId} in term ${term}`);
   const fix =
-    'if this persists, the voters cannot reach each other; run on each: quorlite doctor --config FILE';
+    'an election may be in progress, so run this command again. If there is still no leader, see the findings for each node, and their logs';
   return finding('leader', 'fail', 'a majority is running but has not elected a leader', fix);
+}
+
+function idsOf(members: readonly SurveyedMember[]): string {
+  return members.map(({ member }) => member.id).join(' and ');
 }
 
 function checkVoters({ best }: Survey): Finding {
@@ -65,7 +90,7 @@ function checkVoters({ best }: Survey): Finding {
   const next = Math.max(...members.map(({ id }) => id)) + 1;
   const fix = learner
     ? `quorlite cluster promote ${learner.id} ${best.url}`
-    : `start another node, then: quorlite cluster add ${next}=URL ${best.url}`;
+    : `start another node, which joins automatically: quorlite serve --id ${next} --nodes ${best.status.node}=${members.find(({ id }) => id === best.status.node)?.url || best.url},${next}=URL --expect-existing`;
   return finding('voters', 'warn', `${detail}; 3 or 5 voters are recommended`, fix);
 }
 
@@ -97,9 +122,16 @@ function checkReleases({ best, members }: Survey): Finding {
 }
 
 function checkSize({ best }: Survey): Finding {
-  const pages = total(best.samples, 'pages') ?? 0;
+  const pages = total(best.samples, 'pages');
+  if (pages === null) return finding('database', 'warn', 'the node does not report its size');
   const limit = total(best.samples, 'pages_limit');
   if (limit === null) return finding('database', 'ok', `${pages} pages`);
+  const free = total(best.samples, 'pages_free') ?? 0;
+  if (free >= FREE_PAGES.share * pages && free * PAGE_BYTES >= FREE_PAGES.bytes) {
+    const [unused, size] = [free, pages].map((count) => formatBytes(count * PAGE_BYTES));
+    const fix = `to return them to the disk: quorlite compact ${best.url}`;
+    return finding('database', 'warn', `${unused} of ${size} are free pages`, fix);
+  }
   const detail = `${pages} of ${limit} pages (${Math.floor((100 * pages) / limit)} %)`;
   if (pages < FULL_SHARE * limit) return finding('database', 'ok', detail);
   const fix = `quorlite settings maxPageCount=${2 * Math.max(pages, limit)} ${best.url}`;
@@ -113,14 +145,24 @@ function checkBackups({ best, members }: Survey): Finding {
       'backups',
       'fail',
       backup.problem,
-      `make ${backup.to} writable, then run: quorlite backup create ${best.url}`,
+      `test the access to ${backup.to} with quorlite doctor --config FILE on each voter, then run: quorlite backup create ${best.url}`,
     );
   const voters = viewsOf(members.filter(({ member }) => member.voter));
+  if (backup ? backup.name === null : voters.length === 0) {
+    const detail = backup ? unconfirmedBackup(backup) : 'unknown, because no voter responded';
+    const store = backup?.to ?? 'DIR_OR_S3_URL';
+    return finding(
+      'backups',
+      'warn',
+      detail,
+      `to see what exists: quorlite backup list --from ${store}`,
+    );
+  }
   const without = voters.filter(({ status }) => !status.backup).map(({ status }) => status.node);
   if (backup && without.length === 0)
     return finding('backups', 'ok', `to ${backup.to}, up to index ${backup.index}`);
   const detail =
-    without.length === voters.length
+    without.length === members.filter(({ member }) => member.voter).length
       ? 'not configured'
       : `backups stop while node ${without.join(' or ')} is the leader`;
   return finding(

@@ -73,9 +73,19 @@ function checkSpace(existing: string): Finding {
   const free = bavail * bsize;
   const detail = `${formatBytes(free)} free`;
   if (free < FREE_MIN)
-    return finding('disk space', 'fail', detail, 'free up disk space: a full disk stops a node');
+    return finding(
+      'disk space',
+      'fail',
+      detail,
+      'free up disk space: writes are refused below limits.minFreeBytes',
+    );
   return free < FREE_LOW
-    ? finding('disk space', 'warn', detail, 'free up disk space soon: a full disk stops a node')
+    ? finding(
+        'disk space',
+        'warn',
+        detail,
+        'free up disk space soon: writes are refused below limits.minFreeBytes',
+      )
     : finding('disk space', 'ok', detail);
 }
 

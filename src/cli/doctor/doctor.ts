@@ -86,14 +86,15 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
   }
 }
 
-function connectionFix({ code, message }: QuorliteError): string {
+function connectionFix({ code, message, hint }: QuorliteError): string | undefined {
   if (code === 'NOT_READY')
     return 'start the other voters. To see which are unreachable, use secretApi: --token file:PATH';
   if (/certificate/.test(message))
     return 'specify the CA to trust: --tls sha256:… or --tls ca=FILE';
   if (code === 'NO_QUORUM')
-    return 'start that node (quorlite serve), or use the URL of another node';
-  return 'pass a token with read access: --token file:PATH';
+    return 'start that node (quorlite serve) or check the network, or use the URL of another node';
+  const isAccess = code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED';
+  return isAccess ? 'pass a token with read access: --token file:PATH' : hint;
 }
 
 async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {

@@ -8,6 +8,8 @@ import type { MemberStatus } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { quantileMs, total } from '../survey/scrape.ts';
 import {
+  hasLostData,
+  isOwnView,
   isView,
   type NodeView,
   type Survey,
@@ -44,16 +46,18 @@ const CHECKS: readonly Check[] = [
 ];
 
 /** Returns one finding per problem, or a single `ok`. */
-export function checkMember({ member, view }: SurveyedMember, cluster: Survey): Finding[] {
+export function checkMember(surveyed: SurveyedMember, cluster: Survey): Finding[] {
+  const { member, view } = surveyed;
   const name = `node ${member.id}`;
   if (!isView(view)) {
     return [
       member.asleep
-        ? finding(name, 'ok', 'sleeps')
+        ? finding(name, 'ok', 'is hibernating')
         : finding(name, ...unreachable(member, view, cluster)),
     ];
   }
-  const wrong = identity(member, view, cluster);
+  const wrong =
+    identity(member, view, cluster) ?? (hasLostData(surveyed) ? emptied(cluster) : null);
   const problems = wrong
     ? [wrong]
     : CHECKS.map((check) => check(view, cluster)).filter((one) => one !== null);
@@ -69,8 +73,8 @@ function unreachable(
   if (code === 'UNAUTHENTICATED') {
     return [
       'fail',
-      'rejects the token that the other nodes accept',
-      'set the same secretApi as on the other nodes and restart it; check on that node: quorlite config show',
+      'rejects the token that another node accepts',
+      'compare its secretApi and secretApiAlternate with those of the other nodes, then: quorlite config reload',
     ];
   }
   if (code === 'NOT_READY') return ['fail', message, 'check it with secretApi: --token file:PATH'];
@@ -84,7 +88,11 @@ function unreachable(
     best.status.leader === null
       ? ''
       : `; if it is permanently lost: quorlite cluster remove ${id} ${best.url}`;
-  return ['fail', `is unreachable: ${message}`, `start it (quorlite serve)${remove}`];
+  return [
+    'fail',
+    `is unreachable: ${message}`,
+    `start it (quorlite serve), or check the network if it is running${remove}`,
+  ];
 }
 
 function identity(
@@ -100,6 +108,17 @@ function identity(
   ];
 }
 
+function emptied({ best }: Survey): Problem {
+  const detail = 'restarted without its old data, and is a new replica that cannot vote yet';
+  return best.status.leader === null
+    ? ['fail', detail, 'it can rejoin only when the cluster has a leader: see the leader check']
+    : [
+        'warn',
+        detail,
+        `it rejoins automatically; to follow it: quorlite cluster status ${best.url}`,
+      ];
+}
+
 function health({ health: { ok, reasons } }: NodeView): Problem | null {
   return reasons.length === 0
     ? null
@@ -111,9 +130,9 @@ function health({ health: { ok, reasons } }: NodeView): Problem | null {
 }
 
 function links({ status }: NodeView, { members }: Survey): Problem | null {
-  const running = viewsOf(members).map((view) => view.status.node);
+  const running = viewsOf(members.filter(isOwnView)).map((view) => view.status.replica);
   const cut = status.members.filter(
-    ({ id, voter, reachable }) => voter && !reachable && running.includes(id),
+    ({ replica, voter, reachable }) => voter && !reachable && running.includes(replica),
   );
   if (cut.length === 0) return null;
   const detail = `has no connection to node ${cut.map(({ id }) => id).join(' and ')}, although both are running`;
@@ -143,7 +162,7 @@ function diskSpace({ samples }: NodeView): Problem | null {
   return [
     free < LOW_DISK.bytes ? 'fail' : 'warn',
     detail,
-    'free up space on the disk that holds dataDir, or enlarge it: a full disk stops a node',
+    'writes are refused below limits.minFreeBytes: enlarge the disk that holds dataDir, or free up space; after deleting rows: quorlite compact',
   ];
 }
 
@@ -223,6 +242,8 @@ function slowQueries({ slow, skewMs, url }: NodeView): Problem | null {
   return [
     'warn',
     `slow query, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`,
-    `a SCAN in its query plan suggests a missing index: quorlite top ${url}`,
+    /^\s*SCAN (?!CONSTANT ROW|\d+ CONSTANT ROWS|\d+-ROW VALUES)/m.test(worst.plan)
+      ? `its query plan has a SCAN, which an index may avoid: quorlite top ${url}`
+      : `to see the load and the disk sync times: quorlite top ${url}`,
   ];
 }

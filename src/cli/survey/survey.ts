@@ -79,6 +79,19 @@ export function isView(view: SurveyedMember['view']): view is NodeView {
   return !(view instanceof QuorliteError);
 }
 
+/** Whether the member itself responded, and not another replica at its address. */
+export function isOwnView({ member, view }: SurveyedMember): boolean {
+  return isView(view) && view.status.replica === member.replica;
+}
+
+/** Whether the member's node is running as a new replica, which means with another data directory. */
+export function hasLostData(surveyed: SurveyedMember): boolean {
+  const { member, view } = surveyed;
+  return (
+    !member.reachable && isView(view) && view.status.node === member.id && !isOwnView(surveyed)
+  );
+}
+
 export function viewsOf(members: readonly SurveyedMember[]): NodeView[] {
   return members.map(({ view }) => view).filter(isView);
 }

@@ -56,10 +56,13 @@ export class Bootstrap {
     if (member) {
       return `waiting to join the cluster of node ${member.hello.node}`;
     }
-    if (expectExisting || role !== 'voter')
-      return 'waiting for a member of an existing cluster to respond';
     const connected = new Set(this.#node.peers.all().map((peer) => peer.hello.node));
     const missing = required.filter((id) => id !== node && !connected.has(id));
+    if (expectExisting || role !== 'voter') {
+      const what = 'waiting for a member of an existing cluster to respond';
+      if (missing.length > 0 || connected.size === 0) return what;
+      return `${what}; all configured nodes are running, and none has data: if their disks were lost, restore a backup (quorlite restore --help)`;
+    }
     if (missing.length > 0) {
       const what = `waiting for node ${missing.join(', ')} to bootstrap the cluster`;
       if (refused) return what;

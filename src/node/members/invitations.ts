@@ -58,7 +58,10 @@ export class Invitations {
         this.#open.delete(node);
         this.#changed();
       }
-      const error = new QuorliteError('TIMEOUT', `node ${node} did not respond at ${url}`);
+      const error = new QuorliteError(
+        'TIMEOUT',
+        `could not connect to node ${node} at ${url}. If it is running, its log has the reason. A node that was started without the members in nodes has bootstrapped a cluster of its own: start it with an empty data directory, the members in --nodes, and --expect-existing`,
+      );
       for (const { done } of expired) done(error, null);
     }
   }

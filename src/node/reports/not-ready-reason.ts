@@ -1,4 +1,5 @@
 /** Explains why a node is not ready, for `/readyz` and the log. */
+import { lostMajorityNote } from '../members/majority.ts';
 import type { NodeParts } from '../parts.ts';
 
 /** Returns '' if the node is ready. `refusal` is the reason why a connection was refused, or ''. */
@@ -14,7 +15,12 @@ export function notReadyReason(node: NodeParts, refusal: string): string {
     : node.arrival.missing(raft, stateMachine.applied.index);
   if (missing === '') return node.volatile?.waiting ?? '';
   const problem = node.peering?.installer.problem;
-  return [missing, refused && `a connection was refused: ${refusal}`, problem && `it ${problem}`]
+  return [
+    missing,
+    lostMajorityNote(node),
+    refused && `a connection was refused: ${refusal}`,
+    problem && `it ${problem}`,
+  ]
     .filter(Boolean)
     .join('; ');
 }

@@ -59,7 +59,9 @@ function State(status: BackupStatus): JSX.Element {
       )}
       <dl class="fact-list">
         <dt>State</dt>
-        <dd>{name === null ? 'no backup yet' : `backed up to index ${count(index)}, ${lag}`}</dd>
+        <dd>
+          {name === null ? 'latest backup unknown' : `backed up to index ${count(index)}, ${lag}`}
+        </dd>
         <dt>Destination</dt>
         <dd class="mono">{to}</dd>
         <dt>Mode</dt>
