@@ -22,7 +22,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   storage: '"file"',
   sync: '"durable"',
   engine: '"sqlite"',
-  secretApiAlternate: '"file:/etc/quorlite/secret-api-new"',
+  secretApiAlternate: '"file:secret-api-new"',
   tls: '"auto"',
   jwt: '{ jwksUrl = "https://id.example.com/jwks", issuer = "https://id.example.com", audience = "db" }',
   audit: '"off"',

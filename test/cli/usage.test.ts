@@ -200,7 +200,10 @@ describe('config', () => {
     const { stdout } = await run(['config', 'init', '--stdout']);
     const text = stdout
       .replace(/^# (\w+ = )/gm, '$1')
-      .replace(/^(foundWith|listenRaft|expectExisting|observe|token|tls) .*$/gm, '');
+      .replace(
+        /^(foundWith|listenRaft|expectExisting|observe|token|tls|secretApiAlternate) .*$/gm,
+        '',
+      );
     const file = join(folder, 'all.toml');
     writeFileSync(file, text);
     expect(await run(['config', 'check', file])).toMatchObject({ code: 0, stderr: '' });

@@ -103,7 +103,10 @@ test('a cluster grows to five, shrinks, and replaces a node', { timeout: 180_000
   await reader.type('cluster transfer');
   await eventually(async () => (await db.status()).leader === 2);
 
-  await reader.type('cluster remove');
+  await reader.type('--dry-run');
+  await reader.expectVoters([1, 2, 3, 4, 5]);
+
+  await reader.type('cluster remove 5');
   for (const id of [4, 5]) (await reader.stop(id)).wipe();
   await reader.expectVoters([1, 2, 3]);
   await reader.type('cluster add');
@@ -115,4 +118,7 @@ test('a cluster grows to five, shrinks, and replaces a node', { timeout: 180_000
   const replaced = patientClient([reader.nodes.get(3)!.url]);
   onTestFinished(() => replaced.close());
   expect(await replaced.queryOne('SELECT text FROM notes')).toEqual({ text: 'first' });
+
+  await reader.type('cluster demote');
+  await eventually(async () => (await replaced.status()).role === 'learner');
 });
