@@ -16,11 +16,12 @@ import {
   writeInSlices,
 } from './long-write.ts';
 import { type Timeout, untilDone } from './responses.ts';
-import { RESEND_MS } from './stream/limits.ts';
 
 export const MAX_KEY_LENGTH = 255;
 /** Allowance for the bytes between long values. */
 const SPARE_BYTES = 16 * 1024;
+/** Time for a client to repeat a request whose connection has closed. */
+const RESEND_MS = 1_000;
 
 export interface Written<T extends OperationResult['type']> {
   readonly index: number;

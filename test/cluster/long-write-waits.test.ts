@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { Connection } from '../../src/adapters/connection.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../src/client/call-options.ts';
 import type { Client } from '../../src/client/contract.ts';
@@ -86,6 +86,9 @@ beforeAll(async () => {
   await observer.start();
 }, 90_000);
 beforeEach(async () => {
+ onTestFailed(() => {
+ for (const { id, output } of cluster.nodes) process.stderr.write(`--- node ${id}\n${output}\n`);
+});
   await admin.settings.set(SETTINGS);
   await admin.execute('DELETE FROM t');
 });

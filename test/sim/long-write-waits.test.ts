@@ -1,4 +1,5 @@
 /** What callers see during a long write, in virtual time: default timeouts, cancellation, and reads at a busy follower. */
+import { RESEND_MS } from '../../src/api/stream/limits.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { TokenTable } from '../../src/api/access/credentials/token-table.ts';
 import type { Client } from '../../src/client/contract.ts';
@@ -159,7 +160,7 @@ test("a client's own timeout is explicit, and a client that disappears cancels i
   await sleep(1000);
   expect(isTrying()).toBe(true);
   cluster.world.processes.at(-1)!.kill();
-  await sleep(3000);
+  await sleep(RESEND_MS + 1000);
   expect(isTrying()).toBe(false);
   expect(await leader.queryColumn(VALUES)).toEqual([]);
 });

@@ -46,7 +46,7 @@ export interface StreamLimits {
 export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 
 /** A long write outlives its connection by this long, so that a client that reconnects and resends it gets the result. */
-export const RESEND_MS = 2_000;
+export const RESEND_MS = 5_000;
 
 const FIXED = {
   handshakeMs: 5_000,
