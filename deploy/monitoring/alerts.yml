@@ -82,7 +82,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space'
-          description: Free disk space or enlarge the disk. A node stops when its disk is full.
+          description: Free disk space or enlarge the disk. Writes are rejected below limits.minFreeBytes.
+
+      - alert: QuorliteDiskFull
+        expr: quorlite_disk_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is full'
+          description: Enlarge the disk, or delete data and run quorlite compact. The node recovers without a restart.
 
       - alert: QuorliteDiskFillingUp
         expr: predict_linear(quorlite_disk_free_bytes[1h], 4 * 3600) < 0 and quorlite_disk_free_bytes / quorlite_disk_size_bytes < 0.4

@@ -200,6 +200,34 @@ test.skipIf(!canMount())(
   120_000,
 );
 
+test.skipIf(!canMount())(
+  'a follower waits for space in the middle of a long write that only it cannot store (needs user namespaces)',
+  async () => {
+    cluster = await ProcessCluster.create(3, ['--limits', 'pageCacheBytes=4MiB']);
+    const [small, ...others] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
+    const disk = await mountSmallDisk(small.dataDir, 60);
+    cleanUp.push(disk.close);
+    await Promise.all([
+      small.start({ through: disk.through }),
+      ...others.map((one) => one.start()),
+    ]);
+    const client = patientClient(others.map(({ url }) => url));
+    onTestFinished(() => client.close());
+    await eventually(async () => (await small.status())?.role === 'follower');
+    await client.execute(`CREATE TABLE big AS
+      WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20000)
+      SELECT printf('%.*c', 3000, 'x') AS v FROM n`);
+    await eventually(async () => /minFreeBytes/.test((await small.status())?.waiting ?? ''));
+    await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, v BLOB)');
+
+    disk.resize(400);
+    await eventually(async () => (await small.status())?.waiting === '');
+    await expectRows(small.url, []);
+    expect(small.output).not.toMatch(/ENOSPC/);
+  },
+  120_000,
+);
+
 async function metricsOf({ url }: NodeProcess): Promise<string> {
   return (await fetch(`${url}/metrics`)).text();
 }

@@ -18,12 +18,16 @@ import type { FromApplier, ToApplier } from './apply-protocol.ts';
 const START_MS = 10_000;
 /** An idle thread exits after this long. */
 const IDLE_MS = 10_000;
+/** Interval for checking whether a full disk has space again. */
+const SPACE_MS = 500;
 
 export interface ApplyThreadOptions {
   readonly engine: EngineParts;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** Whether the disk can take more changed pages. Absent: always. */
+  readonly hasSpace?: (() => boolean) | undefined;
 }
 
 export type OpenApplyThread = (options: ApplyThreadOptions) => EntryThread;
@@ -160,7 +164,7 @@ class ApplyThread implements EntryThread {
         new WriteBatch(outbox, running.batches++).take(message.count, (...page) =>
           store.write(...page),
         );
-        slot.grant();
+        this.#grant(running, task);
         return;
       case 'truncated':
         running.hasWritten = true;
@@ -191,6 +195,19 @@ class ApplyThread implements EntryThread {
         running.epoch = null;
         this.#finish(task, null, message.reason);
     }
+  }
+
+  /**
+   * Lets the thread send another batch of pages. A committed entry cannot fail, so on a full disk it
+   * waits for space. The leader cancels a trial instead.
+   */
+  #grant(running: Running, task: Task): void {
+    const { timers, hasSpace } = this.#options;
+    if (this.#task !== task) return;
+    const isCommitted = !task.progress && !('statement' in task.work);
+    if (isCommitted && hasSpace?.() === false)
+      timers.after(SPACE_MS, () => this.#grant(running, task));
+    else running.slot.grant();
   }
 
   #finish({ store, done }: Task, result: EntryResult | ThreadResult | null, reason?: string): void {

@@ -4,6 +4,7 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
+import type { FileFolder } from '../../platform/files.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { PageStorage, StateMachine } from '../../state-machine/contract.ts';
 import type { EntryThread } from '../../state-machine/database/offload.ts';
@@ -21,6 +22,7 @@ export interface OpenMachineOptions {
   readonly openApplyThread?: OpenApplyThread | undefined;
   readonly storage: {
     readonly snapshots: SnapshotStore;
+    readonly folder?: FileFolder | undefined;
     /** If absent, all pages stay in memory. */
     readonly openPages?: PageStorage['openBacking'] | undefined;
   };
@@ -64,9 +66,14 @@ export function threadOf({
   limits,
   logger,
   openApplyThread,
+  storage,
 }: OpenMachineOptions): EntryThread | undefined {
   if (parts === undefined || limits.readerThreads === 0) return undefined;
-  return openApplyThread?.({ engine: parts, clock, timers, logger });
+  // At a quarter of the reserve, `DiskGuard` has already paused replication and reported the cause.
+  const hasSpace = (): boolean =>
+    limits.pageCacheBytes === 0 ||
+    (storage.folder?.freeBytes?.() ?? Number.POSITIVE_INFINITY) >= limits.minFreeBytes / 4;
+  return openApplyThread?.({ engine: parts, clock, timers, logger, hasSpace });
 }
 
 /** The backing for pages that exceed the cache; undefined if all pages stay in memory. */

@@ -29,7 +29,7 @@ export class DiskGuard {
   isFull = false;
   /** Whether `admit` may reject a write. */
   isRestricting = false;
-  /** Whether this follower has dropped log entries for lack of space. */
+  /** Whether this follower has stopped following the log for lack of space. */
   isPaused = false;
   /** The spare bytes that peers know of; undefined if the free space is unknown. */
   advertised: number | undefined;
@@ -64,6 +64,9 @@ export class DiskGuard {
       this.isPaused = false;
       this.#watchTrial();
       if (this.isFull && !replica.hasLongWrite) this.#transferLeadership();
+    } else if (this.isCritical && replica.hasLongWrite) {
+      // The apply thread may have to wait for space.
+      this.isPaused = true;
     }
     this.isRestricting = this.isPaused || (isLeader && this.#usableSpare() < 0);
   }
