@@ -23,6 +23,8 @@ const SPARE_BYTES = 16 * 1024;
 /** Time for a client to repeat a request whose connection has closed. */
 const RESEND_MS = 1_000;
 
+type WriteLimits = Timeout & Pick<WriteRequest, 'maxSteps'>;
+
 export interface Written<T extends OperationResult['type']> {
   readonly index: number;
   readonly result: OperationResult & { readonly type: T };
@@ -35,7 +37,7 @@ export interface Written<T extends OperationResult['type']> {
 export async function write<T extends OperationResult['type']>(
   call: Call<unknown>,
   operation: Operation,
-  timeout: number | Timeout,
+  timeout: number | WriteLimits,
   type: T,
   step: number = 0,
 ): Promise<Written<T>> {
@@ -86,7 +88,7 @@ export function submit(
 async function toRequest(
   call: Call<unknown>,
   operation: Operation,
-  { timeoutMs, waitForLongWrites }: Timeout,
+  { timeoutMs, waitForLongWrites, maxSteps }: WriteLimits,
   step: number,
 ): Promise<WriteRequest> {
   const { headers } = call.request;
@@ -100,6 +102,7 @@ async function toRequest(
       code,
       timeoutMs,
       waitForLongWrites,
+      maxSteps,
     };
   }
   const out = new ByteWriter(256);
@@ -114,6 +117,7 @@ async function toRequest(
     key: await keyOf(call, bytes, step),
     timeoutMs,
     waitForLongWrites,
+    maxSteps,
   };
 }
 

@@ -21,7 +21,7 @@ export interface CallOptions {
    * applied.
    */
   readonly signal?: AbortSignal | undefined;
-  /** Timeout in milliseconds, including retries. Default: the client's `timeoutMs` (10,000). */
+  /** Timeout in milliseconds, including retries. Default: the client's `timeoutMs` (10,000). See `waitForLongWrites`. */
   readonly timeoutMs?: number | undefined;
   /**
    * Whether the timeout restarts for as long as the cluster runs a long write, whether this call's or another. Default:
@@ -43,8 +43,8 @@ export interface DecodeOptions {
 /** Options of writes. */
 export interface WriteOptions extends CallOptions {
   /**
-   * Raises the step limit from `hardSteps` to `slowSteps`, for a long write such as indexing a
-   * large table.
+   * Raises the step limit from `hardSteps` to `slowSteps` on a leader without worker threads, or below feature level 3.
+   * Elsewhere long writes need no option.
    */
   readonly slow?: boolean | undefined;
 }

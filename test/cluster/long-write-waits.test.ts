@@ -4,7 +4,15 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, beforeEach, expect, onTestFailed, onTestFinished, test } from 'vitest';
+import {
+  afterAll,
+  beforeAll,
+  beforeEach,
+  expect,
+  onTestFailed,
+  onTestFinished,
+  test,
+} from 'vitest';
 import { Connection } from '../../src/adapters/connection.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../src/client/call-options.ts';
 import type { Client } from '../../src/client/contract.ts';
@@ -86,9 +94,9 @@ beforeAll(async () => {
   await observer.start();
 }, 90_000);
 beforeEach(async () => {
- onTestFailed(() => {
- for (const { id, output } of cluster.nodes) process.stderr.write(`--- node ${id}\n${output}\n`);
-});
+  onTestFailed(() => {
+    for (const { id, output } of cluster.nodes) process.stderr.write(`--- node ${id}\n${output}\n`);
+  });
   await admin.settings.set(SETTINGS);
   await admin.execute('DELETE FROM t');
 });
@@ -229,6 +237,12 @@ test("a write stops at the cluster's budget, or at its token's", { timeout: 60_0
   expect(await failureOf(inTransaction(brief, long('brief')))).toMatchObject(stopped);
   expect(await failureOf(medium.execute(longer, [], { slow: true }))).toMatchObject(stopped);
   expect(await failureOf(inTransaction(medium, longer))).toMatchObject(stopped);
+  // `slow` would not help in any of these cases.
+  for (const call of [clientAt(url).execute(ENDLESS), inTransaction(brief, longer)].map(
+    failureOf,
+  )) {
+    expect((await call).hint).not.toContain('slow: true');
+  }
   await medium.execute(long('medium'));
   await inTransaction(medium, long('medium'));
   await (await holder('plain', {})).execute(longer);

@@ -32,7 +32,7 @@ import {
 } from '../shape.ts';
 import { write } from '../write.ts';
 
-const slow = flag('Raise the step limit for a long-running write, such as indexing a large table');
+const slow = flag('Raise the step limit on a leader that has no worker threads');
 const count = integer('Expected number of rows');
 /** Longer lists of results are streamed. */
 const FEW_RESULTS = 100;

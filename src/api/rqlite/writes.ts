@@ -87,6 +87,7 @@ export class Writes {
     const timeout = {
       timeoutMs: waitOf(call, named ?? (slow ? Infinity : undefined)),
       waitForLongWrites: named === undefined,
+      maxSteps: this.#options.dbTimeoutMs && call.api.service.settings()['hardSteps'],
     };
     const { index, result } = await (statements.length === 1
       ? write(call, { op: 'execute', ...statements[0]!, slow }, timeout, 'statement', step)
@@ -128,7 +129,12 @@ export class Writes {
       await this.#requoteOthers(parts, slice);
     } else if (groups.length > 1) {
       this.#size = failed ? Math.max(before, 1) : groups.length >> 1;
-    } else if (error.code === 'SQL_TIMEOUT' && !this.#isSlow && !this.#options.dbTimeoutMs) {
+    } else if (
+      error.code === 'SQL_TIMEOUT' &&
+      error.hint?.includes('slow: true') &&
+      !this.#isSlow &&
+      !this.#options.dbTimeoutMs
+    ) {
       this.#isSlow = true;
     } else {
       this.#failed(groups[0]!, failed, failedResult(error, 'execute'));

@@ -61,7 +61,11 @@ export const DOT_COMMANDS: { readonly [name: string]: DotCommand } = {
     run: mode,
   },
   '.timer': { usage: '.timer [on|off]', help: 'Show how long each statement takes', run: timer },
-  '.slow': { usage: '.slow [on|off]', help: 'Allow long-running writes', run: slow },
+  '.slow': {
+    usage: '.slow [on|off]',
+    help: 'Allow long writes on a leader without threads',
+    run: slow,
+  },
   '.consistency': {
     usage: `.consistency [${CONSISTENCY_SHAPE}]`,
     help: 'Show or set the read consistency level',

@@ -11,7 +11,7 @@ import {
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { rowBytes } from '../../state-machine/result-sizes.ts';
 import { must } from '../../wire/assert.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError, amendError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { State, stepOutcome, transactionEnded } from '../../wire/transaction-steps.ts';
 import type { NodeInside } from '../inside.ts';
@@ -84,7 +84,7 @@ export class OpenTransactions {
   }
 
   #ran(transaction: Transaction, statement: Recorded, result: ViewResult): void {
-    if (result.type === 'ended') this.end(transaction, result.answer);
+    if (result.type === 'ended') this.end(transaction, this.#withHint(transaction, result.answer));
     else if (result.type === 'answered') {
       statement.digest = result.digest;
       // Reads of uncommitted transactions are valid only if the log confirms them.
@@ -105,6 +105,17 @@ export class OpenTransactions {
     transaction.snapshot?.pages.close();
     transaction.snapshot = null;
     this.#whenLocked(transaction, () => this.run(transaction, statement));
+  }
+
+  /** Replaces the advice to use `slow` where that would not help. */
+  #withHint({ slow, isBrief, maxSteps }: Transaction, error: QuorliteError): QuorliteError {
+    if (error.code !== 'SQL_TIMEOUT' || !error.hint?.includes('slow: true')) return error;
+    const isTokenLimit = isBrief || maxSteps < Infinity;
+    if (!isTokenLimit && !slow && !this.#node.replica.stateMachine.hasThread) return error;
+    const remedy = isTokenLimit
+      ? 'use a token with a higher limit'
+      : 'raise the cluster setting slowSteps';
+    return amendError(error, { hint: `split the transaction, or ${remedy}` });
   }
 
   #record(transaction: Transaction, statement: Recorded, isSetting: boolean): QuorliteError | null {

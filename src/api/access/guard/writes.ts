@@ -50,7 +50,8 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       key: key && { ...key, scope: holder.id },
       trace: given.trace,
       scope,
-      maxSteps: guard.maxSteps,
+      // A request can ask only for the ordinary budget, which no token's is below.
+      maxSteps: given.maxSteps ?? guard.maxSteps,
       waitForLongWrites: given.waitForLongWrites,
 
       timeoutMs,
