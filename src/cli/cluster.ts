@@ -256,7 +256,8 @@ function printStatus(clusterStatus: ClusterStatus, output: Output): void {
     for (const line of renderTable(columns, rows, (text) => output.paint('strong', text))) {
       output.line(line);
     }
-    for (const { id, note } of clusterStatus.members) {
+    for (const { id, note, diskFull } of clusterStatus.members) {
+      if (diskFull) output.line(output.paint('bad', `node ${id} has a full disk`));
       if (note !== undefined) output.line(output.paint('warn', `node ${id} ${note}`));
     }
   });

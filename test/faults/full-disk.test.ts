@@ -159,8 +159,9 @@ test.skipIf(!canMount())(
   async () => {
     const { node, client } = await nodeOnSmallDisk(160, 'pageCacheBytes=4MiB');
     await client.execute('CREATE TABLE t (v)');
+    // The filter uses up the ordinary budget, so that only the trial writes rows.
     const endless = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
-      INSERT INTO t SELECT printf('%.*c', 3000, 'x') FROM n`;
+      INSERT INTO t SELECT printf('%.*c', 3000, 'x') FROM n WHERE i > 500000`;
     await expect(client.execute(endless)).rejects.toMatchObject(FULL);
     await untilDiskFull(node, false);
     await client.execute('INSERT INTO t VALUES (1)');

@@ -53,7 +53,7 @@ export class DiskGuard {
     if (folder?.freeBytes === undefined) return;
     const at = this.#node.now();
     const index = replica.raft.lastIndex;
-    const isWriting = index !== this.#measured.index || replica.hasLongWrite;
+    const isWriting = index !== this.#measured.index || replica.applying || replica.hasLongWrite;
     if (!isWriting && at - this.#measured.at < IDLE_MS) return;
     this.#measured = { at, index };
     const { minFreeBytes } = options.limits;
