@@ -1,6 +1,7 @@
 /** All mutants, by the field that they are in. */
 import { CORE } from './fields/core.ts';
 import { LOG } from './fields/log.ts';
+import { LONG_WRITES } from './fields/long-writes.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
 import { MODULES } from './fields/modules.ts';
 import { OBSERVERS } from './fields/observers.ts';
@@ -22,6 +23,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   membership: MEMBERSHIP,
   modules: MODULES,
   transactions: TRANSACTIONS,
+  'long writes': LONG_WRITES,
   tokens: TOKENS,
   observers: OBSERVERS,
   upgrades: UPGRADES,

@@ -20,7 +20,15 @@ import { loadSqliteEngine } from '../../wasm/load/node.ts';
 
 const engine = loadSqliteEngine();
 const SLOW = { timeout: 300_000 };
-const CALM = { voters: 3, learners: 0, upgrade: false, backups: false, faultsMs: 8000, limits: {} };
+const CALM = {
+  voters: 3,
+  learners: 0,
+  upgrade: false,
+  backups: false,
+  faultsMs: 8000,
+  limits: {},
+  threads: 'all',
+} as const;
 /** Workloads that share a name in the simulator's list are tested separately here. */
 const APART = [cache, eviction, retention, topics];
 const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
@@ -40,6 +48,16 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   'list-append': ['txns', 'reads', 'failed'],
   live: ['writes', 'results'],
   locks: ['locks', 'leads', 'writes', 'fenced off'],
+  'long-writes': [
+    'long',
+    'short',
+    'batches',
+    'numbered',
+    'transactions',
+    'keyed',
+    'cancelled',
+    'over budget',
+  ],
   migrations: ['writes', 'looks', 'deployments', 'applied', 'failed'],
   'random-sql': ['batches', 'transactions', 'statements', 'failed'],
   register: ['reads', 'writes', 'swaps'],
@@ -234,6 +252,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
   ['live', 'a wrong index', aheadOfItsRows, /at index/],
   ['locks', 'no fence', withoutOptions, /wrote after/],
   ['locks', 'too many permits', morePermits, /too many holders/],
+  ['long-writes', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice|not-applied/],
   [
     'migrations',
     'an old answer',

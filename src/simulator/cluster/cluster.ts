@@ -7,6 +7,7 @@ import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
 import { Machine, type MachineDeps, type Release } from './machine.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
+import { virtualThreads } from './virtual-thread.ts';
 import { Receivers } from './webhook-receivers.ts';
 
 /** Heartbeats per election timeout. */
@@ -113,8 +114,10 @@ export class Cluster implements MachineDeps {
     for (const listener of this.#listeners) listener(machine, node);
   }
 
-  configure({ id, name, wanted }: Machine): VirtualNodeOptions {
-    const { electionMs, checkpoint, limits, sync, segmentBytes } = this.swarm;
+  configure({ id, name, wanted, process }: Machine): VirtualNodeOptions {
+    const { electionMs, checkpoint, limits, sync, segmentBytes, threads } = this.swarm;
+    const hasThread = threads === 'all' || (threads === 'some' && id % 2 === 1);
+    const delays = this.run.world.random.split(`thread ${process.starts} of ${name}`);
     // Bootstrap waits for every configured node as a voter, so learners are left out until then.
     const known = this.machines.filter(
       (machine) => this.#isBootstrapped || machine.wanted === 'voter' || machine.id === id,
@@ -135,6 +138,7 @@ export class Cluster implements MachineDeps {
         limits: { ...DEFAULT_LIMITS, ...limits },
         logger: loggerOf(name, this.run.log),
         openBackups: this.#parts.openBackups,
+        openApplyThread: hasThread ? virtualThreads(this.#parts.engine, delays) : undefined,
       },
     };
   }

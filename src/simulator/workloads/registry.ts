@@ -12,6 +12,7 @@ import { interactive } from './interactive.ts';
 import { listAppend } from './list-append.ts';
 import { live } from './live.ts';
 import { locks } from './locks.ts';
+import { longWrites } from './long-writes.ts';
 import { migrations } from './migrations.ts';
 import { randomSql } from './random-sql.ts';
 import { register } from './register.ts';
@@ -35,6 +36,7 @@ export const WORKLOADS: readonly Workload[] = [
   listAppend,
   live,
   locks,
+  longWrites,
   migrations,
   randomSql,
   register,

@@ -1,0 +1,74 @@
+/** Mistakes in deferring, trying, cancelling and spilling long writes. */
+import { type Mutant, nodes } from '../mutant.ts';
+
+const workloads = ['long-writes'];
+const swarm = { threads: 'all', learners: 0 } as const;
+const CALM = nodes({ workloads, faults: [], swarm });
+const FAILOVERS = nodes({ workloads, faults: ['deposed', 'transfer', 'reset'], swarm });
+
+/** `npm test` hunts the first. */
+export const LONG_WRITES: readonly Mutant[] = [
+  {
+    name: "followers ignore the trial's time and seed",
+    file: 'src/state-machine/database/database.ts',
+    find: 'long ?? admission.header',
+    put: 'admission.header',
+    runs: CALM,
+  },
+  {
+    name: 'a deferred write stays unresolved, so its retry is applied too',
+    file: 'src/node/transactions/long-writes.ts',
+    find: '? encodeCommand(command, command.body,',
+    put: '? encodeCommand(NO_SESSION, command.body,',
+    runs: FAILOVERS,
+  },
+  {
+    name: 'a trial is adopted although its counter has changed',
+    file: 'src/state-machine/database/offload.ts',
+    find: 'const isValid = equalBytes(',
+    put: 'const isValid = true || equalBytes(',
+    runs: CALM,
+  },
+  {
+    name: 'a cancelled trial continues in its thread',
+    file: 'src/state-machine/database/trial.ts',
+    find: 'if (this.#done !== null) this.#thread.cancel();',
+    put: 'if (this.#done !== null) this.#prepared = null;',
+    runs: CALM,
+  },
+  {
+    name: 'the pages of a discarded trial are kept',
+    file: 'src/state-machine/database/trial.ts',
+    find: 'else if (this.#prepared !== null) this.#store.abort();',
+    put: '',
+    runs: FAILOVERS,
+  },
+  {
+    name: 'a write that an operator cancelled is tried again',
+    file: 'src/node/transactions/long-writes.ts',
+    find: 'job.failure ??= error;',
+    put: '',
+    runs: CALM,
+  },
+  {
+    name: 'a later write of the session overtakes a deferred one',
+    file: 'src/state-machine/admission.ts',
+    find: 'if (mayWait && session!.hasDeferredBefore(sequence)) throw postponed();',
+    put: '',
+    runs: CALM,
+  },
+  {
+    name: 'the rollback journal is read from the open transaction',
+    file: 'wasm/sqlite/temp-files.ts',
+    find: 'this.#store.read(this.#store.epoch,',
+    put: 'this.#store.read(Infinity,',
+    runs: CALM,
+  },
+  {
+    name: 'a spilled journal is read from the start of each block',
+    file: 'wasm/sqlite/temp-files.ts',
+    find: 'part(this.#space.bytes(slot), start, length)',
+    put: 'part(this.#space.bytes(slot), 0, length)',
+    runs: CALM,
+  },
+];
