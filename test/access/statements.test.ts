@@ -10,7 +10,7 @@ import { runHere } from '../support/cli.ts';
 
 const SECRET = 'the API secret of this suite';
 const ENDLESS = `WITH RECURSIVE n(i) AS (SELECT ? UNION ALL SELECT i + 1 FROM n)
-  SELECT count(*) AS "\u001b[2J" FROM n`;
+  SELECT i AS "\u001b[2J" FROM n WHERE i % 5000 = 0`;
 
 const audited: LogFields[] = [];
 let node: RunningNode;
@@ -23,7 +23,15 @@ beforeAll(async () => {
     if (event === 'audit') audited.push(fields);
   };
   const log = { debug: write, info: write, warn: write, error: write };
-  node = await startNode({ storage: 'memory', listen, secretApi: SECRET, audit: 'admin', log });
+  const limits = { readDeadlineMs: 120_000, readerThreads: 0 };
+  node = await startNode({
+    storage: 'memory',
+    listen,
+    secretApi: SECRET,
+    audit: 'admin',
+    log,
+    limits,
+  });
   url = node.url;
   const { token } = await node.client.tokens.create('shop', { rights: ['write'] });
   app = connect(url, { token, timeoutMs: 60_000 });

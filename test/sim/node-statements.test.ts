@@ -20,7 +20,7 @@ const LONG_WRITE = `INSERT INTO t SELECT 'secret' WHERE ${Array.from(
 ).join(' + ')}`;
 const NOT_APPLIED = { code: 'ABORTED', outcome: 'not-applied' };
 
-/** Three nodes whose apply threads take two seconds, with a client that stays at each. */
+/** Three nodes whose apply threads take two seconds per entry, with a client that stays at each. */
 async function start(seed: string, options: ServedClusterOptions = {}) {
   const delays = { pick: () => 1000 } as unknown as Random;
   const openApplyThread = virtualThreads(engineUnderTest(), delays);
@@ -85,9 +85,9 @@ test('any node lists the statements of all nodes, oldest first and without value
 test('a cancelled long write applies nothing, and the writers that waited continue', async () => {
   const { cluster, pass, leader, follower, at, operator, list } = await start('cancel');
   const long = failureOf(at(follower).execute(LONG_WRITE));
-  await pass(200);
+  while (!(await list()).some(({ progress }) => progress)) await pass(100);
   const waiting = [1, 2, 3].map((v) => at(leader).execute('INSERT INTO t VALUES (?)', [v]));
-  await pass(1200);
+  await pass(500);
   const [write, ...rest] = await list();
   expect(rest).toEqual([]);
   expect(write).toMatchObject({ node: leader, kind: 'write', state: 'running', waitingWriters: 3 });

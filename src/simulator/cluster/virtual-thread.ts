@@ -7,16 +7,16 @@ import type { OpenApplyThread } from '../../node/replica/apply-thread.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import { inProcessThread } from '../../state-machine/database/offload-worker.ts';
 
-/** From no delay to about an election timeout. */
-const DELAYS_MS = [0, 1, 5, 30, 120, 400];
+/** Up to about an election timeout for a trial. Committed entries are faster, or followers would never catch up. */
+const DELAYS_MS = { trial: [0, 1, 5, 30, 120, 400], entry: [0, 0, 1, 5, 10, 80] } as const;
 
 export function virtualThreads(engine: Engine, random: Random): OpenApplyThread {
   return ({ timers }) => {
     const thread = inProcessThread(engine, null);
     let stop: (() => void) | null = null;
 
-    function later(run: () => void, discard?: () => void): void {
-      const timer = timers.after(random.pick(DELAYS_MS), () => {
+    function later(delaysMs: readonly number[], run: () => void, discard?: () => void): void {
+      const timer = timers.after(random.pick(delaysMs), () => {
         stop = null;
         run();
       });
@@ -30,12 +30,15 @@ export function virtualThreads(engine: Engine, random: Random): OpenApplyThread 
     return {
       ...thread,
       run(work, store, done, progress) {
+        // Only a trial reports its progress.
+        const delaysMs = progress ? DELAYS_MS.trial : DELAYS_MS.entry;
         const ran: typeof done = (...result) =>
           later(
+            delaysMs,
             () => done(...result),
             () => store.abort(),
           );
-        later(() => thread.run(work, store, ran, progress));
+        later(delaysMs, () => thread.run(work, store, ran, progress));
       },
       cancel: () => stop?.(),
       close: () => stop?.(),

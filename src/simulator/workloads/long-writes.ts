@@ -115,7 +115,9 @@ function create(context: WorkloadContext): WorkloadRun {
     const id = ledger.next();
     const script = [FAILING, insert(id, WEIGHT.long), FAILING].join(';');
     const call = actor.db.batch(script, { atomic: false, slow: true }).then(({ results }) => {
-      const codes = results.map((one) => ('error' in one ? one.error.code : 'OK'));
+      const codes = results.map((one) =>
+        'error' in one ? (one.error as QuorliteError).code : 'OK',
+      );
       demandEqual(`the results of batch ${id}`, codes, ['SQL_CONSTRAINT', 'OK', 'SQL_CONSTRAINT']);
       return tokenOf(results[1] as Rows);
     });
@@ -185,6 +187,11 @@ function create(context: WorkloadContext): WorkloadRun {
     }
   }
 
+  /** Each long write starts several engine instances on every node, which dominates the time of a run. */
+  function pause({ random }: Actor): Promise<void> {
+    return context.sleep(random.below(600));
+  }
+
   /** A leader that fails before it has logged a cancellation leaves the write to its successor. */
   async function checkCancelled(applied: readonly number[]): Promise<void> {
     let term = 0;
@@ -201,10 +208,11 @@ function create(context: WorkloadContext): WorkloadRun {
       await db.batch(SCHEMA, { atomic: true });
     },
     actors: [
-      ...actors(context, 'client', 1, burst),
-      ...actors(context, 'other', 1, (actor) =>
-        actor.random.pick([batch, numbered, numbered, interactive, keyed])(actor),
-      ),
+      ...actors(context, 'client', 1, (actor) => burst(actor).then(() => pause(actor))),
+      ...actors(context, 'other', 1, async (actor) => {
+        await actor.random.pick([batch, numbered, numbered, interactive, keyed])(actor);
+        await pause(actor);
+      }),
       ...actors(context, 'counter', 1, takeNumber),
       ...actors(context, 'operator', 1, cancel),
     ],

@@ -6,14 +6,14 @@ export const SESSIONS: readonly Mutant[] = [
   {
     name: 'a write that is sent again runs again',
     file: 'src/state-machine/admission.ts',
-    find: 'if (slot !== undefined) {',
+    find: 'if (slot !== undefined && !mayReplace(slot, resolution)) {',
     put: "if (typeof slot === 'number') {",
     runs: nodes({ workloads: ['ids'], faults: ['reset', 'one-way', 'kill'] }),
   },
   {
     name: 'two copies in one entry both run',
     file: 'src/state-machine/admission.ts',
-    find: 'this.#sessions[ordinal]?.set(sequence, ordinal);',
+    find: 'session?.set(sequence, ordinal);',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['lossy'] }),
   },
@@ -48,8 +48,8 @@ export const SESSIONS: readonly Mutant[] = [
   {
     name: 'a write in doubt is said not to be applied',
     file: 'src/node/writes/proposals.ts',
-    find: "withdrawn();\n    const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';",
-    put: "withdrawn();\n    const outcome = write.attempts <= 1 ? 'not-applied' : 'unknown';",
+    find: "push(write);\n    const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';",
+    put: "push(write);\n    const outcome = write.attempts <= 1 ? 'not-applied' : 'unknown';",
     runs: nodes({ workloads: ['retries'], faults: ['isolate', 'partition', 'pause'] }),
   },
   {
