@@ -23,8 +23,7 @@ const ways: readonly (readonly [sql: string, hint: RegExp])[] = [
   [union, /VALUES/],
   [`SELECT count(*) FROM t WHERE ${condition}`, /\bIN \(/],
   [`DELETE FROM t WHERE ${condition}`, /\bIN \(/],
-  ['DELETE FROM t ORDER BY id LIMIT 1', /WHERE id IN \(SELECT .* LIMIT 1\)/],
-  ['UPDATE t SET a = 1 LIMIT 1', /WHERE id IN \(SELECT .* LIMIT 1\)/],
+  ['DELETE FROM t LIMIT 1 ORDER BY id', /Quorlite 0\.3/],
   ['SELECT ?99999', /json_each/],
   [`SELECT ${repeated(501, String, ', ')}`, /500 columns/],
 ];

@@ -132,10 +132,6 @@ describe('deferred foreign keys', () => {
 
 describe('forbidden statements', () => {
   it.each([
-    'CREATE TEMP TABLE x (y)',
-    'CREATE TEMPORARY VIEW x AS SELECT 1',
-    'CREATE TABLE temp.x (y)',
-    'CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END',
     "ATTACH ':memory:' AS other",
     'DETACH main',
     'BEGIN',
@@ -150,7 +146,6 @@ describe('forbidden statements', () => {
     'PRAGMA main.max_page_count = 1',
     "INSERT INTO sqlite_stat1 VALUES ('t', NULL, '1000000')",
     'DELETE FROM sqlite_stat1',
-    'UPDATE sqlite_sequence SET seq = 1',
     'CREATE TABLE quorlite_x (y)',
     "INSERT INTO quorlite_migrations VALUES (9, 'x', 'y', 1)",
     'DROP TABLE quorlite_migrations',

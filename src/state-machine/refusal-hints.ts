@@ -52,6 +52,11 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   ],
   [
     'SQL_NOT_ALLOWED',
+    /TEMP objects are not allowed|writing to sqlite_sequence is not allowed/,
+    'it is allowed in a write once all nodes run Quorlite 0.3',
+  ],
+  [
+    'SQL_NOT_ALLOWED',
     /^(migration .* failed: )?(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE) is not allowed/,
     'remove it from a batch or a migration, which is already a transaction; use txn([…]) (POST /v1/txn) for statements known in advance, transaction(async (tx) => …) or begin() (POST /v1/transactions) when writes depend on reads, begin() for savepoints, and migrate for schema changes',
   ],

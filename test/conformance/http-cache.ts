@@ -103,7 +103,7 @@ export function describeCache(api: () => HttpCaller): void {
   });
 
   test('a value that is too large or too deeply nested is rejected', async () => {
-    const large = JSON.stringify('x'.repeat(2 * 1024 * 1024));
+    const large = JSON.stringify('x'.repeat(12 * 1024 * 1024));
     const refused = await api().send('PUT', '/v1/cache/wrong/x', large);
     expect(expectProblem(refused, 413, 'ENTRY_TOO_LARGE').detail).toContain('a cache accepts');
     const deep = await api().send('PUT', '/v1/cache/wrong/x', '['.repeat(5000));

@@ -182,8 +182,16 @@ describe('both builds', () => {
   });
 
   test.each([
+    'EXPLAIN QUERY PLAN DELETE FROM d ORDER BY i LIMIT 1',
+    'SELECT * FROM dbstat',
+    'SELECT name, pgsize FROM dbstat WHERE aggregate = TRUE',
+  ])('return the same rows for %s', (sql) => {
+    expect(open(TABLES).same(sql).rows?.length).toBeGreaterThan(0);
+  });
+
+  test.each([
     'UPDATE d SET i = 1 LIMIT 1',
-    'EXPLAIN DELETE FROM d ORDER BY i LIMIT 1',
+    'EXPLAIN DELETE FROM d ORDER BY i',
     'DELETE FROM d ORDER i',
     'SELECT zeroblob(3000000)',
     `${numbers(-1)} SELECT count(*) FROM n`,

@@ -12,6 +12,7 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'src/state-machine/pragmas.test.ts',
   'src/state-machine/counts.test.ts',
   'src/state-machine/foreign-keys.test.ts',
+  'src/state-machine/database/temp-objects.test.ts',
   'src/state-machine/interactive/replay.test.ts',
   'src/state-machine/poison.test.ts',
   'src/state-machine/workload.test.ts',

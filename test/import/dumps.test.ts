@@ -146,7 +146,7 @@ test('a failure reports its line, and imports nothing', async () => {
       'c(p) = 7 refers to no row of t',
     'CREATE TABLE c (p REFERENCES t); INSERT INTO c VALUES (1); DELETE FROM t;': 'c → t',
     'CREATE TABLE quorlite_x (a);': 'SQL_NOT_ALLOWED',
-    'CREATE TEMP TABLE x (a);': 'TEMP objects are not allowed',
+    'CREATE VIRTUAL TABLE temp.x USING fts5(a);': 'SQL_NOT_ALLOWED',
     "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = '';": 'SQL_NOT_ALLOWED',
     // A definition that cannot be staged fails the import, not the node.
     'CREATE TABLE \u00a0x (a CHECK (\u00a0x.a));': 'SQL_ERROR',
@@ -165,7 +165,7 @@ test('a failure reports its line, and imports nothing', async () => {
 
 test('exceeded limits are reported up front, with the settings that would raise them', async () => {
   const { db } = await nodeWith();
-  await db.settings.set({ maxPageCount: 100, entryBytes: 2 ** 21 });
+  await db.settings.set({ maxPageCount: 100, entryBytes: 2 ** 21, valueBytes: 2 ** 21 });
   const input = bytes(`CREATE TABLE t (a, b CHECK (b NOT LIKE '${'p'.repeat(300)}'));
     UPDATE t SET a = '${'v'.repeat(1_100_000)}';\nINSERT INTO t VALUES (x'${'ab'.repeat(3e6)}', 'b');`);
   const said = await refusal(db.import(input));

@@ -1,5 +1,6 @@
 /** TEMP objects last for one script or transaction, and leave replicas with different histories equal. */
 import { afterEach, describe, expect, it } from 'vitest';
+import { engineUnderTest } from '../../../test/kit/engine.ts';
 import { execute, rowsOf } from '../../../test/kit/entries.ts';
 import { eventsBehind } from '../../../test/kit/feed-reader.ts';
 import {
@@ -120,27 +121,30 @@ it('each migration file has its own TEMP objects', () => {
   expect(send({ op: 'migrate', migrations })).toEqual(['ok']);
 });
 
-it('the change feed and guards ignore a TEMP table, even with the name of another table', () => {
-  start('CREATE TABLE t (x)', 'CREATE TABLE u (x)');
-  setting({ changeMs: 60_000 });
-  const { index } = trio.live.applied;
-  const script = batch(
-    'CREATE TEMP TABLE t (a, b)',
-    'CREATE TEMP TABLE u AS SELECT 1 AS a',
-    'INSERT INTO t VALUES (1, 2)',
-    'UPDATE u SET a = 2',
-    'ALTER TABLE t ADD COLUMN c',
-    'INSERT INTO main.t VALUES (7)',
-    'DELETE FROM t',
-    'DROP TABLE t',
-  );
-  expect(send(script)).toEqual(['ok']);
-  expect(eventsBehind(trio.live, index, ['t', 'u'])).toMatchObject([
-    { changes: [{ table: 't', after: { x: 7 } }] },
-  ]);
-  expect(trio.live.tableChangedAt('u')).toBeLessThan(index);
-  expectAlive();
-});
+it.runIf(engineUnderTest().id.name === 'sqlite')(
+  'the change feed and guards ignore a TEMP table, even with the name of another table',
+  () => {
+    start('CREATE TABLE t (x)', 'CREATE TABLE u (x)');
+    setting({ changeMs: 60_000 });
+    const { index } = trio.live.applied;
+    const script = batch(
+      'CREATE TEMP TABLE t (a, b)',
+      'CREATE TEMP TABLE u AS SELECT 1 AS a',
+      'INSERT INTO t VALUES (1, 2)',
+      'UPDATE u SET a = 2',
+      'ALTER TABLE t ADD COLUMN c',
+      'INSERT INTO main.t VALUES (7)',
+      'DELETE FROM t',
+      'DROP TABLE t',
+    );
+    expect(send(script)).toEqual(['ok']);
+    expect(eventsBehind(trio.live, index, ['t', 'u'])).toMatchObject([
+      { changes: [{ table: 't', after: { x: 7 } }] },
+    ]);
+    expect(trio.live.tableChangedAt('u')).toBeLessThan(index);
+    expectAlive();
+  },
+);
 
 it('a TEMP table does not hide a child table from foreign key rules', () => {
   start(
