@@ -38,6 +38,8 @@ export interface PartOptions {
   readonly engineBytes?: number | undefined;
   /** Pages can spill to disk, so the database may be larger than memory. */
   readonly large?: boolean | undefined;
+  /** It runs on Node.js, Deno or Bun, and so has the memory for large values. */
+  readonly server?: boolean | undefined;
   /**
    * Set for a learner that hibernates when it shuts down: the leader does not wake it for this long
    * (`hibernation.ts`).

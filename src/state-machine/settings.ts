@@ -46,7 +46,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     default: 2 * MIB,
     min: 1024,
     max: 64 * MIB,
-    help: 'Maximum size of one string, blob or row; 12 MiB in clusters that keep pages on disk',
+    help: 'Maximum size of one string, blob or row; 12 MiB in clusters on Node.js, Deno and Bun',
   },
   patternBytes: {
     default: 256,
@@ -174,7 +174,7 @@ export function settingsAtLevel(
 export const LARGE_PAGE_COUNT = 67_108_864;
 
 /**
- * `valueBytes` from feature level 3 of a cluster whose members all keep their pages on disk. A row of this size fits in a
+ * `valueBytes` from feature level 3 of a cluster whose members all run on Node.js, Deno or Bun. A row of this size fits in a
  * log entry, and as Base64 or hexadecimal in a request body.
  */
 export const SERVER_VALUE_BYTES: number = 12 * MIB;

@@ -51,6 +51,8 @@ export interface Hello {
   readonly engineBytes?: number | undefined;
   /** Whether it can evict pages to disk. Otherwise the database must fit in its memory. */
   readonly large?: boolean | undefined;
+  /** Whether it runs on Node.js, Deno or Bun. Releases before 0.3 do not say. */
+  readonly server?: boolean | undefined;
   /** A notice for operators, for example that corrupt data was moved aside. */
   readonly note?: string | undefined;
   /**

@@ -40,7 +40,7 @@ export interface LevelChange {
   readonly level: number;
   /** The entry is part of the bootstrap, so the default settings for new clusters apply too. */
   readonly founding: boolean;
-  /** All members keep their pages on disk, so the default settings for servers apply too. From level 3. */
+  /** All members run on Node.js, Deno or Bun, so the default settings for servers apply too. From level 3. */
   readonly onServers?: boolean | undefined;
 }
 

@@ -108,7 +108,7 @@ export class FeatureLevels {
   #isOnServers(): boolean {
     const { self, options, replica } = this.#node;
     return replica.raft.membership.members.every(
-      (member) => (member.replica === self ? options : this.#helloOf(member.replica))?.large,
+      (member) => (member.replica === self ? options : this.#helloOf(member.replica))?.server,
     );
   }
 

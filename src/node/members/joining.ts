@@ -117,7 +117,7 @@ export class Joining {
     const entries = [makeEntry(1, 1, EntryKind.membership, payload)];
     const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)));
     if (level > FIRST_LEVELS[1]) {
-      const onServers = hellos.every((hello) => hello?.large);
+      const onServers = hellos.every((hello) => hello?.server);
       const change = encodeLevelChange({ level, founding: true, onServers });
       entries.push(makeEntry(1, 2, EntryKind.level, change));
     }

@@ -33,6 +33,7 @@ export function ownHello(node: ConnectedNode): Hello {
     role,
     engineBytes: node.options.engineBytes,
     large: node.options.large,
+    server: node.options.server,
     wakeMs: node.options.wakeMs,
     levels: ownLevels(node),
     note: ownNote(node),

@@ -279,6 +279,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     platform,
     logger,
     engine,
+    server: true,
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
     transport,
