@@ -139,6 +139,17 @@ test('the TEMP objects of an interactive transaction follow its savepoints and e
   expect(await node.client.queryValue('SELECT count(*) FROM log')).toBe(2);
 });
 
+test('a long write can use a TEMP table that exceeds the page cache', async () => {
+  await reset(SETUP);
+  const script = `CREATE TEMP TABLE many AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300000)
+      SELECT i, zeroblob(100) FROM n;
+    DELETE FROM many ORDER BY i DESC LIMIT 10;
+    INSERT INTO log SELECT max(i) FROM many`;
+  await target.remote.batch(script);
+  expect(await node.client.queryColumn('SELECT * FROM log')).toEqual([299_990]);
+  expect(node.service.log!({ from: 1, limit: 10_000 }).entries.at(-1)).toMatchObject({ commands: [{ long: true }] });
+});
+
 test('an import does not report its TEMP tables', async () => {
   await reset('');
   const script =

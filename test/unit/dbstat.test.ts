@@ -12,7 +12,7 @@ test('dbstat runs in a reader thread, in live queries and beside buffered writes
   const db = node.client;
   await db.execute('CREATE TABLE t AS SELECT zeroblob(40000)');
   expect(threads.started).toBe(0);
-  expect(await db.queryValue(BYTES)).toBe(10 * 4096 + 4096);
+  expect(await db.queryValue(BYTES)).toBe(10 * 4096);
   expect(threads.started).toBe(1);
   const live = db.live(BYTES)[Symbol.asyncIterator]();
   await live.next();

@@ -33,7 +33,8 @@ export function* sweep(
   const enough = freePages() + PAGES_MAX;
   const rowsPerStatement = Math.min(
     ROWS_MAX,
-    Math.ceil(STATEMENT_BYTES / context.settings.valueBytes),
+    // From level 3 a command that exceeds its memory runs again as a long write, so the bound can be generous.
+    Math.ceil(((context.level > 2 ? 6 : 1) * STATEMENT_BYTES) / context.settings.valueBytes),
   );
   let rows = 0;
   for (const [table] of sql.run<[string]>(LEFT)) {
