@@ -145,9 +145,11 @@ test('a long write can use a TEMP table that exceeds the page cache', async () =
       SELECT i, zeroblob(100) FROM n;
     DELETE FROM many ORDER BY i DESC LIMIT 10;
     INSERT INTO log SELECT max(i) FROM many`;
-  await target.remote.batch(script);
+  await target.remote.batch(script, { slow: true });
   expect(await node.client.queryColumn('SELECT * FROM log')).toEqual([299_990]);
-  expect(node.service.log!({ from: 1, limit: 10_000 }).entries.at(-1)).toMatchObject({ commands: [{ long: true }] });
+  expect(node.service.log!({ from: 1, limit: 10_000 }).entries.at(-1)).toMatchObject({
+    commands: [{ long: true }],
+  });
 });
 
 test('an import does not report its TEMP tables', async () => {

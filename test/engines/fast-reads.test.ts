@@ -190,7 +190,7 @@ describe('both builds', () => {
   });
 
   test.each([
-    'UPDATE d SET i = 1 LIMIT 1',
+    'UPDATE d SET i = 1 LIMIT missing',
     'EXPLAIN DELETE FROM d ORDER BY i',
     'DELETE FROM d ORDER i',
     'SELECT zeroblob(3000000)',

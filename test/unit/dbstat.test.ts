@@ -20,7 +20,7 @@ test('dbstat runs in a reader thread, in live queries and beside buffered writes
     await tx.query(BYTES);
     tx.execute('DELETE FROM t');
   });
-  expect((await live.next()).value.rows).toEqual([{ pgsize: 4096 }]);
+  expect((await live.next()).value).toEqual([{ pgsize: 4096 }]);
   await live.return?.();
   await expect(db.execute(BYTES)).rejects.toMatchObject({
     code: 'SQL_ERROR',

@@ -3,6 +3,7 @@
  * the tables that they use.
  */
 import { quotedText } from '../../src/wire/sql-names.ts';
+import type { SqlValue } from '../engine.ts';
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
 import {
   AUTHORIZER_MASK,
@@ -68,6 +69,9 @@ export abstract class Compiler implements Authorized, StatementOwner {
   protected get collectsTables(): boolean {
     return false;
   }
+
+  /** The rows of an internal query, which no limit stops. */
+  abstract rowsOf(sql: string): SqlValue[][];
 
   /** `sqlite3_step` under this connection's limits. */
   abstract step(statement: Pointer, first: boolean): number;

@@ -210,7 +210,6 @@ export abstract class Connection extends Compiler implements Contract {
     }
   }
 
-  /** The rows of an internal query, which no limit stops. */
   rowsOf(sql: string): SqlValue[][] {
     const script = new Script(this.instance, sql);
     const rows: SqlValue[][] = [];

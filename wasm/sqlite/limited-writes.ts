@@ -7,8 +7,7 @@ import { foldCase, quotedName, quotedText } from '../../src/wire/sql-names.ts';
 import { endOfToken, kindAt, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
 import { SqlError } from '../engine.ts';
 import { SQLITE } from './codes.ts';
-import type { Compiled } from './compiler.ts';
-import type { Connection } from './connection.ts';
+import type { Compiled, Compiler } from './compiler.ts';
 import { plainError } from './errors.ts';
 import { Script } from './script.ts';
 import type { Rewritten } from './statement.ts';
@@ -68,7 +67,7 @@ interface Target {
 
 /** Throws `rejection`, the error of compiling the statement as it is, unless it is such an UPDATE or DELETE. */
 export function compileLimitedWrite(
-  connection: Connection,
+  connection: Compiler,
   source: Source,
   rejection: unknown,
 ): Compiled {
@@ -105,7 +104,7 @@ function at({ kind, code, codeName, message }: SqlError, offset: number): SqlErr
 }
 
 function compile(
-  connection: Connection,
+  connection: Compiler,
   sql: string,
   rewritten: Rewritten | null,
   toCallersError: (error: SqlError) => unknown,
@@ -176,7 +175,7 @@ class Parameters {
 }
 
 /** Reads the schema. The statement has compiled without its limit, so the table exists. */
-function targetOf(connection: Connection, sql: string, { target, head }: LimitedWrite): Target {
+function targetOf(connection: Compiler, sql: string, { target, head }: LimitedWrite): Target {
   const tokens = new Tokens(sql, target);
   const first = tokens.name();
   const isQualified = tokens.take('.');

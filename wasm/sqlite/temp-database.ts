@@ -4,8 +4,9 @@
  * fresh instance.
  */
 import { quotedName } from '../../src/wire/sql-names.ts';
+import type { Writer } from '../engine.ts';
 import { withoutTextLimits } from './compile-limits.ts';
-import type { WriterConnection } from './writer.ts';
+import type { Compiler } from './compiler.ts';
 
 /** Values of `PRAGMA temp_store`. */
 const FILE = 1;
@@ -16,7 +17,7 @@ const OBJECTS =
   "SELECT type, name FROM sqlite_temp_schema WHERE type <> 'index' ORDER BY type <> 'trigger', rowid";
 
 /** Works inside a transaction, and changes nothing in the main database. */
-export function dropTempObjects(writer: WriterConnection): void {
+export function dropTempObjects(writer: Writer & Compiler): void {
   withoutTextLimits(writer.instance, writer.db, () => {
     const drops = writer
       .rowsOf(OBJECTS)
@@ -34,7 +35,7 @@ export function dropTempObjects(writer: WriterConnection): void {
 }
 
 /** No transaction may be open, and the caller must reload the schema. */
-export function closeTempDatabase(writer: WriterConnection): void {
+export function closeTempDatabase(writer: Writer & Compiler): void {
   const store = writer.rowsOf('PRAGMA temp_store')[0]![0];
   // SQLite closes it when this setting changes.
   const close = `PRAGMA temp_store = ${store === MEMORY ? FILE : MEMORY}; PRAGMA temp_store = ${store};`;
