@@ -114,8 +114,10 @@ export class Database {
 
   /** Takes effect from the next entry. */
   setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
-    // Compiled statements depend on whether the row hook is installed.
-    if (capture !== this.context.capture) this.#transaction.dropInstance();
+    // Compiled statements depend on whether the row hook is installed. Below level 3, a statement can
+    // leave something in the TEMP database of the replicas that have not restarted since.
+    if (capture !== this.context.capture || level !== this.context.level)
+      this.#transaction.dropInstance();
     this.context.capture = capture;
     this.context.settings = settings;
     this.context.level = level;
