@@ -241,7 +241,7 @@ test("a write stops at the cluster's budget, or at its token's", { timeout: 60_0
   for (const call of [clientAt(url).execute(ENDLESS), inTransaction(brief, longer)].map(
     failureOf,
   )) {
-    expect((await call).hint).not.toContain('slow: true');
+    expect(await call).toMatchObject({ hint: expect.not.stringContaining('slow: true') });
   }
   await medium.execute(long('medium'));
   await inTransaction(medium, long('medium'));

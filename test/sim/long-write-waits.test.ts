@@ -229,3 +229,15 @@ test('a follower that applies a long entry serves current reads and module calls
     'short',
   ]);
 });
+
+test('below feature level 3, a token cannot have a writeSteps limit', async () => {
+  await stop();
+  cluster = new ServedCluster(1, { featureLevel: { 1: 2, 2: 2, 3: 2 } });
+  const { tokens } = cluster.embedded(cluster.elect().id);
+  stop = keepDriving(cluster.world);
+  await tokens.create('brief', { rights: ['write'], limits: { timeMs: 1000 } });
+  await expectCode(
+    tokens.create('long', { rights: ['write'], limits: { writeSteps: 9000 } }),
+    'BAD_REQUEST',
+  );
+});
