@@ -25,9 +25,11 @@ import type { BackupStore } from './stores/contract.ts';
 
 const STATUS_MS = 5000;
 const OPTIONAL_STRING = 'string or undefined';
+const OPTIONAL_NUMBER = 'number or undefined';
+const OPTIONAL_BOOLEAN = 'boolean or undefined';
 const POINT = {
   at: OPTIONAL_STRING,
-  index: 'number or undefined',
+  index: OPTIONAL_NUMBER,
   cluster: OPTIONAL_STRING,
   key: OPTIONAL_STRING,
 };
@@ -37,8 +39,36 @@ const FIELDS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]:
   flush: {},
   list: {},
   read: { name: 'string', cursor: OPTIONAL_STRING },
-  restore: { ...POINT, dryRun: 'boolean or undefined' },
+  restore: { ...POINT, dryRun: OPTIONAL_BOOLEAN },
+  restoreTables: {
+    ...POINT,
+    tables: 'list',
+    as: 'list or undefined',
+    replace: OPTIONAL_BOOLEAN,
+    allowDangling: OPTIONAL_BOOLEAN,
+    dryRun: OPTIONAL_BOOLEAN,
+  },
   verify: POINT,
+  searchLog: {
+    contains: OPTIONAL_STRING,
+    sinceMs: OPTIONAL_NUMBER,
+    untilMs: OPTIONAL_NUMBER,
+    minIndex: OPTIONAL_NUMBER,
+    maxIndex: OPTIONAL_NUMBER,
+    limit: OPTIONAL_NUMBER,
+    values: OPTIONAL_BOOLEAN,
+    cluster: OPTIONAL_STRING,
+    key: OPTIONAL_STRING,
+  },
+  delete: {
+    name: OPTIONAL_STRING,
+    before: OPTIONAL_STRING,
+    beforeIndex: OPTIONAL_NUMBER,
+    cluster: OPTIONAL_STRING,
+    force: OPTIONAL_BOOLEAN,
+    discardUndo: OPTIONAL_BOOLEAN,
+    dryRun: OPTIONAL_BOOLEAN,
+  },
   close: { cursor: 'string' },
 };
 
@@ -51,6 +81,11 @@ const STORE_RETRY_MS = 3000;
 const ALARM_MS = 60_000;
 const FINAL_FLUSH_MS = 5000;
 const CATCH_UP_MS = 10_000;
+
+type LeaderRequest = Exclude<
+  BackupRequest,
+  { op: 'restore' | 'restoreTables' | 'verify' | 'searchLog' | 'delete' }
+>;
 
 export class NodeBackups implements BackupPart {
   readonly #node: NodeParts;
@@ -263,7 +298,7 @@ export class NodeBackups implements BackupPart {
     const timeoutError = (): Error =>
       new QuorliteError('TIMEOUT', `the backup request timed out after ${timeoutMs} ms`, {
         outcome: 'unknown',
-        hint: /restore|verify/.test(request.op)
+        hint: /restore|verify|search|delete/.test(request.op)
           ? 'the operation is cancelled unless its final step has started'
           : 'the operation continues in the background: see quorlite backup status',
       });
@@ -283,6 +318,12 @@ export class NodeBackups implements BackupPart {
   /** Without a leader, backups can still be listed and read. */
   async #route(request: BackupRequest, timeoutMs: number, isForwarded: boolean): Promise<unknown> {
     if (request.op === 'verify') return this.#restores.verify(request, timeoutMs);
+    if (request.op === 'searchLog') return this.#restores.searchLog(request, timeoutMs);
+    if (request.op === 'delete') return this.#restores.delete(request, timeoutMs);
+    if (request.op === 'restoreTables') {
+      await this.#catchUp();
+      return this.#restores.restoreTables(request, timeoutMs);
+    }
     if (request.op === 'restore') {
       await this.#catchUp();
       return this.#restores.restore(request, timeoutMs);
@@ -293,7 +334,7 @@ export class NodeBackups implements BackupPart {
     return isOurs ? this.#handle(request) : forward(this.#node, request, timeoutMs);
   }
 
-  async #handle(request: Exclude<BackupRequest, { op: 'restore' | 'verify' }>): Promise<unknown> {
+  async #handle(request: LeaderRequest): Promise<unknown> {
     switch (request.op) {
       case 'list':
         return (await listChains(this.#store)).map(describeChain);
@@ -365,7 +406,9 @@ function checkRequest({ op, ...rest }: BackupRequest): void {
   for (const name of [...given.keys(), ...types.keys()]) {
     const type = types.get(name);
     if (type === undefined) throw badRequest(`unknown field '${name}'`);
-    if (!type.includes(typeof given.get(name))) throw badRequest(`${name} must be a ${type}`);
+    const value = given.get(name);
+    if (!type.includes(Array.isArray(value) ? 'list' : typeof value))
+      throw badRequest(`${name} must be a ${type}`);
   }
 }
 

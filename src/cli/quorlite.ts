@@ -54,7 +54,7 @@ export const quorliteCommand: Command = {
     },
     {
       name: 'backup',
-      summary: 'Create, list, verify and download backups',
+      summary: 'Create, list, verify, download and delete backups',
       load: async () => (await import('./backup/backup.ts')).backupCommand,
     },
     {
@@ -66,6 +66,11 @@ export const quorliteCommand: Command = {
       name: 'compact',
       summary: 'Return unused disk space to the operating system, on all members',
       load: async () => (await import('./compact.ts')).compactCommand,
+    },
+    {
+      name: 'log',
+      summary: 'Search the log and the backups for a write, to find the index to restore',
+      load: async () => (await import('./restore/log.ts')).logCommand,
     },
     {
       name: 'token',

@@ -12,7 +12,6 @@ import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
-import type { RestoreRequest } from '../node/restore-contract.ts';
 import { badRequest } from '../wire/error.ts';
 import {
   checkAddress,
@@ -171,15 +170,23 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
 function createBackups(
   send: <T>(request: BackupRequest, options?: CallOptions) => Promise<T>,
 ): Backups {
-  async function replay<T>(
-    op: 'restore' | 'verify',
-    { signal, timeoutMs = BACKUP_TIMEOUT_MS, at, ...rest }: RestoreRequest & CallOptions,
+  /** Sends a request that reads whole backups. Its times travel as strings. */
+  async function slow<T>(
+    op: BackupRequest['op'],
+    { signal, timeoutMs = BACKUP_TIMEOUT_MS, ...rest }: CallOptions,
   ): Promise<T> {
-    return send({ ...rest, op, at: at instanceof Date ? at.toJSON() : at }, { signal, timeoutMs });
+    const fields = Object.entries<unknown>(rest).map(([name, value]) => [
+      name,
+      value instanceof Date ? value.toJSON() : value,
+    ]);
+    return send({ ...Object.fromEntries(fields), op }, { signal, timeoutMs });
   }
   return {
-    verify: (options = {}) => replay('verify', options),
-    restore: (options) => replay('restore', options),
+    verify: (options = {}) => slow('verify', options),
+    restore: (options) => slow('restore', options),
+    restoreTables: (options) => slow('restoreTables', options),
+    searchLog: (options = {}) => slow('searchLog', options),
+    delete: (options) => slow('delete', options),
     create: (options) => send({ op: 'create' }, { timeoutMs: BACKUP_TIMEOUT_MS, ...options }),
     flush: (options) => send({ op: 'flush' }, options),
     list: (options) => send({ op: 'list' }, options),

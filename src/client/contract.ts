@@ -10,15 +10,23 @@ import type { Tokens } from '../modules/tokens/client.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { ModulePart } from '../modules/transaction-parts.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
-import type { BackupEntry } from '../node/backup-contract.ts';
+import type {
+  BackupEntry,
+  BackupLogMatches,
+  BackupLogSearch,
+  DeleteBackupsRequest,
+  DeletedBackups,
+} from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberChangeFlags, Metric } from '../node/contract.ts';
-import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 import type {
   RestoreRequest,
   RestoreResult,
+  TableRestoreRequest,
+  TableRestoreResult,
   Verification,
   VerifyRequest,
 } from '../node/restore-contract.ts';
+import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
@@ -530,4 +538,29 @@ export interface Backups {
    * await db.backups.restore(undo);
    */
   restore(options: RestoreRequest & CallOptions): Promise<RestoreResult>;
+  /**
+   * Atomically restores tables with their indexes and triggers from a point in time. Other tables
+   * are unchanged, and writes continue meanwhile. `timeoutMs` defaults to one hour.
+   *
+   * @example
+   * await db.backups.restoreTables({ tables: ['orders'], as: ['orders_before'], at: '10m ago' });
+   */
+  restoreTables(options: TableRestoreRequest & CallOptions): Promise<TableRestoreResult>;
+  /**
+   * Searches the backed-up log for writes, to find the index to restore. `timeoutMs` defaults to
+   * one hour.
+   *
+   * @example
+   * const { matches } = await db.backups.searchLog({ contains: 'DROP TABLE orders', limit: 1 });
+   * await db.backups.restoreTables({ tables: ['orders'], index: matches[0].index - 1 });
+   */
+  searchLog(options?: BackupLogSearch & CallOptions): Promise<BackupLogMatches>;
+  /**
+   * Deletes one backup, or everything that only earlier points in time need. `timeoutMs` defaults
+   * to one hour.
+   *
+   * @example
+   * await db.backups.delete({ before: '7d ago' });
+   */
+  delete(options: DeleteBackupsRequest & CallOptions): Promise<DeletedBackups>;
 }

@@ -25,6 +25,11 @@ export interface BackupConfig {
   readonly verifyEvery?: Amount | undefined;
   /** Whether a cluster without data restores the latest backup at startup. Default: `false`. */
   readonly restoreIfEmpty?: boolean | undefined;
+  /**
+   * Whether `restoreIfEmpty` and `quorlite restore --config` keep the API tokens of the backup, including those that
+   * were revoked after it. Default: `false`.
+   */
+  readonly restoreTokens?: boolean | undefined;
   /** S3 access key ID. Accepts `file:PATH` and `env:NAME`. Default: `AWS_ACCESS_KEY_ID`. */
   readonly accessKeyId?: string | undefined;
   /** S3 secret access key. Accepts `file:PATH` and `env:NAME`. Default: `AWS_SECRET_ACCESS_KEY`. */
@@ -44,4 +49,5 @@ export interface ResolvedBackup extends BackupConfig {
   readonly publicKey: readonly string[];
   readonly verifyEvery: number;
   readonly restoreIfEmpty: boolean;
+  readonly restoreTokens: boolean;
 }

@@ -174,7 +174,10 @@ export function readNodes(text: string): unknown {
 function readBackup(text: string): unknown {
   const members = text.split(/,\s*(?=[a-z][\w-]*\s*=)/i).map((part) => {
     const [, name = 'to', value = part] = /^([a-z][\w-]*)\s*=\s*(.*)$/is.exec(part) ?? [];
-    return [name, name === 'continuous' || name === 'restoreIfEmpty' ? BOOLEAN.read(value) : value];
+    return [
+      name,
+      /^(continuous|restoreIfEmpty|restoreTokens)$/.test(name!) ? BOOLEAN.read(value) : value,
+    ];
   });
   return Object.fromEntries(members);
 }

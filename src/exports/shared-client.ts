@@ -83,10 +83,23 @@ export type {
 export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
 export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
 export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';
-export type { BackupEntry, BackupMoment, BackupStatus } from '../node/backup-contract.ts';
+export type {
+  BackupEntry,
+  BackupLogMatches,
+  BackupLogSearch,
+  BackupMoment,
+  BackupStatus,
+  DeleteBackupsRequest,
+  DeletedBackups,
+  LoggedStatement,
+  LogMatch,
+  LogSearch,
+} from '../node/backup-contract.ts';
 export type {
   RestoreRequest,
   RestoreResult,
+  TableRestoreRequest,
+  TableRestoreResult,
   Verification,
   VerifyRequest,
 } from '../node/restore-contract.ts';

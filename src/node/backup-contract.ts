@@ -3,7 +3,8 @@
  * are configured.
  */
 import type { LogIndex } from '../wire/entry.ts';
-import type { RestoreRequest, VerifyRequest } from './restore-contract.ts';
+import type { ErrorCode } from '../wire/error.ts';
+import type { RestoreRequest, TableRestoreRequest, VerifyRequest } from './restore-contract.ts';
 
 /** The state of a cluster's backups. Times are ISO 8601 strings. */
 export interface BackupStatus {
@@ -55,9 +56,100 @@ export interface BackupEntry {
   readonly keys: readonly string[];
 }
 
+/** Selects the backups to delete. Pass exactly one of `name`, `before` and `beforeIndex`. */
+export interface DeleteBackupsRequest {
+  /** Deletes the backup with this name. */
+  readonly name?: string | undefined;
+  /**
+   * Deletes everything that is needed only to restore points before this time: a `Date`, ISO 8601 with a time zone,
+   * or a relative time such as `7d ago`.
+   */
+  readonly before?: string | Date | undefined;
+  /** Like `before`, for a log index. */
+  readonly beforeIndex?: LogIndex | undefined;
+  /** Limits `before` to the cluster with this id. Default: this cluster and those that it was restored from. */
+  readonly cluster?: string | undefined;
+  /** Allows deleting the last restorable backup of a cluster. */
+  readonly force?: boolean | undefined;
+  /** Allows deleting the undo point of the most recent restore. */
+  readonly discardUndo?: boolean | undefined;
+  /** Reports what would be deleted without deleting it. */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** The result of deleting backups. */
+export interface DeletedBackups {
+  /** The backups that were deleted or shortened, oldest first. */
+  readonly deleted: readonly {
+    readonly name: string;
+    /** The number of deleted full backups, and their stored size. The size of the deleted log is not included. */
+    readonly fullBackups: number;
+    readonly bytes: number;
+    /** The earliest point that the backup can still restore. Null if all of it was deleted. */
+    readonly from: BackupMoment | null;
+  }[];
+  /** The backups of which more was selected than deleted, and the option that would delete it. */
+  readonly kept: readonly { readonly name: string; readonly needs: 'force' | 'discardUndo' }[];
+}
+
+/** Selects writes in the log. All conditions must hold, and all bounds are inclusive. */
+export interface LogSearch {
+  /** A string in the SQL. Case and the amount of white space are ignored. Parameter values are not searched. */
+  readonly contains?: string | undefined;
+  /** The earliest time, in milliseconds since 1970. */
+  readonly sinceMs?: number | undefined;
+  /** The latest time, in milliseconds since 1970. */
+  readonly untilMs?: number | undefined;
+  /** The lowest log index. */
+  readonly minIndex?: LogIndex | undefined;
+  /** The highest log index. */
+  readonly maxIndex?: LogIndex | undefined;
+  /** The number of log entries to return, from 1 to 1,000. The newest are returned. Default: 20. */
+  readonly limit?: number | undefined;
+  /** Includes short parameter values. */
+  readonly values?: boolean | undefined;
+}
+
+/** A statement or module operation in the log. The log does not record whether it succeeded. */
+export interface LoggedStatement {
+  /** The SQL, or an excerpt around the match. For a module operation, its name. */
+  readonly sql: string;
+  /** The parameters, formatted for display. Present only with the option `values`. */
+  readonly values?: string | undefined;
+  /** Set for a long write. Its first attempt, in an earlier entry, had no effect. */
+  readonly long?: true | undefined;
+  /** Set for the record of a long write that failed and had no effect. `sql` is then empty. */
+  readonly failed?: ErrorCode | undefined;
+}
+
+/** A log entry that matches a search. Restore `index - 1` to get the state before it. */
+export interface LogMatch {
+  /** The log index. */
+  readonly index: LogIndex;
+  /** The time of the entry, in milliseconds since 1970. */
+  readonly wallMs: number;
+  /** The first statements that match. */
+  readonly statements: readonly LoggedStatement[];
+  /** The number of all statements in the entry. */
+  readonly statementCount: number;
+  /** The name of the backup in which it was found. Absent if it was found in a node's log. */
+  readonly backup?: string | undefined;
+}
+
+/** Options for searching the log in the backups. */
+export interface BackupLogSearch extends LogSearch, Pick<VerifyRequest, 'cluster' | 'key'> {}
+
+/** The result of searching the log in the backups. */
+export interface BackupLogMatches {
+  /** Oldest first. */
+  readonly matches: readonly LogMatch[];
+  /** Damaged objects, whose entries could not be searched. */
+  readonly warnings: readonly string[];
+}
+
 /**
- * A backup request, as JSON. Any node forwards it to the leader, except `restore` and `verify`,
- * which it runs itself.
+ * A backup request, as JSON. Any node forwards it to the leader, except those that restore, verify,
+ * search or delete, which it runs itself.
  */
 export type BackupRequest =
   | { readonly op: 'create' | 'flush' | 'list' }
@@ -68,7 +160,10 @@ export type BackupRequest =
       readonly cursor?: string | undefined;
     }
   | ({ readonly op: 'restore' } & RestoreRequest)
+  | ({ readonly op: 'restoreTables' } & TableRestoreRequest)
   | ({ readonly op: 'verify' } & VerifyRequest)
+  | ({ readonly op: 'searchLog' } & BackupLogSearch)
+  | ({ readonly op: 'delete' } & DeleteBackupsRequest)
   | { readonly op: 'close'; readonly cursor: string };
 
 /** The response to `read`. */

@@ -270,6 +270,8 @@ export interface LogRequest {
   readonly from?: LogIndex | undefined;
   /** Maximum number of entries. Fewer are returned if they are large. */
   readonly limit: number;
+  /** Returns the newest committed entries up to this index instead, with all their commands. */
+  readonly searchUpTo?: LogIndex | undefined;
 }
 
 /** A decoded command of a log entry. */

@@ -56,3 +56,28 @@ export interface RestoreResult extends Verification {
   /** The undo point. Restore it to get the replaced data back. Null after a dry run. */
   readonly undo: { readonly cluster: string; readonly index: LogIndex } | null;
 }
+
+/** Options for restoring tables into a running cluster. */
+export interface TableRestoreRequest extends RestoreRequest {
+  /** The names of the tables in the backup. */
+  readonly tables: readonly string[];
+  /**
+   * New names, one for each table. A renamed table gets its indexes, with its new name as their prefix, but no
+   * triggers.
+   */
+  readonly as?: readonly string[] | undefined;
+  /** Replaces tables that exist, with their indexes and triggers. By default the restore fails if one exists. */
+  readonly replace?: boolean | undefined;
+  /** Accepts rows, in the restored tables or in others, whose foreign keys refer to no parent row afterwards. */
+  readonly allowDangling?: boolean | undefined;
+}
+
+/** The result of restoring tables. `undo` is null unless a table was replaced. */
+export interface TableRestoreResult extends RestoreResult {
+  /** The tables under their names in the cluster, with their row counts. */
+  readonly tables: readonly {
+    readonly name: string;
+    readonly action: 'create' | 'replace';
+    readonly rows: number;
+  }[];
+}

@@ -91,7 +91,7 @@ const HTTP: readonly Row[] = [
   ...rows(
     'read+',
     `GET /v1/export, GET /v1/log, GET /v1/counters, GET /v1/cache, GET /v1/locks, GET /v1/topics,
-    GET /v1/groups, GET /db/backup, GET /dump`,
+    GET /v1/log/search, GET /v1/groups, GET /db/backup, GET /dump`,
   ),
   ...rows(
     'write',
@@ -103,6 +103,7 @@ const HTTP: readonly Row[] = [
     `POST /v1/cluster/members, DELETE /v1/cluster/members/9, POST /v1/cluster/members/9/promote,
     POST /v1/cluster/members/9/demote,
     PATCH /v1/settings, POST /v1/snapshot, POST /v1/backups, GET /v1/backups, GET /v1/backups/x,
+    POST /v1/backups/search, POST /v1/backups/delete, POST /v1/restore/tables,
     POST /v1/backups/verify, POST /v1/restore, POST /v1/import, DELETE /v1/import, GET /v1/slow-queries,
     POST /v1/config/reload, GET /v1/webhooks, PUT /v1/webhooks/x, DELETE /v1/webhooks/x, GET /v1/tokens,
     POST /v1/tokens, DELETE /v1/tokens/x, POST /db/load, POST /boot, DELETE /remove, POST /snapshot`,

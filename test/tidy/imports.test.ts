@@ -151,7 +151,8 @@ const USES: { readonly [room: string]: readonly string[] } = {
   embedded: [...BASE, 'export', 'config', 'telemetry', 'node', 'client'],
   observer: [...BASE, 'config', 'telemetry', 'node', 'client', 'remote'],
   api: [...BASE, 'import-options', 'export', 'config', 'telemetry', 'node', 'client', 'embedded'],
-  backup: [...BASE, 'config', 'telemetry', 'node'],
+  // Tables are restored as an export of the backup and an import into the cluster.
+  backup: [...BASE, 'config', 'telemetry', 'node', 'export', 'embedded'],
   virtual: [...SHARED, 'engines'],
   simulator: [...SHARED, 'client-entry', 'virtual'],
   runtime: [...SHARED, 'client-entry', 'engines'],
@@ -171,6 +172,7 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   adapters: ['node', 'remote'],
   'import-options': ['import'],
   api: ['import'],
+  backup: ['import'],
   remote: ['node', 'platform', 'telemetry'],
   'client-entry': ['node', 'import'],
 };

@@ -1,4 +1,6 @@
-/** `GET /v1/log`: lists entries of this node's log. */
+/** `GET /v1/log` and `GET /v1/log/search`: list and search the entries of this node's log. */
+import type { NodeService } from '../../node/contract.ts';
+import { searchNodeLog } from '../../node/reports/log-search.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -108,15 +110,87 @@ const logSchema = indexedSchema('LogAnswer', ['entries', 'first', 'last', 'commi
   applied: { type: 'integer', description: 'Last index applied on this node' },
 });
 
-function readLog(call: Call): ApiResponse {
-  const { service } = call.api;
+/** The fields of a `LogSearch`, apart from `values`. */
+export const SEARCH_FIELDS = {
+  contains: 'A string in the SQL. Case and the amount of white space are ignored',
+  sinceMs: 'Earliest time, in milliseconds since the Unix epoch',
+  untilMs: 'Latest time, in milliseconds since the Unix epoch',
+  minIndex: 'Lowest log index',
+  maxIndex: 'Highest log index',
+  limit: 'Maximum number of entries, up to 1000. Default: 20',
+} as const;
+
+export const MATCHES: JsonSchema = {
+  type: 'array',
+  description: 'The newest entries that match, in ascending order',
+  items: {
+    type: 'object',
+    required: ['index', 'wallMs', 'statements', 'statementCount'],
+    properties: {
+      index: { type: 'integer' },
+      wallMs: { type: 'number' },
+      statements: {
+        type: 'array',
+        description: 'The first statements that match',
+        items: {
+          type: 'object',
+          properties: {
+            sql: { type: 'string' },
+            values: { type: 'string' },
+            long: { type: 'boolean' },
+            failed: { type: 'string' },
+          },
+        },
+      },
+      statementCount: { type: 'integer', description: 'Number of all statements in the entry' },
+      backup: { type: 'string', description: 'The backup in which the entry was found' },
+    },
+  },
+};
+
+const searchSchema = indexedSchema('LogSearchAnswer', ['matches', 'next', 'first'], {
+  matches: MATCHES,
+  next: {
+    type: ['integer', 'null'],
+    description: 'The maxIndex that continues the search; null if it is complete',
+  },
+  first: { type: 'integer', description: 'Oldest index that is still in the log' },
+});
+
+function logOf({ api: { service } }: Call): NonNullable<NodeService['log']> {
   if (service.log === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', 'this node does not support log inspection');
   }
+  return service.log.bind(service);
+}
+
+function wantsValues(call: Call): boolean {
+  return valuesShape.read(named(call, 'values') ?? 'false', ['values']) === 'true';
+}
+
+function searchLog(call: Call): ApiResponse {
+  function number(name: keyof typeof SEARCH_FIELDS): number | undefined {
+    const text = named(call, name);
+    return text === undefined ? text : integer(name, 0).read(digits(text), [name]);
+  }
+  const { applied, ...found } = searchNodeLog(logOf(call), {
+    contains: named(call, 'contains'),
+    sinceMs: number('sinceMs'),
+    untilMs: number('untilMs'),
+    minIndex: number('minIndex'),
+    maxIndex: number('maxIndex'),
+    limit: number('limit'),
+    values: wantsValues(call),
+  });
+  return indexedResponse(call, JSON.stringify(found).slice(1, -1), applied);
+}
+
+function readLog(call: Call): ApiResponse {
+  const log = logOf(call);
   const from = named(call, 'from');
   const limit = named(call, 'limit') ?? String(DEFAULT_ENTRIES);
-  const values = valuesShape.read(named(call, 'values') ?? 'false', ['values']) === 'true';
-  const page = service.log({
+  const values = wantsValues(call);
+  const page = log({
     from: from === undefined ? undefined : fromShape.read(digits(from), ['from']),
     limit: limitShape.read(digits(limit), ['limit']),
   });
@@ -143,5 +217,14 @@ export const logRoutes: readonly AnyRoute[] = [
     },
     response: logSchema,
     handle: readLog,
+  }),
+  route({
+    method: 'GET',
+    path: '/v1/log/search',
+    summary: 'Search the committed writes in the log of this node, from the newest backwards',
+    access: 'read',
+    query: { ...SEARCH_FIELDS, values: 'If true, include parameter values' },
+    response: searchSchema,
+    handle: searchLog,
   }),
 ];

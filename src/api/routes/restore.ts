@@ -1,8 +1,14 @@
-/** `POST /v1/restore` and `POST /v1/backups/verify`. */
-import type { RestoreRequest, VerifyRequest } from '../../node/restore-contract.ts';
+/** The routes that restore, verify, search and delete backups. */
+import type { BackupLogSearch, DeleteBackupsRequest } from '../../node/backup-contract.ts';
+import type {
+  RestoreRequest,
+  TableRestoreRequest,
+  VerifyRequest,
+} from '../../node/restore-contract.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, flag, integer, object, text } from '../shape.ts';
+import { described, flag, integer, list, object, text } from '../shape.ts';
 import { BACKUP_ROUTE, runSlowRequest } from './backups.ts';
+import { MATCHES, SEARCH_FIELDS } from './log.ts';
 
 const POINT = {
   at: text('Target time: ISO 8601 with a time zone, or a relative time such as "10m ago"'),
@@ -25,6 +31,15 @@ const VERIFIED = {
   warnings: { type: 'array', items: { type: 'string' } },
 };
 
+const RESTORED = {
+  ...VERIFIED,
+  appliedIndex: { type: ['integer', 'null'] },
+  undo: {
+    type: ['object', 'null'],
+    description: 'Undo point: the cluster and index to restore to get the replaced data back',
+  },
+};
+
 export const restoreRoutes: readonly AnyRoute[] = [
   route({
     ...BACKUP_ROUTE,
@@ -45,17 +60,81 @@ export const restoreRoutes: readonly AnyRoute[] = [
       { ...POINT, dryRun: flag('Verify the backup without restoring it') },
       [],
     ),
-    response: described('RestoreResult', {
+    response: described('RestoreResult', { type: 'object', properties: RESTORED }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'restore' }),
+  }),
+  route({
+    ...BACKUP_ROUTE,
+    method: 'POST',
+    path: '/v1/restore/tables',
+    summary: 'Restore tables from a point in time without changing other tables',
+    body: object<TableRestoreRequest>(
+      {
+        ...POINT,
+        tables: list(text('Table name'), 'The tables to restore', 1, 1000),
+        as: list(text('Table name'), 'New names, one for each table', 1, 1000),
+        replace: flag('Replace tables that exist'),
+        allowDangling: flag('Accept rows whose foreign keys refer to no parent row'),
+        dryRun: flag('Report the tables and row counts without restoring them'),
+      },
+      ['tables'],
+    ),
+    response: described('TableRestoreResult', {
+      type: 'object',
+      properties: { ...RESTORED, tables: { type: 'array', items: { type: 'object' } } },
+    }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'restoreTables' }),
+  }),
+  route({
+    ...BACKUP_ROUTE,
+    method: 'POST',
+    path: '/v1/backups/search',
+    summary: 'Search the writes in the backed-up log',
+    body: object<BackupLogSearch>(
+      {
+        contains: text(SEARCH_FIELDS.contains),
+        sinceMs: integer(SEARCH_FIELDS.sinceMs, 0),
+        untilMs: integer(SEARCH_FIELDS.untilMs, 0),
+        minIndex: integer(SEARCH_FIELDS.minIndex, 0),
+        maxIndex: integer(SEARCH_FIELDS.maxIndex, 0),
+        limit: integer(SEARCH_FIELDS.limit, 1),
+        values: flag('Include parameter values'),
+        cluster: POINT.cluster,
+        key: POINT.key,
+      },
+      [],
+    ),
+    bodyOptional: true,
+    response: described('BackupLogMatches', {
+      type: 'object',
+      properties: { matches: MATCHES, warnings: VERIFIED.warnings },
+    }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'searchLog' }),
+  }),
+  route({
+    ...BACKUP_ROUTE,
+    method: 'POST',
+    path: '/v1/backups/delete',
+    summary: 'Delete one backup, or everything that only earlier points in time need',
+    body: object<DeleteBackupsRequest>(
+      {
+        name: text('Name of the backup to delete'),
+        before: text('Earliest time that must stay restorable: ISO 8601, or such as "7d ago"'),
+        beforeIndex: integer('Earliest log index that must stay restorable', 1),
+        cluster: POINT.cluster,
+        force: flag('Allow deleting the last restorable backup'),
+        discardUndo: flag('Allow deleting the undo point of the most recent restore'),
+        dryRun: flag('Report what would be deleted without deleting it'),
+      },
+      [],
+    ),
+    response: described('DeletedBackups', {
       type: 'object',
       properties: {
-        ...VERIFIED,
-        appliedIndex: { type: ['integer', 'null'] },
-        undo: {
-          type: ['object', 'null'],
-          description: 'Undo point: a request body that restores the replaced data',
-        },
+        deleted: { type: 'array', items: { type: 'object' } },
+        kept: { type: 'array', items: { type: 'object' } },
       },
     }),
-    handle: (call) => runSlowRequest(call, { ...call.body, op: 'restore' }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'delete' }),
   }),
 ];

@@ -130,7 +130,8 @@ async function required<H>(store: BackupStore, key: string): Promise<StoredObjec
   return object;
 }
 
-function requireKey({ opensFor }: Codec, { keys }: Base): void {
+/** Throws `FORBIDDEN`. */
+export function requireKey({ opensFor }: Codec, { keys }: Base): void {
   if (keys.length === 0 || keys.some((key) => opensFor.includes(key))) return;
   const given =
     opensFor.length === 0 ? 'no private key was given' : `not to ${opensFor.join(', ')}`;

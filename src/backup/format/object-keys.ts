@@ -8,6 +8,7 @@
  *     CHAIN/parts/INDEX-RANDOM/N  parts of a base
  *     CHAIN/log/SHARD/FIRST       a log piece; the next one's FIRST is its last index + 1
  *     proofs/CLUSTER              record of the cluster's last successful verification
+ *     undo/CLUSTER                undo point of the cluster's most recent restore
  */
 import type { Entropy } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -39,6 +40,10 @@ export function isBaseName(name: string): boolean {
 
 export function headKey(chain: string): string {
   return `${chain}/head`;
+}
+
+export function undoKey(cluster: string): string {
+  return `undo/${cluster}`;
 }
 
 /** Key of a base's manifest. */

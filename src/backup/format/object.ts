@@ -38,6 +38,7 @@ const FIELDS: readonly (readonly [RegExp, Fields])[] = [
   [/\/log\//, { first: isCount, index: isCount, wall: isTime }],
   [/\/head$/, { base: isString, piece: isCount }],
   [/^newest$/, { chain: isString }],
+  [/^undo\//, { index: isCount }],
 ];
 
 export interface Position {

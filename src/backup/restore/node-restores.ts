@@ -1,14 +1,22 @@
 /**
- * Runs restores and verifications on a running node, at most one of each, using temporary files in
- * its data directory. Also schedules the leader's periodic verification.
+ * Runs restores, verifications, log searches and deletions on a running node, at most one of each,
+ * using temporary files in its data directory. Also schedules the leader's periodic verification.
  */
 import { anotherRestore } from '../../modules/restore/state.ts';
-import type { BackupStatus } from '../../node/backup-contract.ts';
+import type {
+  BackupLogMatches,
+  BackupLogSearch,
+  BackupStatus,
+  DeleteBackupsRequest,
+  DeletedBackups,
+} from '../../node/backup-contract.ts';
 import type { NodeParts } from '../../node/parts.ts';
 import { formatId } from '../../node/reports/format-id.ts';
 import type {
   RestoreRequest,
   RestoreResult,
+  TableRestoreRequest,
+  TableRestoreResult,
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
@@ -16,17 +24,21 @@ import { reword } from '../../state-machine/rewording.ts';
 import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { deleteBackups } from '../delete.ts';
 import { storedBase } from '../format/base.ts';
 import { readChain } from '../format/catalog.ts';
 import { parseIdentities } from '../format/encryption-keys.ts';
 import { storedPieces } from '../format/log.ts';
-import { damaged, unlessDamaged } from '../format/object.ts';
+import { damaged, putObject, unlessDamaged } from '../format/object.ts';
+import { undoKey } from '../format/object-keys.ts';
 import { readVerificationRecord } from '../format/verification-record.ts';
 import type { BackupSetup } from '../setup.ts';
+import { deleteChain } from '../shipping/retention.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { clearReplay, type ReplayOptions } from './replay.ts';
 import { boundOf, notCovered } from './restore-point.ts';
-import { restoreRunning } from './running-cluster.ts';
+import { type RestoringNode, restoreRunning } from './running-cluster.ts';
+import { searchBackups } from './search-log.ts';
 import { verifyBackup } from './verify.ts';
 
 /** Poll interval for the verification record, and the longest delay before a retry. */
@@ -34,7 +46,7 @@ const POLL_MS = 60_000;
 const RETRY_MS = 3_600_000;
 
 /** File name prefix for each kind of work. */
-const WORK = ['restoring', 'verifying'] as const;
+const WORK = ['restoring', 'verifying', 'searching', 'deleting'] as const;
 
 /** A chain and the index up to which it has been written. */
 interface Flushed {
@@ -92,9 +104,36 @@ export class NodeRestores {
     return formatId(this.#deps.node.identity.cluster);
   }
 
-  async restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
+  restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
+    return this.#restoring(request, timeoutMs, !request.dryRun, (options, node) =>
+      restoreRunning(options, node, request),
+    );
+  }
+
+  async restoreTables(
+    request: TableRestoreRequest,
+    timeoutMs: number,
+  ): Promise<TableRestoreResult> {
+    const { checkTables, restoreTables } = await import('./tables.ts');
+    checkTables(request);
+    const needsUndo = request.replace === true && !request.dryRun;
+    const { continuous } = this.#deps.setup.config;
+    const { service } = this.#deps.node;
+    return this.#restoring(request, timeoutMs, needsUndo, (options, node) =>
+      restoreTables(options, { ...node, service, continuous }, request),
+    );
+  }
+
+  /** Runs a restore once the store has its point and, with `needsUndo`, the current state. */
+  async #restoring<T>(
+    request: RestoreRequest,
+    timeoutMs: number,
+    needsUndo: boolean,
+    restore: (options: ReplayOptions, node: RestoringNode) => Promise<T>,
+  ): Promise<T> {
     const { node, setup, ask } = this.#deps;
     const { session, replica } = node;
+    const cluster = this.#cluster;
     if (this.#running.has('restoring')) throw reword(anotherRestore());
     const { wall } = boundOf(request, this.#wallMs);
     const until = node.now() + timeoutMs;
@@ -102,34 +141,59 @@ export class NodeRestores {
     const flush = () => ask({ op: 'flush' }, leftMs()) as Promise<Flushed>;
     const secure = async (): Promise<LogIndex> => (await flush()).index;
     const result = await this.#work('restoring', request, timeoutMs, async (options) => {
+      const { store } = options;
       // Flush, because the restore point may be within the last second. Without continuous backup,
       // the undo point is a new full backup.
       const flushed = setup.config.continuous ? await flush() : null;
-      if (
-        flushed &&
-        !request.dryRun &&
-        (await unlessDamaged(checkUndoPoint(options.store, flushed))) === null
-      ) {
+      if (flushed && needsUndo && (await unlessDamaged(checkUndoPoint(store, flushed))) === null) {
         await ask({ op: 'create' }, leftMs());
-        await checkUndoPoint(options.store, await flush());
+        await checkUndoPoint(store, await flush());
       }
       const status = await this.#deps.leaderStatus();
       if (
         status?.continuous === false &&
         request.at !== undefined &&
-        this.#cluster.startsWith(request.cluster ?? '')
+        cluster.startsWith(request.cluster ?? '')
       )
         requireFullBackupCovers(status, wall, replica.stateMachine.applied.index);
-      return restoreRunning(
+      const recordUndo = (index: LogIndex) => putObject(store, undoKey(cluster), { index });
+      return restore(
         { ...options, current: status?.name },
-        { session, replica, cluster: this.#cluster, secure },
-        request,
+        { session, replica, cluster, secure, recordUndo },
       );
     });
     // Until this flush, the newest backup holds the replaced data. A failure shows in the backup
     // status.
-    if (!request.dryRun) secure().catch(() => {});
+    if (needsUndo) secure().catch(() => {});
     return result;
+  }
+
+  async searchLog(request: BackupLogSearch, timeoutMs: number): Promise<BackupLogMatches> {
+    if (this.#running.has('searching'))
+      throw new QuorliteError('CONFLICT', 'this node is already searching the backups');
+    return this.#work('searching', request, timeoutMs, (options) =>
+      searchBackups(options, request, this.#cluster),
+    );
+  }
+
+  async delete(request: DeleteBackupsRequest, timeoutMs: number): Promise<DeletedBackups> {
+    const { setup, ask, leaderStatus } = this.#deps;
+    if (this.#running.has('deleting') || this.#running.has('restoring'))
+      throw new QuorliteError('CONFLICT', 'this node is restoring or deleting a backup', {
+        hint: 'nothing was deleted: retry when it has finished',
+      });
+    return this.#work('deleting', {}, timeoutMs, async ({ store }) => {
+      const current = (await leaderStatus())?.name;
+      const result = await deleteBackups(store, request, this.#wallMs, this.#cluster);
+      const isCurrentGone = result.deleted.some(({ name, from }) => name === current && !from);
+      if (isCurrentGone && setup.config.continuous && !request.dryRun) {
+        // The leader appends to the deleted chain until a flush makes it start a new one. A failure
+        // shows in the backup status.
+        await ask({ op: 'flush' }, timeoutMs).catch(() => {});
+        await deleteChain(store, must(current));
+      }
+      return result;
+    });
   }
 
   async verify(request: VerifyRequest, timeoutMs?: number): Promise<Verification> {

@@ -306,7 +306,7 @@ class Replay {
   }
 }
 
-function requireFreeSpace(folder: FileFolder, bytes: number): void {
+export function requireFreeSpace(folder: FileFolder, bytes: number): void {
   const free = folder.freeBytes?.() ?? Infinity;
   if (free >= bytes) return;
   const message = `the backup needs ${formatBytes(bytes)}, but ${folder.label} has ${formatBytes(free)} free`;
@@ -315,11 +315,11 @@ function requireFreeSpace(folder: FileFolder, bytes: number): void {
   });
 }
 
-function isDamage(error: unknown): error is QuorliteError {
+export function isDamage(error: unknown): error is QuorliteError {
   return error instanceof QuorliteError && error.code === 'CORRUPT';
 }
 
-function noBackup(
+export function noBackup(
   store: BackupStore,
   { cluster }: RestorePoint,
   problems: string[],

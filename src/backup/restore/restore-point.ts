@@ -35,7 +35,8 @@ export function boundOf({ at, index, cluster }: RestorePoint, now: number): Boun
   return { index: index ?? Infinity, wall: at === undefined ? Infinity : timeOf(at, now) };
 }
 
-function timeOf(at: string | Date, now: number): number {
+/** Throws `BAD_REQUEST`. */
+export function timeOf(at: string | Date, now: number): number {
   const wall = typeof at === 'string' ? parseTime(at, now) : at.getTime();
   if (wall > now + SKEW_MS) {
     throw badRequest(
@@ -125,7 +126,7 @@ function ambiguousHistory(chains: readonly Chain[]): QuorliteError {
 }
 
 /** Returns the cluster that wrote last. Throws unless all other clusters are its predecessors. */
-function lastCluster(chains: readonly Chain[]): string {
+export function lastCluster(chains: readonly Chain[]): string {
   const { cluster } = chains.at(-1)!;
   const since = chains.find((chain) => chain.cluster === cluster)!.bases[0]!.takenAt;
   const isEarlier = (other: Chain): boolean =>

@@ -20,6 +20,7 @@ import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { fastForward, versionFloor } from './fast-forward.ts';
 import { stagedModules } from './module-records.ts';
+import { validTokens } from './new-cluster.ts';
 import { discardReplay, pacer, type Replayed, type ReplayOptions, replay } from './replay.ts';
 import { differingPages, stagedPages } from './staged-bytes.ts';
 
@@ -35,6 +36,8 @@ export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
   readonly cluster: string;
   /** Resolves to an index at or after `index` once the store can restore it. */
   secure(index: LogIndex): Promise<LogIndex>;
+  /** Records the undo point in the store, which protects it from `backup delete`. */
+  recordUndo?(index: LogIndex): Promise<void>;
 }
 
 export async function restoreRunning(
@@ -45,12 +48,27 @@ export async function restoreRunning(
   const replayed = await replay(options, request, node.cluster);
   try {
     requireCompatible(replayed.machine, node.replica.stateMachine);
-    if (request.dryRun) return { ...replayed.report, appliedIndex: null, undo: null };
-    return await replaceWith(options, node, replayed);
+    const { machine } = replayed;
+    const warnings = [...replayed.report.warnings, ...tokenWarnings(options, node, replayed)];
+    const report = { ...replayed.report, warnings };
+    if (request.dryRun) return { ...report, appliedIndex: null, undo: null };
+    return await replaceWith(options, node, { machine, report });
   } finally {
     replayed.machine.close();
     await discardReplay(options);
   }
+}
+
+/** A running cluster keeps its own tokens, so those of another cluster's backup are lost. */
+function tokenWarnings({ platform }: Options, node: RestoringNode, replayed: State): string[] {
+  if (replayed.report.cluster === node.cluster) return [];
+  const now = platform.clock.wallMs();
+  const own = validTokens(node.replica.stateMachine, now);
+  const { length } = [...validTokens(replayed.machine, now)].filter((id) => !own.has(id));
+  if (length === 0) return [];
+  return [
+    `the backup has API tokens that this cluster does not have (${length}), and they are not restored: issue new ones with quorlite token create, or restore into a data directory with --with-tokens`,
+  ];
 }
 
 /** Replaces the cluster's state with a replayed one. */
@@ -144,6 +162,7 @@ class Replacement {
       await settled((done) => this.#node.replica.reads.whenFresh(fresh, done));
       const undo = await this.#node.secure(this.#since);
       await this.#stageAll();
+      await this.#node.recordUndo?.(undo);
       return undo;
     } catch (error) {
       // If this fails too, the pause expires by itself.

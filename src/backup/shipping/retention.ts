@@ -64,14 +64,15 @@ export async function deleteBase(store: BackupStore, chain: string, name: string
   await deleteAll(store, store.list(`${chain}/parts/${name}`));
 }
 
-async function deleteChain(store: BackupStore, chain: string): Promise<void> {
+export async function deleteChain(store: BackupStore, chain: string): Promise<void> {
   // Delete the head first: a head without its base counts as corruption.
   await store.delete(headKey(chain));
   await deleteAll(store, store.list(`${chain}/base`));
   await deleteAll(store, store.list(chain));
 }
 
-async function deleteBefore(
+/** Deletes the bases before `oldest`, and the log that only they need. */
+export async function deleteBefore(
   store: BackupStore,
   { name, bases }: Chain,
   oldest: Base,
@@ -108,6 +109,6 @@ function deleteAll(store: BackupStore, keys: AsyncIterable<string>): Promise<voi
   return exhaust(readAhead(keys, CONCURRENCY, (key) => store.delete(key)));
 }
 
-async function exhaust(steps: AsyncIterable<unknown>): Promise<void> {
+export async function exhaust(steps: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of steps);
 }

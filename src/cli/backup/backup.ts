@@ -12,6 +12,7 @@ import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connecti
 import { restoreCommand } from '../restore/restore.ts';
 import { verifyCommand } from '../restore/verify.ts';
 import { UsageError } from '../usage.ts';
+import { deleteCommand } from './delete.ts';
 import { printBackups, printStatus } from './report.ts';
 
 const CLUSTER_COMMAND = {
@@ -86,8 +87,8 @@ const COMMANDS: readonly Command[] = [
 
 export const backupCommand: Command = {
   name: 'backup',
-  summary: 'Create, list, verify and download backups',
-  commands: [...COMMANDS, verifyCommand, restoreCommand].map(entryOf),
+  summary: 'Create, list, verify, download and delete backups',
+  commands: [...COMMANDS, deleteCommand, verifyCommand, restoreCommand].map(entryOf),
 };
 
 async function create(invocation: Invocation): Promise<undefined> {

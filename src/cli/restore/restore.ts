@@ -1,10 +1,13 @@
 /** `quorlite restore`: restores a backup into a data directory or a running cluster. */
+import { validTokens } from '../../backup/restore/new-cluster.ts';
 import { replay } from '../../backup/restore/replay.ts';
 import {
   type FolderRestore,
   isEmptyFolder,
   type RestoredFolder,
+  type RestoredTokens,
   restoreFolder,
+  tokensOf,
   whyNotRestore,
 } from '../../runtime/servers/restore-folder.ts';
 import { openStorage } from '../../runtime/servers/storage.ts';
@@ -13,13 +16,26 @@ import { silentLogger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
+import { escapeControls } from '../shell/format.ts';
+import { counted } from '../shell/tally.ts';
 import { UsageError } from '../usage.ts';
-import { askCluster, inTemporaryFolder, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
+import {
+  askCluster,
+  inTemporaryFolder,
+  openSource,
+  pointOf,
+  restoreCommandFor,
+  SOURCE_FLAGS,
+  type Source,
+  shellWord,
+} from './source.ts';
 import { printVerification } from './verify.ts';
 
 const UNCHANGED = 'dry run   nothing was changed';
+const FOLDER_FLAGS = ['if-empty', 'move-aside', 'with-tokens', 'without-webhooks'];
 
 /** Also available as `quorlite backup restore`. */
 export const restoreCommand: Command = {
@@ -40,41 +56,71 @@ export const restoreCommand: Command = {
     },
     'with-tokens': {
       type: 'boolean',
-      help: 'Without a URL: restore the tokens too, including those revoked since the restore point',
+      help: 'Without a URL: keep the API tokens, including those revoked since the restore point',
+      fallback: 'backup.restoreTokens, or else drop them',
     },
     'without-webhooks': {
       type: 'boolean',
       help: 'Without a URL: drop the webhooks, so that a clone does not call their receivers',
     },
     yes: { type: 'boolean', help: 'Confirm replacing ALL data of the running cluster at URL' },
+    table: {
+      type: 'text',
+      shape: 'NAME,…',
+      help: 'Restore only these tables, with their indexes and triggers, into the running cluster at URL',
+    },
+    as: {
+      type: 'text',
+      shape: 'NAME,…',
+      help: 'With --table: restore the tables under these names, without their triggers',
+    },
+    replace: { type: 'boolean', help: 'With --table: replace tables that exist' },
+    'allow-dangling': {
+      type: 'boolean',
+      help: 'With --table: accept rows whose foreign keys refer to no parent row afterwards',
+    },
   },
   details: `Without a URL, restores into the data directory of a stopped node and takes the same flags as quorlite serve.
 The node becomes the only voter of a NEW cluster. The other nodes join it with empty data directories.
+API tokens are dropped unless you pass --with-tokens.
 
 With a URL, replaces all data of that running cluster in one log entry. Writes are rejected while the restore is
 prepared. The current data is backed up first, and the output includes an undo point: the log index to restore to get
-that data back. The private key is sent to the node, which does not store it.`,
+that data back. The private key is sent to the node, which does not store it.
+
+With a URL and --table, restores only those tables. Other tables are unchanged, and writes continue.`,
   examples: [
     'quorlite restore --from ./backups --data-dir ./restored',
     'quorlite restore --config quorlite.toml --key backup.key --if-empty',
     'quorlite restore http://127.0.0.1:4001 --at 2027-01-31T02:55Z --yes',
+    'quorlite restore http://127.0.0.1:4001 --at 2027-01-31T02:55Z --table orders --as orders_before',
   ],
   run(invocation) {
-    if (invocation.words.length > 0) return intoCluster(invocation);
-    if (invocation.flags.on('yes'))
-      throw new UsageError('--yes applies only to a running cluster: pass its URL');
-    return invocation.flags.on('dry-run') ? dryRunLocally(invocation) : intoFolder(invocation);
+    const { words, flags } = invocation;
+    const tables = flags.text('table');
+    const stray = ['as', 'replace', 'allow-dangling'].find(
+      (name) => flags.text(name) !== undefined,
+    );
+    if (stray !== undefined && tables === undefined)
+      throw new UsageError(`nothing was changed: --${stray} applies only with --table`);
+    if (words.some((word) => /^(s3:|[^:]*$)/.test(word))) {
+      throw new UsageError(
+        'nothing was changed: the argument is not the URL of a running cluster',
+        'pass the backup location with --from, and several tables as --table a,b',
+      );
+    }
+    if (words.length > 0)
+      return tables === undefined ? intoCluster(invocation) : tablesIntoCluster(invocation, tables);
+    if (flags.on('yes') || tables !== undefined) {
+      const flag = tables === undefined ? '--yes' : '--table';
+      throw new UsageError(`${flag} applies only to a running cluster: pass its URL`);
+    }
+    return flags.on('dry-run') ? dryRunLocally(invocation) : intoFolder(invocation);
   },
 };
 
 async function intoCluster(invocation: Invocation): Promise<undefined> {
-  const { flags, output, words } = invocation;
-  if (words.some((word) => /^(s3:|[^:]*$)/.test(word))) {
-    throw new UsageError(
-      'nothing was changed: the argument is not the URL of a running cluster',
-      'pass the backup location with --from',
-    );
-  }
+  const { flags, output } = invocation;
   const dryRun = flags.on('dry-run');
   if (!dryRun && !flags.on('yes')) {
     throw new UsageError(
@@ -85,7 +131,7 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   const result = await askCluster(
     invocation,
     (backups, request) => backups.restore({ ...request, dryRun }),
-    ['if-empty', 'move-aside', 'with-tokens', 'without-webhooks'],
+    FOLDER_FLAGS,
   );
   output.result(result, () => {
     printVerification(result, output);
@@ -94,14 +140,66 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   });
 }
 
+async function tablesIntoCluster(invocation: Invocation, tables: string): Promise<undefined> {
+  const { flags, output, words } = invocation;
+  const options = {
+    tables: namesIn(tables),
+    as: flags.text('as') === undefined ? undefined : namesIn(flags.text('as')!),
+    replace: flags.on('replace'),
+    allowDangling: flags.on('allow-dangling'),
+    dryRun: flags.on('dry-run'),
+  };
+  const result = await askCluster(
+    invocation,
+    (backups, request) => backups.restoreTables({ ...request, ...options }),
+    FOLDER_FLAGS,
+  ).catch((error: unknown) => {
+    if (!(error instanceof QuorliteError)) throw error;
+    // The message may quote names and values from the backup.
+    const hint = error.hint
+      ?.replaceAll('`allowDangling`', '--allow-dangling')
+      .replace(/`(as|replace)`/g, '--$1');
+    throw amendError(error, { message: escapeControls(error.message), hint });
+  });
+  output.result(result, () => {
+    printVerification(result, output);
+    for (const { name, action, rows } of result.tables)
+      output.line(`${action.padEnd(9)} table ${escapeControls(name)}, ${counted(rows, 'row')}`);
+    output.line(options.dryRun ? UNCHANGED : `restored  at log index ${result.appliedIndex}`);
+    if (result.undo === null) return;
+    const replaced = result.tables.filter(({ action }) => action === 'replace');
+    const names = shellWord(replaced.map(({ name }) => name).join());
+    const command = `${restoreCommandFor(invocation, words)} --index ${result.undo.index}`;
+    output.line(escapeControls(`to undo   ${command} --table ${names} --replace`));
+  });
+}
+
+function namesIn(list: string): string[] {
+  return list.split(',').map((name) => name.trim());
+}
+
+function keepsTokens({ flags }: Invocation, { resolved }: Source): boolean {
+  return flags.text('with-tokens') === undefined
+    ? resolved.backup?.restoreTokens === true
+    : flags.on('with-tokens');
+}
+
 async function dryRunLocally(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const point = pointOf(flags);
-  await inTemporaryFolder(await openSource(invocation), async (options) => {
+  const source = await openSource(invocation);
+  await inTemporaryFolder(source, async (options) => {
     const { machine, report } = await replay(options, point);
+    const { size } = validTokens(machine, Date.now());
     machine.close();
-    output.result({ restored: false, ...report }, () => {
+    const tokens = tokensOf(
+      size,
+      keepsTokens(invocation, source),
+      'add --with-tokens to keep them',
+    );
+    output.result({ restored: false, ...report, tokens }, () => {
       printVerification(report, output);
+      printTokens(tokens, 'would be ', output);
       output.line(UNCHANGED);
     });
   });
@@ -122,7 +220,8 @@ async function intoFolder(invocation: Invocation): Promise<undefined> {
       ...source,
       folder: storage.disk.folder,
       url: resolved.advertise,
-      withTokens: flags.on('with-tokens'),
+      withTokens: keepsTokens(invocation, source),
+      howToKeepTokens: 'restore again with --with-tokens --move-aside before you start the node',
       withoutWebhooks: flags.on('without-webhooks'),
     };
     const reason = flags.on('if-empty')
@@ -161,10 +260,25 @@ async function openTransport({
   });
 }
 
+function printTokens(
+  { kept, dropped, advice }: RestoredTokens,
+  mood: string,
+  output: Output,
+): void {
+  if (advice === null) {
+    output.line('tokens    the backup has no API tokens');
+    return;
+  }
+  const fate = `${counted(kept + dropped, 'API token')} ${mood}${kept > 0 ? 'kept' : 'dropped'}`;
+  output.line(`tokens    ${output.paint('warn', fate)}`);
+  output.line(`          ${advice}`);
+}
+
 function printFolder(result: RestoredFolder, { resolved }: FolderRestore, output: Output): void {
   printVerification(result, output);
   output.line(`restored  into ${resolved.dataDir}, as the new cluster ${result.newCluster}`);
   if (result.movedTo !== null) output.line(`kept      the previous files are in ${result.movedTo}`);
+  printTokens(result.tokens, '', output);
   output.line();
   output.line(`Start node ${resolved.id} with this data directory.`);
   if (resolved.nodes.length > 1)

@@ -80,7 +80,7 @@ export function pointOf(flags: Flags): RestorePoint {
   }
 }
 
-function keyOf(flags: Flags): string | undefined {
+export function keyOf(flags: Flags): string | undefined {
   const key = flags.text('key');
   if (key === undefined) return undefined;
   // The "file not found" error would print the key.
@@ -144,6 +144,27 @@ export async function inTemporaryFolder<T>(
   }
 }
 
+/** Whether a command that defaults to a cluster reads a backup location instead. */
+export function readsLocally({ words, flags }: Invocation): boolean {
+  return words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
+}
+
+/** Quotes an argument of a command that is printed for pasting into a POSIX shell. */
+export function shellWord(word: string): string {
+  return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/** The start of a `restore` command with this invocation's connection and key, but no secret. */
+export function restoreCommandFor({ flags }: Invocation, source: readonly string[]): string {
+  const given = ['tls', 'token', 'key'].flatMap((name) => {
+    const value = flags.text(name);
+    if (value === undefined) return [];
+    const isSecret = name === 'token' ? !/^(file|env):/.test(value) : /secret=/.test(value);
+    return [`--${name}`, isSecret ? name.toUpperCase() : value];
+  });
+  return ['quorlite', 'restore', ...source, ...given].map(shellWord).join(' ');
+}
+
 /** `localFlags` are further flags that conflict with a cluster URL. */
 export function askCluster<T>(
   invocation: Invocation,
@@ -151,6 +172,17 @@ export function askCluster<T>(
   localFlags: readonly string[] = [],
 ): Promise<T> {
   const { flags, words } = invocation;
+  refuseLocalFlags(flags, localFlags);
+  const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };
+  const target = targetOf(invocation, words);
+  return withClient(target, async (client) => {
+    await client.ready({ timeoutMs: target.timeoutMs });
+    return ask(client.backups, request);
+  });
+}
+
+/** Throws `UsageError` for a flag that applies only without a cluster URL. */
+export function refuseLocalFlags(flags: Flags, localFlags: readonly string[] = []): void {
   const local = ['from', ...localFlags, ...Object.keys(NODE_FLAGS)].find(
     (name) => !(name in CONNECTION_FLAGS) && flags.text(name) !== undefined,
   );
@@ -160,10 +192,4 @@ export function askCluster<T>(
       'a running cluster reads from its configured backup destination',
     );
   }
-  const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };
-  const target = targetOf(invocation, words);
-  return withClient(target, async (client) => {
-    await client.ready({ timeoutMs: target.timeoutMs });
-    return ask(client.backups, request);
-  });
 }

@@ -4,7 +4,15 @@ import { formatBytes } from '../../config/units.ts';
 import type { Verification } from '../../node/restore-contract.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
-import { askCluster, inTemporaryFolder, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
+import { escapeControls } from '../shell/format.ts';
+import {
+  askCluster,
+  inTemporaryFolder,
+  openSource,
+  pointOf,
+  readsLocally,
+  SOURCE_FLAGS,
+} from './source.ts';
 
 export const verifyCommand: Command = {
   name: 'verify',
@@ -20,11 +28,9 @@ quorlite_backup_verified_age_ms reports its age. Exits with code 1 if verificati
 };
 
 async function verify(invocation: Invocation): Promise<undefined> {
-  const { words, flags, output } = invocation;
+  const { flags, output } = invocation;
   const point = pointOf(flags);
-  const isLocal =
-    words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
-  const report = isLocal
+  const report = readsLocally(invocation)
     ? await inTemporaryFolder(await openSource(invocation), (options) =>
         verifyBackup(options, point),
       )
@@ -44,5 +50,6 @@ export function printVerification(report: Verification, output: Output): void {
   output.line(`backup    cluster ${cluster}, index ${index}, last write ${at}`);
   output.line(`database  ${formatBytes(bytes)}, ${entries} entries replayed`);
   output.line(`hash      ${hash}: ${verdict}`);
-  for (const warning of warnings) output.note(output.paintNote('warn', `warning: ${warning}`));
+  for (const warning of warnings)
+    output.note(output.paintNote('warn', `warning: ${escapeControls(warning)}`));
 }

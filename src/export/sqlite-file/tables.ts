@@ -38,15 +38,19 @@ interface Skeleton {
   readonly roots: ReadonlyMap<number, number>;
 }
 
-/** Yields the file's chunks. Yields empty chunks during the first pass, which counts the pages. */
+/**
+ * Yields the file's chunks. Yields empty chunks during the first pass, which counts the pages.
+ * `renames` are `ALTER TABLE … RENAME` statements to run on the file's schema.
+ */
 export function* fileChunks(
   pages: DatabaseExport,
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
+  renames: readonly string[] = [],
 ): Generator<Uint8Array> {
   // Send the first bytes immediately, before the caller times out.
   yield MAGIC;
-  const skeleton = yield* skeletonOf(pages, objects, counterStatements(snapshot, objects));
+  const skeleton = yield* skeletonOf(pages, objects, counterStatements(snapshot, objects), renames);
   let bytes = 0;
   for (const chunk of graft(skeleton, pages.pin)) {
     bytes += chunk.length;
@@ -62,6 +66,7 @@ function* skeletonOf(
   { engine }: DatabaseExport,
   objects: readonly SchemaObject[],
   counters: readonly string[],
+  renames: readonly string[],
 ): Generator<Uint8Array, Skeleton> {
   const store = createMemoryPageStore({ maxBytes: 2 ** 30 });
   const writer = engine.openWriter(store, HOST, LIMITS);
@@ -72,9 +77,12 @@ function* skeletonOf(
       yield NOTHING_YET;
       writer.exec(sql);
     }
+    // Renaming does not move a root page.
+    const roots = rootsOf(writer, objects);
+    for (const sql of renames) writer.exec(sql);
     const bytes = new Uint8Array(store.pageCount * PAGE_SIZE);
     store.read(store.epoch, 0, bytes);
-    return { bytes, roots: rootsOf(writer, objects) };
+    return { bytes, roots };
   } finally {
     writer.close();
     store.close();

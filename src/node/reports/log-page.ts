@@ -11,7 +11,9 @@ import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 
 /** Maximum record bytes per listing. It always contains at least one entry. */
 const MAX_PAGE_BYTES = 4 * 1024 * 1024;
-/** Maximum commands decoded per entry. */
+/** The same for a search, which decodes every command. */
+const MAX_SEARCH_BYTES = 1024 * 1024;
+/** Maximum commands decoded per entry of a listing. */
 const MAX_COMMANDS = 100;
 
 const KINDS = ['empty', 'commands', 'membership', 'level'] as const;
@@ -24,11 +26,15 @@ export interface LogSource {
 /** Entries that are compacted or do not exist yet are omitted. */
 export function readLogPage({ raft, stateMachine }: LogSource, request: LogRequest): LogPage {
   const { firstIndex: first, lastIndex: last, commit } = raft;
-  const { limit } = request;
-  const from = Math.max(first, request.from ?? newestFrom(raft, limit));
-  const found = raft.entries(from, Math.min(last, from + limit - 1), MAX_PAGE_BYTES);
+  const { limit, searchUpTo } = request;
+  const [end, maxBytes, maxCommands] =
+    searchUpTo === undefined
+      ? [last, MAX_PAGE_BYTES, MAX_COMMANDS]
+      : [Math.min(searchUpTo, commit), MAX_SEARCH_BYTES, Infinity];
+  const from = Math.max(first, request.from ?? newestFrom(raft, end, limit, maxBytes));
+  const found = raft.entries(from, Math.min(end, from + limit - 1), MAX_PAGE_BYTES);
   return {
-    entries: found.map(describeEntry),
+    entries: found.map((entry) => describeEntry(entry, maxCommands)),
     first,
     last,
     commit,
@@ -36,20 +42,20 @@ export function readLogPage({ raft, stateMachine }: LogSource, request: LogReque
   };
 }
 
-/** The first index of the newest `limit` entries, or of fewer if they are large. */
-function newestFrom(raft: Raft, limit: number): number {
-  const { firstIndex, lastIndex } = raft;
+/** The first index of the last `limit` entries up to `lastIndex`, or of fewer if they are large. */
+function newestFrom(raft: Raft, lastIndex: number, limit: number, maxBytes: number): number {
+  const { firstIndex } = raft;
   let from = lastIndex + 1;
   let bytes = 0;
   while (from > firstIndex && lastIndex + 1 - from < limit) {
     bytes += raft.entries(from - 1, from - 1, MAX_PAGE_BYTES)[0]?.bytes.length ?? 0;
-    if (bytes > MAX_PAGE_BYTES && from <= lastIndex) break;
+    if (bytes > maxBytes && from <= lastIndex) break;
     from--;
   }
   return from;
 }
 
-export function describeEntry(entry: Entry): LogEntry {
+export function describeEntry(entry: Entry, maxCommands: number = MAX_COMMANDS): LogEntry {
   const { index, term, kind, bytes } = entry;
   const common = {
     index,
@@ -68,15 +74,18 @@ export function describeEntry(entry: Entry): LogEntry {
   if (kind === EntryKind.level) {
     return { ...common, level: decodeLevelChange(entryPayload(entry)).level };
   }
-  return kind === EntryKind.empty ? common : { ...common, ...readCommands(entry) };
+  return kind === EntryKind.empty ? common : { ...common, ...readCommands(entry, maxCommands) };
 }
 
-function readCommands(entry: Entry): Pick<LogEntry, 'wallMs' | 'commandCount' | 'commands'> {
+function readCommands(
+  entry: Entry,
+  maxCommands: number,
+): Pick<LogEntry, 'wallMs' | 'commandCount' | 'commands'> {
   const input = new ByteReader(entryPayload(entry));
   const { wall, count } = readBatchHeader(input);
   const commands: LogCommand[] = [];
   let textAbove: string | null = null;
-  while (commands.length < Math.min(count, MAX_COMMANDS)) {
+  while (commands.length < Math.min(count, maxCommands)) {
     const command = tryTo(() => readCommand(input));
     // Replicas stop reading there, too.
     if (command === null) break;

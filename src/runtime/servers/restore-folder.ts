@@ -5,7 +5,7 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
-import { bootstrapFromReplay } from '../../backup/restore/new-cluster.ts';
+import { bootstrapFromReplay, validTokens } from '../../backup/restore/new-cluster.ts';
 import { type ReplayOptions, replay } from '../../backup/restore/replay.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { configError } from '../../config/config-error.ts';
@@ -30,14 +30,37 @@ const CHECKPOINTS = 'checkpoint';
 export interface FolderRestore extends Omit<ReplayOptions, 'prefix' | 'limits'> {
   readonly resolved: ResolvedConfig;
   readonly url: string;
-  readonly withTokens?: boolean | undefined;
+  readonly withTokens: boolean;
+  /** Tells the operator how to repeat this restore with tokens. */
+  readonly howToKeepTokens: string;
   readonly withoutWebhooks?: boolean | undefined;
+}
+
+/** What a restore into a new cluster does with the backup's unexpired API tokens. */
+export interface RestoredTokens {
+  readonly kept: number;
+  readonly dropped: number;
+  /** What the operator should do next; null if the backup has no tokens. */
+  readonly advice: string | null;
 }
 
 export interface RestoredFolder extends Verification {
   readonly newCluster: string;
+  readonly tokens: RestoredTokens;
   /** The new location of the previous files; null if there were none. */
   readonly movedTo: string | null;
+}
+
+/** `howToKeep` completes the advice for dropped tokens. */
+export function tokensOf(count: number, keeps: boolean, howToKeep: string): RestoredTokens {
+  if (count === 0) return { kept: 0, dropped: 0, advice: null };
+  if (keeps) {
+    const advice =
+      'tokens that were revoked after the restore point are valid again: review them with quorlite token list';
+    return { kept: count, dropped: 0, advice };
+  }
+  const advice = `clients that use these tokens are rejected: issue new ones with quorlite token create, or ${howToKeep}`;
+  return { kept: 0, dropped: count, advice };
 }
 
 /** Whether the directory is empty, or belongs to a node that never joined a cluster. */
@@ -92,7 +115,12 @@ async function build(
       log,
       identity: createIdentityStore(folder),
     };
-    return { ...replayed.report, newCluster: await bootstrapFromReplay(replayed, founder) };
+    const { size } = validTokens(replayed.machine, platform.clock.wallMs());
+    return {
+      ...replayed.report,
+      newCluster: await bootstrapFromReplay(replayed, founder),
+      tokens: tokensOf(size, options.withTokens, options.howToKeepTokens),
+    };
   } catch (error) {
     if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
     throw new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
@@ -103,7 +131,9 @@ async function build(
 
 /** Implements `backup.restoreIfEmpty`. Resolves to the storage to start with. */
 export async function restoreAtStart(
-  node: Omit<FolderRestore, 'store' | 'codec' | 'folder'> & { readonly storage: OpenStorage },
+  node: Omit<FolderRestore, 'store' | 'codec' | 'folder' | 'withTokens' | 'howToKeepTokens'> & {
+    readonly storage: OpenStorage;
+  },
   backups: BackupSetup,
   openTransport: () => Promise<Transport>,
 ): Promise<OpenStorage> {
@@ -115,6 +145,8 @@ export async function restoreAtStart(
     folder: disk.folder,
     store: backups.openStore({}),
     codec: await backups.codec,
+    withTokens: backups.config.restoreTokens,
+    howToKeepTokens: 'set backup.restoreTokens = true to keep them in future restores',
   };
   const reason = await whyNotRestore(options, openTransport);
   if (reason !== null) {
@@ -122,9 +154,14 @@ export async function restoreAtStart(
     return storage;
   }
   logger.warn('restoring the newest backup', { from: options.store.label });
-  const { warnings, cluster, index, at, hash, verifiedIndex } = await restoreFolder(options, {});
+  const { warnings, cluster, index, at, hash, verifiedIndex, tokens } = await restoreFolder(
+    options,
+    {},
+  );
   for (const warning of warnings) logger.warn(warning);
   logger.warn('backup restored and hash verified', { cluster, index, at, hash, verifiedIndex });
+  if (tokens.advice !== null)
+    logger.warn(`API tokens were ${tokens.kept > 0 ? 'restored' : 'dropped'}`, { ...tokens });
   return disk.reopen();
 }
 

@@ -43,10 +43,11 @@ export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig 
       'needs either an R2 binding in "bucket" and a path in "to", or an s3:// URL in "to"',
     );
   }
-  if (config.restoreIfEmpty) {
+  const unsupported = (['restoreIfEmpty', 'restoreTokens'] as const).find((name) => config[name]);
+  if (unsupported !== undefined) {
     throw configError(
       'backup',
-      '.restoreIfEmpty is not supported in a Worker: call db.backups.restore({ cluster })',
+      `.${unsupported} is not supported in a Worker: call db.backups.restore({ cluster })`,
     );
   }
   const openStore: BackupSetup['openStore'] = (options) =>

@@ -30,6 +30,7 @@ const CONFIG: ResolvedBackup = {
   publicKey: [],
   verifyEvery: 0,
   restoreIfEmpty: false,
+  restoreTokens: false,
 };
 
 /** A no-op codec: gzip and age run in real time, and differ between runtimes. */

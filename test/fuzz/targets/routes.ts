@@ -73,6 +73,7 @@ const USUAL: readonly Asked[] = [
   ['GET', '/v1/counters?prefix=v&limit=5'],
   ['GET', '/v1/cache/users?prefix=a&after=a&limit=2'],
   ['GET', '/v1/log?limit=3'],
+  ['GET', '/v1/log/search?contains=insert&limit=3&minIndex=1&values=true'],
   ['GET', '/v1/export?format=csv&table=t'],
 ];
 
@@ -175,6 +176,8 @@ const backups: Target = {
       ['POST', '/v1/backups/verify', { index: to.index, cluster }],
       ['POST', '/v1/restore', { at: to.time, dryRun: true }],
       ['POST', '/v1/restore', { at: '1ms ago', dryRun: true }],
+      ['POST', '/v1/backups/search', { contains: 'insert', limit: 3, cluster }],
+      ['POST', '/v1/backups/delete', { beforeIndex: to.index, dryRun: true }],
     ];
     return async (trial) =>
       verdictOf(await send(node, trial, trial.random.pick(requests), ADMIN_WORDS));

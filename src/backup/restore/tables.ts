@@ -1,0 +1,254 @@
+/**
+ * Restores tables into a running cluster: replays the backup, exports the tables as a SQLite file,
+ * and imports that file. The import stages the rows while other writes continue, checks foreign
+ * keys, and publishes all tables in one log entry.
+ */
+import { createEmbeddedClient } from '../../client/embedded.ts';
+import { readSchema, type SchemaObject } from '../../export/schema.ts';
+import { Snapshot } from '../../export/snapshot.ts';
+import { fileChunks } from '../../export/sqlite-file/tables.ts';
+import type { ImportFile, ImportPlan } from '../../import/contract.ts';
+import type { NodeService } from '../../node/contract.ts';
+import type { TableRestoreRequest, TableRestoreResult } from '../../node/restore-contract.ts';
+import type { FileHandle } from '../../platform/files.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { foldCase, quotedName } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
+import {
+  discardReplay,
+  pacer,
+  type Replayed,
+  type ReplayOptions,
+  replay,
+  requireFreeSpace,
+} from './replay.ts';
+import type { RestoringNode } from './running-cluster.ts';
+
+const MAX_TABLES = 1000;
+const RESERVED = /^(sqlite|quorlite)_/i;
+
+export interface ImportingNode extends RestoringNode {
+  readonly service: NodeService;
+  /** Whether every log index can be restored, and not only those of full backups. */
+  readonly continuous: boolean;
+}
+
+/** Throws `BAD_REQUEST`. */
+export function checkTables({ tables, as = tables }: TableRestoreRequest): void {
+  if (tables.length === 0 || tables.length > MAX_TABLES)
+    throw badRequest(`pass 1 to ${MAX_TABLES} tables`);
+  if (as.length !== tables.length)
+    throw badRequest(`pass one new name for each table: ${tables.length}, not ${as.length}`);
+  for (const names of [tables, as]) {
+    if (!names.every((name) => typeof name === 'string' && /^[^\0]+$/.test(name)))
+      throw badRequest('a table name must be a non-empty string');
+    if (new Set(names.map(foldCase)).size < names.length)
+      throw badRequest('a table name is given twice');
+    if (names.some((name) => RESERVED.test(name)))
+      throw badRequest('tables whose names start with sqlite_ or quorlite_ cannot be restored');
+  }
+  // Otherwise a table that keeps its name would refer to a renamed one.
+  const originals = new Set(tables.map(foldCase));
+  if (as !== tables && as.some((name) => originals.has(foldCase(name))))
+    throw badRequest('the new names must differ from the names of the restored tables');
+}
+
+/** `request` must have passed `checkTables`. */
+export async function restoreTables(
+  options: ReplayOptions,
+  node: ImportingNode,
+  request: TableRestoreRequest,
+): Promise<TableRestoreResult> {
+  const replayed = await replay(options, request, node.cluster);
+  const { report } = replayed;
+  const warnings = [...report.warnings];
+  let handle: FileHandle | undefined;
+  try {
+    try {
+      handle = options.folder.open(`${options.prefix}.tables`, { create: true });
+      await exportTables(options, replayed, request, handle, warnings);
+    } catch (error) {
+      throw asQuorliteError(error, 'not-applied');
+    } finally {
+      replayed.machine.close();
+    }
+    const file = fileOf(handle, `the backup at index ${report.index}`);
+    return { ...report, ...(await importTables(options, node, request, file, warnings)), warnings };
+  } finally {
+    handle?.close();
+    await discardReplay(options);
+  }
+}
+
+async function exportTables(
+  options: ReplayOptions,
+  { machine, report }: Replayed,
+  request: TableRestoreRequest,
+  file: FileHandle,
+  warnings: string[],
+): Promise<void> {
+  const pace = pacer(options);
+  const pages = machine.openExport();
+  const snapshot = new Snapshot(pages.readers.take());
+  try {
+    snapshot.begin();
+    const found = objectsOf(snapshot, request.tables, report.index);
+    const { objects, renames } = renamed(found, request, warnings);
+    let size = 0;
+    for (const chunk of fileChunks(pages, snapshot, objects, renames)) {
+      await pace();
+      if (chunk.length === 0) continue;
+      // The cluster needs as much space again for the imported rows.
+      requireFreeSpace(options.folder, size + chunk.length);
+      if (file.write(chunk, size) < chunk.length)
+        throw new QuorliteError('STORAGE_FAILED', `${options.folder.label} is full`);
+      size += chunk.length;
+    }
+  } catch (error) {
+    throw (error as Error).name === 'SqlError' ? pages.explain(error) : error;
+  } finally {
+    snapshot.close();
+    pages.close();
+  }
+}
+
+/** Throws `NOT_FOUND`, `BAD_REQUEST`. */
+function objectsOf(snapshot: Snapshot, tables: readonly string[], index: LogIndex): SchemaObject[] {
+  let objects: SchemaObject[];
+  try {
+    objects = readSchema(snapshot, tables);
+  } catch (error) {
+    if (!(error instanceof QuorliteError)) throw error;
+    throw amendError(error, {
+      message: `at index ${index} of the backup, ${error.message}`,
+      hint: 'choose a point at which the table existed; quorlite log --grep finds the statement that dropped it',
+    });
+  }
+  const view = objects.find(({ kind }) => kind === 'view');
+  if (view !== undefined) throw badRequest(`${view.name} is a view, not a table`);
+  return objects;
+}
+
+/**
+ * Index names are unique in a database, so the indexes of a renamed table are renamed too. Its
+ * triggers are omitted: they would write to the tables that serve the original, such as a full-text
+ * index or an audit log.
+ */
+function renamed(
+  found: readonly SchemaObject[],
+  { tables, as }: TableRestoreRequest,
+  warnings: string[],
+): { objects: readonly SchemaObject[]; renames: string[] } {
+  if (as === undefined) return { objects: found, renames: [] };
+  const names = new Map(tables.map((table, i) => [foldCase(table), as[i]!]));
+  const objects: SchemaObject[] = [];
+  const renames: string[] = [];
+  for (const object of found) {
+    const { kind, name, owner, sql } = object;
+    const target = names.get(foldCase(owner))!;
+    if (kind === 'shadow' || sql === null) {
+      objects.push(object);
+    } else if (kind === 'trigger') {
+      warnings.push(`trigger ${name} is not restored, because ${owner} is restored as ${target}`);
+    } else if (kind === 'index') {
+      const tokens = new Tokens(sql);
+      tokens.pass('INDEX');
+      const own = `${target}_${name}`;
+      const rest = sql.slice(tokens.at + tokens.token.length);
+      objects.push({ ...object, name: own, sql: sql.slice(0, tokens.at) + quotedName(own) + rest });
+    } else {
+      objects.push(object);
+      renames.push(`ALTER TABLE ${quotedName(name)} RENAME TO ${quotedName(target)}`);
+    }
+  }
+  return { objects, renames };
+}
+
+function fileOf(handle: FileHandle, name: string): ImportFile {
+  return {
+    name,
+    size: handle.size(),
+    async read(offset, length) {
+      const bytes = new Uint8Array(length);
+      return bytes.subarray(0, handle.read(bytes, offset));
+    },
+  };
+}
+
+async function importTables(
+  { platform, signal, logger }: ReplayOptions,
+  node: ImportingNode,
+  { tables, as = tables, replace, allowDangling, dryRun }: TableRestoreRequest,
+  file: ImportFile,
+  warnings: string[],
+): Promise<Pick<TableRestoreResult, 'tables' | 'appliedIndex' | 'undo'>> {
+  const client = createEmbeddedClient(node.service, { platform });
+  // Without continuous backup, the undo point is a full backup from before the import.
+  let undoIndex = replace && !dryRun && !node.continuous ? await node.secure(0) : 0;
+  try {
+    const result = await client.import(file, {
+      format: 'sqlite',
+      only: as,
+      existing: 'replace',
+      allowDangling,
+      dryRun,
+      signal,
+      onPlan: (plan) => checkPlan(plan, replace === true),
+      onProgress({ phase }) {
+        if (phase !== 'publishing') return;
+        if (node.continuous) undoIndex = node.replica.stateMachine.applied.index;
+        // Log the undo point, because the caller may never receive the response.
+        logger.warn('restoring tables', { tables: as.join(), from: file.name, undoIndex });
+      },
+    });
+    // The tables do not determine these values, so a difference is expected.
+    warnings.push(...result.notes.filter((note) => !/^(user_version|application_id) /.test(note)));
+    const restored = result.tables.map(({ name, action, rows }) => ({
+      name,
+      action: action as 'create' | 'replace',
+      rows,
+    }));
+    const hasUndo = !dryRun && restored.some(({ action }) => action === 'replace');
+    if (hasUndo) {
+      await node.recordUndo?.(undoIndex).catch(({ message }: Error) => {
+        warnings.push(`the undo point is not protected from quorlite backup delete: ${message}`);
+      });
+    }
+    const undo = hasUndo ? { cluster: node.cluster, index: undoIndex } : null;
+    return { tables: restored, appliedIndex: result.index, undo };
+  } catch (thrown) {
+    const error = asQuorliteError(thrown);
+    throw amendError(error, { hint: hintFor(error) });
+  } finally {
+    await client.close();
+  }
+}
+
+/** Throws `CONFLICT`, `TRANSACTION_TOO_LARGE`. */
+function checkPlan({ tables, limits }: ImportPlan, mayReplace: boolean): void {
+  const existing = tables.filter(({ action }) => action !== 'create').map(({ name }) => name);
+  if (existing.length > 0 && !mayReplace) {
+    throw new QuorliteError('CONFLICT', `the database already has ${existing.join(', ')}`, {
+      retryable: false,
+      hint: 'nothing was changed: restore under another name with `as`, or discard the current rows with `replace`',
+    });
+  }
+  if (limits.length === 0) return;
+  const settings = limits.map(({ setting, needs }) => `${setting}=${needs}`).join(' ');
+  throw new QuorliteError('TRANSACTION_TOO_LARGE', limits.map(({ why }) => why).join('; '), {
+    hint: `nothing was changed: run quorlite settings ${settings} first`,
+  });
+}
+
+/** Replaces the hints of an import that name options which a restore does not have. */
+function hintFor({ hint }: QuorliteError): string | undefined {
+  if (hint?.includes('`allowDangling`'))
+    return 'nothing was changed: restore the related tables together, or accept such rows with `allowDangling`';
+  if (hint?.includes('`restart`'))
+    return 'nothing was changed: wait for it to finish, or run quorlite import --discard';
+  if (hint?.includes('`skip`')) return 'nothing was changed: restore under another name with `as`';
+  return hint
+    ?.replace('the same import', 'the same restore')
+    .replace('was imported', 'was restored');
+}

@@ -1,0 +1,159 @@
+/** Finds writes in the log by SQL, time and index, so that an operator can choose a restore point. */
+import { callName } from '../../modules/operations.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { badRequest } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import type { DecodedStatement } from '../../wire/operation.ts';
+import type { LoggedStatement, LogMatch, LogSearch } from '../backup-contract.ts';
+import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
+
+const DEFAULT_LIMIT = 20;
+const MAX_LIMIT = 1000;
+const MAX_CONTAINS = 200;
+/** Statements shown per entry, and the characters of each one's SQL and of its values. */
+const SHOWN_STATEMENTS = 5;
+const SHOWN_CHARS = 400;
+/** Characters shown before a match that is far into the SQL. */
+const CONTEXT_CHARS = 40;
+/** As in the log listing, longer values and further parameters are never shown. */
+const MAX_VALUE = 1000;
+const MAX_PARAMS = 100;
+/** One request searches at most this many entries of a node's log, because it does not yield. */
+const SEARCHED_ENTRIES = 2000;
+
+type Statement = { readonly sql: string } & Partial<Pick<DecodedStatement, 'params' | 'many'>>;
+
+/** A validated search. An unspecified bound is 0 or `Infinity`. */
+export class LogFilter {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  readonly minIndex: LogIndex;
+  readonly maxIndex: LogIndex;
+  readonly limit: number;
+  readonly #pattern: RegExp;
+  readonly #values: boolean;
+
+  /** Throws `BAD_REQUEST`. */
+  constructor(search: LogSearch) {
+    const { contains = '', limit = DEFAULT_LIMIT } = search;
+    this.sinceMs = search.sinceMs ?? 0;
+    this.untilMs = search.untilMs ?? Infinity;
+    this.minIndex = Math.max(1, Math.ceil(search.minIndex ?? 1));
+    this.maxIndex = Math.floor(search.maxIndex ?? Infinity);
+    this.limit = limit;
+    this.#values = search.values === true;
+    if (!(Number.isInteger(limit) && limit >= 1 && limit <= MAX_LIMIT))
+      throw badRequest(`limit must be a whole number from 1 to ${MAX_LIMIT}`);
+    if (!(this.sinceMs <= this.untilMs && this.minIndex <= this.maxIndex))
+      throw badRequest('the range to search ends before it starts');
+    if (contains.length > MAX_CONTAINS)
+      throw badRequest(`the string to search for may have at most ${MAX_CONTAINS} characters`);
+    const literal = contains.trim().replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+    this.#pattern = new RegExp(literal.replace(/\s+/g, '\\s+'), 'i');
+  }
+
+  /** `entry` must have all its commands decoded. */
+  match({ index, wallMs, commands }: LogEntry): LogMatch | null {
+    if (wallMs === null || wallMs < this.sinceMs || wallMs > this.untilMs) return null;
+    if (index < this.minIndex || index > this.maxIndex) return null;
+    const statements: LoggedStatement[] = [];
+    let statementCount = 0;
+    for (const command of commands) {
+      for (const { sql, params, many } of statementsOf(command)) {
+        statementCount++;
+        const at = statements.length < SHOWN_STATEMENTS ? sql.search(this.#pattern) : -1;
+        if (at < 0) continue;
+        const bound = this.#values ? (many?.[0] ?? params) : undefined;
+        const { long, failed } = command;
+        statements.push({
+          sql: excerpt(sql, at),
+          ...(bound && { values: formatParams(bound) }),
+          ...(long && { long }),
+          ...(failed && { failed }),
+        });
+      }
+    }
+    if (statements.length === 0) return null;
+    return { index, wallMs, statements, statementCount };
+  }
+}
+
+/** Ticks and session bookkeeping have no statements. */
+function statementsOf({ operation, failed }: LogCommand): readonly Statement[] {
+  if (failed !== undefined) return [{ sql: '' }];
+  switch (operation?.op) {
+    case 'execute':
+    case 'batch':
+      return [operation];
+    case 'txn':
+      return operation.statements;
+    case 'migrate':
+      return operation.migrations;
+    case 'call':
+      return [{ sql: callName(operation.code), params: operation.params }];
+    case 'settings':
+      return [{ sql: `settings ${JSON.stringify(operation.patch)}` }];
+    default:
+      return [];
+  }
+}
+
+/** Shortens `text` so that the position `at` stays visible. */
+function excerpt(text: string, at: number): string {
+  if (text.length <= SHOWN_CHARS) return text;
+  const start = Math.max(0, at - CONTEXT_CHARS);
+  const end = start + SHOWN_CHARS;
+  // A slice would keep the whole string alive for as long as the match.
+  const part = Array.from(text.slice(start, end)).join('');
+  return `${start > 0 ? '…' : ''}${part}${end < text.length ? '…' : ''}`;
+}
+
+function formatParams(params: NonNullable<Statement['params']>): string {
+  const shown = Array.isArray(params)
+    ? params.slice(0, MAX_PARAMS).map(formatValue)
+    : Object.entries(params)
+        .slice(0, MAX_PARAMS)
+        .map(([name, value]) => `${name}=${formatValue(value)}`);
+  return excerpt(shown.join(', '), 0);
+}
+
+function formatValue(value: unknown): string {
+  if (value === null) return 'NULL';
+  if (typeof value === 'string')
+    return value.length > MAX_VALUE ? `(${value.length} characters)` : JSON.stringify(value);
+  if (value instanceof Uint8Array)
+    return value.length > MAX_VALUE ? `(${value.length} bytes)` : `x'${hexOf(value)}'`;
+  if (typeof value !== 'object') return String(value);
+  return '$real' in value ? String(value.$real) : JSON.stringify(value);
+}
+
+/** One step of a search in a node's log. */
+export interface NodeLogMatches extends Pick<LogPage, 'first' | 'applied'> {
+  /** Oldest first. */
+  readonly matches: readonly LogMatch[];
+  /** The `maxIndex` of the next step; null if the search is complete. Below `first`, only backups can continue it. */
+  readonly next: LogIndex | null;
+}
+
+/** Searches the committed entries from the newest backwards. Throws `BAD_REQUEST`. */
+export function searchNodeLog(
+  readLog: (request: LogRequest) => LogPage,
+  search: LogSearch,
+): NodeLogMatches {
+  const filter = new LogFilter(search);
+  const { entries, first, commit, applied } = readLog({
+    limit: SEARCHED_ENTRIES,
+    searchUpTo: filter.maxIndex,
+  });
+  const matches: LogMatch[] = [];
+  let next: LogIndex | null = Math.min(filter.maxIndex, commit);
+  for (const entry of entries.toReversed()) {
+    const match = filter.match(entry);
+    if (match !== null) matches.unshift(match);
+    next = entry.index - 1;
+    if (matches.length < filter.limit && (entry.wallMs ?? Infinity) >= filter.sinceMs) continue;
+    next = null;
+    break;
+  }
+  return { matches, next: next !== null && next >= filter.minIndex ? next : null, first, applied };
+}
