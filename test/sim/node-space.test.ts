@@ -251,6 +251,7 @@ describe('planner statistics', () => {
     cluster.execute(id, 'CREATE INDEX by_v ON t (v)');
     cluster.execute(id, 'CREATE INDEX never ON t (v) WHERE v IS NULL');
     cluster.execute(id, 'CREATE TABLE empty (a UNIQUE)');
+    cluster.execute(id, 'CREATE TABLE plain (a)');
     grow(cluster, 10);
     expect(cluster.rows(id, HAS_STATISTICS)).toEqual([[0]]);
     grow(cluster, 490);

@@ -12,7 +12,9 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { Replica } from '../replica/replica.ts';
 import { effectOnSize } from './write-effect.ts';
 
 /** Interval between measurements while nothing is written. */
@@ -24,6 +26,14 @@ const CRITICAL_LOG_BYTES = 4 * 1024 * 1024;
 /** Minimum interval between leadership transfers. */
 const TRANSFER_MS = 10_000;
 
+interface GuardedNode {
+  readonly options: PartOptions;
+  readonly self: ReplicaId;
+  readonly replica: Replica;
+  readonly peers: PeerDirectory;
+  now(): number;
+}
+
 export class DiskGuard {
   /** Whether this node has less than `minFreeBytes` free. */
   isFull = false;
@@ -33,7 +43,7 @@ export class DiskGuard {
   isPaused = false;
   /** The spare bytes that peers know of; undefined if the free space is unknown. */
   advertised: number | undefined;
-  readonly #node: NodeInside;
+  readonly #node: GuardedNode;
   /** Free bytes beyond `minFreeBytes`. Negative on a full disk. */
   #spare = Number.POSITIVE_INFINITY;
   #measured = { at: Number.NEGATIVE_INFINITY, index: 0 };
@@ -42,7 +52,7 @@ export class DiskGuard {
   /** The running trial of a long write, and the spare bytes when it was first seen. */
   #trial: { readonly id: number; readonly own: number; readonly majority: number } | null = null;
 
-  constructor(node: NodeInside) {
+  constructor(node: GuardedNode) {
     this.#node = node;
   }
 

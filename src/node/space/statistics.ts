@@ -5,7 +5,7 @@
  * it would analyze. Only if there are any does it log the real statement, which every replica runs
  * like a client's. Such an entry counts as a schema change, so it must be rare.
  */
-import type { EngineHost } from '../../../wasm/engine.ts';
+import type { EngineHost, Writer } from '../../../wasm/engine.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { engineLimits } from '../../state-machine/settings-state.ts';
 import { STAGED } from '../../wire/import-steps.ts';
@@ -21,6 +21,12 @@ import { pageUsage } from './page-usage.ts';
 const OPTIMIZE = 'PRAGMA optimize(0x10012)';
 /** With 0x1 it only lists the ANALYZE statements. */
 const DRY_RUN = 'PRAGMA optimize(0x10013)';
+/**
+ * The lines of a dry run that justify an entry. SQLite always lists an empty table without an index.
+ * The tables of an unfinished import are analyzed when they are published.
+ */
+const WORTHWHILE = `SELECT printf('ANALYZE "main"."%w"', tbl_name) FROM sqlite_schema
+  WHERE type = 'index' AND tbl_name NOT GLOB '${STAGED}*'`;
 /** Minimum interval between checks. */
 const PAUSE_MS = 10_000;
 /** Interval between checks under writes that change neither the schema nor the size much. */
@@ -111,7 +117,7 @@ export class PlannerStatistics {
     }
   }
 
-  /** Number of tables that need ANALYZE. The tables of an unfinished import do not count. */
+  /** Number of tables with an index that need ANALYZE. */
   #staleTables(): number {
     const { options, replica } = this.#node;
     const settings = replica.stateMachine.settings() as ClusterSettings;
@@ -119,12 +125,9 @@ export class PlannerStatistics {
     try {
       const writer = options.engine.openWriter(pages, HOST, engineLimits(settings));
       try {
-        return writer.privileged(() => {
-          const statement = writer.prepare(DRY_RUN)!;
-          let tables = 0;
-          while (statement.step()) if (!String(statement.row()[0]).includes(STAGED)) tables++;
-          return tables;
-        });
+        const worthwhile = new Set(firstColumn(writer, WORTHWHILE));
+        const listed = writer.privileged(() => firstColumn(writer, DRY_RUN));
+        return listed.filter((line) => worthwhile.has(line)).length;
       } finally {
         writer.close();
       }
@@ -132,4 +135,12 @@ export class PlannerStatistics {
       pages.close();
     }
   }
+}
+
+function firstColumn(writer: Writer, sql: string): string[] {
+  const statement = writer.prepare(sql)!;
+  const values: string[] = [];
+  while (statement.step()) values.push(String(statement.row()[0]));
+  statement.reset();
+  return values;
 }

@@ -36,7 +36,7 @@ import { vacuum } from './vacuum.ts';
 
 /** An entry of this size goes straight to a thread, if there is one. */
 const LONG_ENTRY_BYTES = 4 * 1024 * 1024;
-/** A database with more pages is vacuumed in a thread, if there is one. */
+/** A database with more pages is vacuumed and optimized in a thread, if there is one. */
 const VACUUM_PAGES = 256;
 
 /** From feature level 3 on, the VACUUM of a database with more pages is deferred without an attempt. */
@@ -158,6 +158,9 @@ export class Database {
         if (long) this.#transaction.setSpills(true);
         const maintenance = this.#loneMaintenance(admission);
         context.alone = maintenance !== null;
+        // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
+        if (maintenance === 'optimize' && context.mayOffload && this.store.pageCount > VACUUM_PAGES)
+          throw new OffloadRequired();
         // PRAGMA optimize depends on the connection's history, so every replica clears it first.
         if (maintenance === 'optimize') this.#reloadSchema();
         if (maintenance === 'vacuum') this.#vacuum(admission);
