@@ -78,6 +78,8 @@ export interface Conditions {
   readonly restarts: boolean;
   /** The cluster may at times have a single voter. */
   readonly soleVoter: boolean;
+  /** No faults are injected, so no request is resent or overtaken on its way to the log. */
+  readonly faultFree?: boolean;
   /** The feature level at bootstrap. */
   readonly firstLevel: number;
 }

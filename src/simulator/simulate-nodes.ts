@@ -114,6 +114,7 @@ class Scenario {
       clockJumps: options.faults.includes(clockJump),
       driftPpm: swarm.driftPpm,
       restarts: swarm.upgrade || options.faults.some(({ restarts }) => restarts),
+      faultFree: options.faults.length === 0,
       firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
   }

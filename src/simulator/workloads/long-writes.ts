@@ -3,7 +3,7 @@
  * with module operations, in interactive transactions, and in batches whose failing statements are rolled back from
  * spilled journals. Some exceed every budget, some are aborted by their callers, and an operator cancels others.
  * Oracle: each takes effect at most once, completely, with the values that it returned, and never if it was
- * `not-applied` or cancelled. A client's concurrent writes keep their order. No client sees a deferral.
+ * `not-applied` or cancelled. No client sees a deferral. Without faults, a client's concurrent writes keep their order.
  */
 import { ref } from '../../client/ref.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../wire/error.ts';
@@ -237,7 +237,7 @@ function create(context: WorkloadContext): WorkloadRun {
         numbers.add(number);
       }
       demandEqual('the totals against the log', totals, new Array(ROWS).fill(total));
-      for (const ids of bursts) {
+      for (const ids of context.conditions.faultFree ? bursts : []) {
         const found = applied.filter((id) => ids.includes(id));
         const sent = ids.filter((id) => found.includes(id));
         demandEqual('the order of concurrent writes of one client', found, sent);

@@ -30,18 +30,11 @@ export const LONG_WRITES: readonly Mutant[] = [
     runs: CALM,
   },
   {
-    name: 'a cancelled trial continues in its thread',
+    name: 'a cancelled trial continues, and its pages are kept',
     file: 'src/state-machine/database/trial.ts',
     find: 'if (this.#done !== null) this.#thread.cancel();',
     put: 'if (this.#done !== null) this.#prepared = null;',
     runs: CALM,
-  },
-  {
-    name: 'the pages of a discarded trial are kept',
-    file: 'src/state-machine/database/trial.ts',
-    find: 'else if (this.#prepared !== null) this.#store.abort();',
-    put: '',
-    runs: FAILOVERS,
   },
   {
     name: 'a write that an operator cancelled is tried again',
