@@ -4,11 +4,11 @@ export type { BackupConfig } from '../config/backup-config.ts';
 export type { TlsConfig } from '../config/tls-config.ts';
 export type {
   AdminRequest,
-  MemberChangeFlags,
-  MemberRequest,
   AppliedChange,
   ClusterStatus,
   Consistency,
+  MemberChangeFlags,
+  MemberRequest,
   MemberStatus,
   Metric,
 } from '../node/contract.ts';

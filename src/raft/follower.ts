@@ -125,8 +125,9 @@ export interface InstalledSnapshot {
 }
 
 /**
- * Adopts an installed snapshot at any index (rule S7). One that is not newer than the applied index
- * changes nothing (rule S2). If the log contains the snapshot's last entry, later entries are
+ * Adopts an installed snapshot, which need not be at the index that the leader offered (rule S7).
+ * One that is not newer than the applied index leaves the log unchanged (rule S2).
+ * If the log contains the snapshot's last entry, later entries are
  * retained; otherwise the whole log is discarded (rule S3).
  */
 export function installSnapshot(core: Core, snapshot: InstalledSnapshot): void {

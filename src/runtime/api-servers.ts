@@ -1,8 +1,8 @@
 /** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
 
 import type { Engine } from '../../wasm/engine.ts';
+import { NodeGate } from '../api/access/authentication.ts';
 import { ApiSecrets } from '../api/access/credentials/api-secrets.ts';
-import { NodeGate } from '../api/access/gate.ts';
 import { Audit } from '../api/access/guard/audit.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
 import { type Api, createApi } from '../api/app.ts';

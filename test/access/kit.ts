@@ -1,5 +1,5 @@
 /** Shared helpers for the access control tests. */
-import { NodeGate } from '../../src/api/access/gate.ts';
+import { NodeGate } from '../../src/api/access/authentication.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';

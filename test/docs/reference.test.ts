@@ -38,7 +38,7 @@ function firstColumn(text: string): string[] {
 }
 
 /** Options of calls that are named like limits. */
-const OPTIONS = ['maxEntries', 'maxBytes', 'maxLagMs', 'maxHoldMs'];
+const OPTIONS = ['maxIndex', 'maxEntries', 'maxBytes', 'maxLagMs', 'maxHoldMs'];
 
 describe('tables', () => {
   const marked = documents().flatMap((file) => {

@@ -1,7 +1,8 @@
 /** What callers see during a long write, in virtual time: default timeouts, cancellation, and reads at a busy follower. */
-import { RESEND_MS } from '../../src/api/stream/limits.ts';
+
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { TokenTable } from '../../src/api/access/credentials/token-table.ts';
+import { RESEND_MS } from '../../src/api/stream/limits.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
 import type { NodeInside } from '../../src/node/inside.ts';

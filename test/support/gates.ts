@@ -1,7 +1,8 @@
 /** Access gates and callers for a mock service. */
+
+import { type GateOptions, NodeGate } from '../../src/api/access/authentication.ts';
 import type { Gate } from '../../src/api/access/contract.ts';
 import { FOREVER } from '../../src/api/access/credentials/lifetimes.ts';
-import { type GateOptions, NodeGate } from '../../src/api/access/gate.ts';
 import { guardedCaller } from '../../src/api/access/guard/guarded-service.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';

@@ -20,11 +20,11 @@ export interface RowPainter {
   nullValue(text: string): string;
 }
 
-const TABLE_BLOB_BYTES = 32;
+const SHOWN_BLOB_BYTES = 32;
 
 const PLAIN: RowPainter = { heading: (text) => text, nullValue: (text) => text };
 
-/** Returns lines without line terminators. */
+/** Returns lines without their terminators. A CSV record may contain line breaks. */
 export function formatRows(
   format: RowFormat,
   result: ResultRows,
@@ -49,8 +49,8 @@ export function formatRows(
 export function displayValue(value: SqlValue): string {
   if (value === null) return 'NULL';
   if (value instanceof Uint8Array) {
-    const hex = Buffer.from(value.subarray(0, TABLE_BLOB_BYTES)).toString('hex');
-    const more = value.length > TABLE_BLOB_BYTES ? `… (${value.length} bytes)` : '';
+    const hex = Buffer.from(value.subarray(0, SHOWN_BLOB_BYTES)).toString('hex');
+    const more = value.length > SHOWN_BLOB_BYTES ? `… (${value.length} bytes)` : '';
     return `x'${hex}'${more}`;
   }
   return escapeControls(String(value));

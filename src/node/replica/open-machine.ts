@@ -4,8 +4,8 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
-import type { FileFolder } from '../../platform/files.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { FileFolder } from '../../platform/files.ts';
 import type { PageStorage, StateMachine } from '../../state-machine/contract.ts';
 import type { EntryThread } from '../../state-machine/database/offload.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';

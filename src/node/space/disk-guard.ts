@@ -10,8 +10,9 @@
  * Members advertise their spare space in their hello. The leader also rejects writes when no
  * majority of voters has space, so that followers rarely have to pause together.
  */
-import { QuorliteError } from '../../wire/error.ts';
+
 import type { ReplicaId } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -11,7 +11,7 @@ import {
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { rowBytes } from '../../state-machine/result-sizes.ts';
 import { must } from '../../wire/assert.ts';
-import { QuorliteError, amendError } from '../../wire/error.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { State, stepOutcome, transactionEnded } from '../../wire/transaction-steps.ts';
 import type { NodeInside } from '../inside.ts';

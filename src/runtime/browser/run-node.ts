@@ -4,9 +4,9 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
+import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
-import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';

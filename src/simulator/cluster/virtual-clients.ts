@@ -1,5 +1,5 @@
 /** The server and client sides of the client protocol, in virtual processes. */
-import { NodeGate } from '../../api/access/gate.ts';
+import { NodeGate } from '../../api/access/authentication.ts';
 import type { StreamServer } from '../../api/stream/contract.ts';
 import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';

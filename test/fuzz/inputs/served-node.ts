@@ -2,7 +2,7 @@
  * A node in virtual time with all its protocols and no socket, for fuzz targets that need a running
  * node.
  */
-import { NodeGate } from '../../../src/api/access/gate.ts';
+import { NodeGate } from '../../../src/api/access/authentication.ts';
 import { createApi } from '../../../src/api/app.ts';
 import type { HranaEndpoint } from '../../../src/api/hrana/endpoint.ts';
 import * as hrana from '../../../src/api/hrana/routes.ts';

@@ -23,7 +23,7 @@ export const TOKENS: readonly Mutant[] = [
   },
   {
     name: 'a node that is behind refuses a new token',
-    file: 'src/api/access/gate.ts',
+    file: 'src/api/access/authentication.ts',
     find: '!table.isTrusted || table.get(id) === undefined',
     put: '!table.isTrusted',
     runs: withTokens(),

@@ -156,6 +156,7 @@ class Exchange {
       if (dials !== null) this.#post('', dials.number, true, { kind: 'dial' });
       return;
     }
+    // Apart from `dial`, only `close` may be addressed to everyone.
     // The dialling end takes messages only from the accepting end, and vice versa.
     if ((to === '' && body.kind !== 'close') || dialler !== (dials === null)) return;
     if (dials !== null && body.kind === 'opened' && number === dials.number) {
@@ -224,7 +225,7 @@ function holdLock(name: string, signal: AbortSignal): Promise<void> {
 
 /**
  * Calls `free` when the lock's holder is gone, unless `signal` aborts first. If the lock is free
- * from the start, the site's data was cleared between the starts of the two agents, and they see
+ * from the start, the holder has just closed, or the site's data was cleared and the two agents see
  * different locks. Only timeouts detect a closed tab then.
  */
 async function whenHolderGone(name: string, signal: AbortSignal, free: () => void): Promise<void> {

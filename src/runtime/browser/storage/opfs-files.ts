@@ -150,7 +150,7 @@ class OpfsFolder implements FileFolder {
     for (const file of nameless) if (file.opens === 0) this.#empty(file);
   }
 
-  /** Other workers were already excluded when the folder was opened. */
+  /** Excludes other nodes in this worker. Opening the folder has already excluded other workers. */
   lock(): void {
     this.#alive();
     if (this.#locked) throw new FileError('locked', `${this.label} is in use by another node`);

@@ -30,8 +30,8 @@ import type { GuardContext } from './guard/guard.ts';
 import { guardedCaller } from './guard/guarded-service.ts';
 import { TokenContention } from './guard/token-contention.ts';
 import { TokenShare } from './guard/token-share.ts';
+import { RefusalThrottle } from './rate-limit-delay.ts';
 import { RateLimiter } from './rate-limiter.ts';
-import { RefusalThrottle } from './refusal-throttle.ts';
 
 /** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;
