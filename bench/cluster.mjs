@@ -7,7 +7,13 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from './free-port.mjs';
 
-const MAIN = join(dirname(fileURLToPath(import.meta.url)), '..', 'dist', 'node', 'quorlite.js');
+export const MAIN = join(
+  dirname(fileURLToPath(import.meta.url)),
+  '..',
+  'dist',
+  'node',
+  'quorlite.js',
+);
 
 /** Node ids start at 1. `watched` enables `longestPause`. */
 export function startThree(watched = false) {
@@ -16,11 +22,19 @@ export function startThree(watched = false) {
 
 /**
  * Starts all `ids` except `embedded`, which the caller starts. `prepare` receives each data
- * directory first. `more` adds command-line flags.
+ * directory first. `more` adds command-line flags. `cgroupOf` returns the directory of a node's
+ * cgroup.
  */
 export async function startNodes(
   ids,
-  { watched = false, prepare = () => {}, embedded, more = [], scheme = 'http' } = {},
+  {
+    watched = false,
+    prepare = () => {},
+    embedded,
+    more = [],
+    scheme = 'http',
+    cgroupOf = () => {},
+  } = {},
 ) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
   const urls = [];
@@ -36,7 +50,11 @@ export async function startNodes(
       args.unshift('--import', new URL('event-loop-monitor.mjs', import.meta.url).href);
       stdio.push('ipc');
     }
-    processes.set(id, spawn(process.execPath, args, { stdio }));
+    const command = [process.execPath, ...args];
+    const cgroup = cgroupOf(id);
+    // The node must start inside its cgroup, because it sizes its page cache from the limit.
+    if (cgroup) command.unshift('sh', '-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', cgroup);
+    processes.set(id, spawn(command[0], command.slice(1), { stdio }));
   }
 
   /** Returns the longest event-loop pause since the previous call, in ms. */

@@ -81,7 +81,6 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
   const WORK = [
     'BEGIN',
     'UPDATE t SET k = abs(random() % 97)',
-    'CREATE INDEX by_v ON t (v)',
     'SAVEPOINT s',
     "UPDATE t SET v = v || '1'",
     'ROLLBACK TO s',
@@ -96,6 +95,7 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
     'ROLLBACK',
     'BEGIN',
     'DROP TABLE sorted',
+    'CREATE INDEX by_v ON t (substr(v, 500))',
     'COMMIT',
     'VACUUM',
     SUM,
