@@ -12,11 +12,12 @@
  * and their peak resident memory is compared with it.
  *
  * With `--nodes 3`, a follower is killed while it applies each statement. It must catch up and reach
- * the same hash. The time is then that of the first response.
+ * the same pages. The time is then that of the first response.
  *
  * The exit status is 1 if a result is wrong or a target is missed.
  */
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
@@ -137,7 +138,7 @@ async function fill() {
   for (let done = 0; done < rows; done += FILL_ROWS) {
     await db.execute(FILL, [done + 1, Math.min(FILL_ROWS, rows - done)], { slow: true });
   }
-  await db.snapshot({ timeoutMs: 3_600_000 });
+  await settle();
 }
 
 async function measure(name, sql) {
@@ -176,24 +177,42 @@ async function members() {
 
 /**
  * Waits until every node has applied all entries and written a checkpoint, so that this work does
- * not slow down the next measurement. Compares the nodes' hashes.
+ * not slow down the next measurement.
  */
 async function settle() {
-  const hashes = new Set();
+  const { index } = await db.execute('DELETE FROM totals WHERE 0');
   for (const url of cluster.urls) {
-    const node = connect([url], { timeoutMs: 3_600_000 });
-    await node.query('SELECT 1 FROM sqlite_schema');
-    await node.snapshot();
-    hashes.add((await node.status()).databaseHash);
-    await node.close();
+    while (!((await appliedIndex(url)) >= index)) await sleep(100);
+    await request(`${url}/v1/snapshot`, 'POST');
   }
-  if (hashes.size > 1 || hashes.has(undefined)) problems.push('the nodes have different pages');
+}
+
+/** Undefined while the node is starting. */
+function appliedIndex(url) {
+  return request(`${url}/v1/cluster`).then(
+    async (response) => (await response.json()).index,
+    () => undefined,
+  );
+}
+
+async function request(url, method = 'GET') {
+  const response = await fetch(url, { method });
+  if (!response.ok) throw new Error(`${url}: ${await response.text()}`);
+  return response;
 }
 
 async function compareRows() {
-  const [row] = (await db.query(CHECK, [], { timeoutMs: 3_600_000 })).rows;
+  const [row] = await db.query(CHECK, [], { timeoutMs: 3_600_000 });
   const found = Object.values(row).join('|');
   if (found !== sqlite3(CHECK)) problems.push(`the rows differ from those of sqlite3: ${found}`);
+  if (ids.length === 1) return;
+  const hashes = new Set();
+  for (const url of cluster.urls) {
+    const hash = createHash('sha256');
+    for await (const bytes of (await request(`${url}/v1/export`)).body) hash.update(bytes);
+    hashes.add(hash.digest('hex'));
+  }
+  if (hashes.size > 1) problems.push('the nodes have different pages');
 }
 
 async function compact() {
