@@ -71,6 +71,7 @@ const STATEMENTS = {
   'CREATE INDEX': 'CREATE INDEX t_k ON t (k)',
   ANALYZE: 'ANALYZE',
   'UPDATE, all rows': 'UPDATE t SET n = n + 1',
+  'UPDATE, indexed column': 'UPDATE t SET k = k * 31 % 4294967296 WHERE id % 10 = 0',
   'UPDATE, no row': "UPDATE t SET n = 0 WHERE name = 'none'",
   'INSERT … GROUP BY': 'INSERT INTO totals SELECT category, count(*), sum(n) FROM t GROUP BY 1',
   'DROP COLUMN': 'ALTER TABLE t DROP COLUMN old',
