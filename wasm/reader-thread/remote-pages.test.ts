@@ -88,6 +88,23 @@ describe('RemotePages', () => {
     expect(joined.asked).toHaveLength(5);
   });
 
+  test('with a full cache, random reads fetch single pages and scans still read ahead', () => {
+    const joined = new Joined(SLOT_PAGES + 1);
+    for (let page = 1; page <= 900; page++) joined.write(page, page % 250);
+    joined.store.commit();
+    joined.look(false);
+    for (let page = 1; page <= 112; page++) joined.read(page);
+    joined.asked.length = 0;
+    for (const page of [800, 113, 600, 400, 403]) joined.read(page);
+    expect(joined.asked).toEqual([
+      [800, 1],
+      [113, 64],
+      [600, 1],
+      [400, 1],
+      [403, 8],
+    ]);
+  });
+
   test('reads may cover part of a page or cross page boundaries', () => {
     const joined = new Joined(2 * SLOT_PAGES);
     joined.write(1, 1);

@@ -39,6 +39,8 @@ export class RemotePages implements PageStore {
   /** The page that follows the last response. */
   #expected = 0;
   #window = MIN_WINDOW;
+  /** The last page that was fetched without read-ahead. */
+  #single = 0;
   readonly #listeners = new Set<() => void>();
 
   constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: RequestPages, cachePages: number) {
@@ -124,12 +126,26 @@ export class RemotePages implements PageStore {
   /** Fetches `page` with read-ahead, and returns its frame. */
   #fetch(page: PageNumber): number {
     const ascending = page >= this.#expected && page <= this.#expected + this.#window;
-    this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
-    const received = this.#request(page, Math.min(this.#window, this.pageCount - page + 1));
-    this.#expected = page + received;
+    // Random read-ahead into a full cache would only evict pages that are as likely to be needed.
+    // A single page leaves the window of an interleaved scan as it is.
+    const isSingle = !ascending && this.#frames.isFull && !this.#mayBeScan(page);
+    if (!isSingle) this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
+    const count = isSingle ? 1 : Math.min(this.#window, this.pageCount - page + 1);
+    const received = this.#request(page, count);
+    if (isSingle) this.#single = page;
+    else this.#expected = page + received;
     // Cache the requested page last, so that read-ahead cannot evict it.
     for (let i = received - 1; i >= 0; i--) this.#take(page + i, i);
     return this.#frameOf[page]!;
+  }
+
+  /** Whether `page` closely follows the last single page, or a run of cached pages. */
+  #mayBeScan(page: PageNumber): boolean {
+    if (page > this.#single && page <= this.#single + MIN_WINDOW) return true;
+    for (let before = page - MIN_WINDOW; before < page; before++) {
+      if (!this.#frameOf[before]) return false;
+    }
+    return true;
   }
 
   #request(page: PageNumber, count: number): number {

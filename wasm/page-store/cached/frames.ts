@@ -31,6 +31,10 @@ export class Frames {
     return this.#slabs.reduce((sum, slab) => sum + slab.length, 0);
   }
 
+  get isFull(): boolean {
+    return this.#fresh > this.count && this.#free.length === 0;
+  }
+
   view(frame: number): Uint8Array {
     return this.#views[frame] ?? this.#newView(frame);
   }
