@@ -147,7 +147,9 @@ async function measure(name, sql) {
   const nativeMs = await timed(() => sqlite3(script ? `BEGIN; ${sql}; COMMIT` : sql));
   // Resets the kernel's record of the peak.
   for (const id of ids) writeFileSync(`/proc/${cluster.pid(id)}/clear_refs`, '5');
+  const cpuBefore = cpuMsOf(1);
   const ms = await timed(() => (script ? db.batch(sql) : db.execute(sql)));
+  const cpuMs = cpuMsOf(1) - cpuBefore;
   if (ids.length > 1) await killFollower(ms / 3);
   await settle();
   const peakBytes = Math.max(...ids.map(peakBytesOf));
@@ -160,6 +162,7 @@ async function measure(name, sql) {
     'Quorlite, ms': Math.round(ms),
     'sqlite3, ms': Math.round(nativeMs),
     ratio: Math.round((10 * ms) / nativeMs) / 10,
+    'CPU of node 1, ms': cpuMs,
     'peak RSS, MiB': Math.round(peakBytes / MIB),
   };
 }
@@ -242,6 +245,14 @@ async function timed(work) {
   const began = performance.now();
   await work();
   return performance.now() - began;
+}
+
+function cpuMsOf(id) {
+  const fields = readFileSync(`/proc/${cluster.pid(id)}/stat`, 'utf8')
+    .split(') ')[1]
+    .split(' ');
+  // User and system time, in ticks of 10 ms.
+  return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
 function peakBytesOf(id) {

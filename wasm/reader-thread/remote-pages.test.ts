@@ -70,7 +70,7 @@ class Joined {
 
 describe('RemotePages', () => {
   test('read-ahead grows for sequential reads and resets for random ones', () => {
-    const joined = new Joined(2 * SLOT_PAGES);
+    const joined = new Joined(4 * SLOT_PAGES);
     for (let page = 1; page <= 400; page++) joined.write(page, page % 250);
     joined.store.commit();
     joined.look(false);
@@ -79,26 +79,29 @@ describe('RemotePages', () => {
       [1, 16],
       [17, 32],
       [49, 64],
+      // Requested ahead of its use.
+      [113, 64],
     ]);
     expect(joined.read(350)).toEqual([true, 100]);
     expect(joined.asked.at(-1)).toEqual([350, 8]);
     expect(joined.read(400)).toEqual([true, 150]);
     expect(joined.asked.at(-1)).toEqual([400, 1]);
     expect(joined.read(401)).toEqual([false, 0]);
-    expect(joined.asked).toHaveLength(5);
+    expect(joined.asked).toHaveLength(6);
   });
 
   test('with a full cache, random reads fetch single pages and scans still read ahead', () => {
-    const joined = new Joined(SLOT_PAGES + 1);
+    const joined = new Joined(2 * SLOT_PAGES);
     for (let page = 1; page <= 900; page++) joined.write(page, page % 250);
     joined.store.commit();
     joined.look(false);
     for (let page = 1; page <= 112; page++) joined.read(page);
     joined.asked.length = 0;
-    for (const page of [800, 113, 600, 400, 403]) joined.read(page);
+    for (const page of [800, 177, 600, 400, 403]) joined.read(page);
     expect(joined.asked).toEqual([
       [800, 1],
-      [113, 64],
+      [177, 64],
+      [241, 64],
       [600, 1],
       [400, 1],
       [403, 8],

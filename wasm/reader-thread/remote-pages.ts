@@ -24,6 +24,13 @@ export class PagesGone extends Error {
  */
 export type RequestPages = (first: PageNumber, count: number, committed?: boolean) => void;
 
+interface Request {
+  readonly first: PageNumber;
+  readonly count: number;
+  /** The value of `CONTROL.answers` before the response. */
+  readonly answers: number;
+}
+
 /** Implements only the part of `PageStore` that readers use. */
 export class RemotePages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
@@ -41,6 +48,8 @@ export class RemotePages implements PageStore {
   #window = MIN_WINDOW;
   /** The last page that was fetched without read-ahead. */
   #single = 0;
+  /** The slot holds one response, so there is at most one outstanding request. */
+  #requested: Request | null = null;
   readonly #listeners = new Set<() => void>();
 
   constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: RequestPages, cachePages: number) {
@@ -61,6 +70,7 @@ export class RemotePages implements PageStore {
 
   /** Switches to another pin. Evicts the pages in `stale`, or all pages if it is null. */
   switchTo(epoch: number, pageCount: number, stale: Int32Array | null): void {
+    this.#awaitResponse();
     const before = this.#frameOf;
     const after = new Int32Array(pageCount + 1);
     if (stale === null) {
@@ -125,18 +135,29 @@ export class RemotePages implements PageStore {
 
   /** Fetches `page` with read-ahead, and returns its frame. */
   #fetch(page: PageNumber): number {
+    this.receive();
+    if (!this.#frameOf[page]) {
+      this.#requestAround(page);
+      this.receive();
+    }
+    // During a scan, the owner reads the next pages while this thread works on these.
+    const next = this.#expected;
+    const isScan = this.#window === SLOT_PAGES && page < next && page >= next - SLOT_PAGES;
+    if (isScan && next <= this.pageCount && !this.#frameOf[next]) this.#request(next, SLOT_PAGES);
+    return this.#frameOf[page]!;
+  }
+
+  #requestAround(page: PageNumber): void {
     const ascending = page >= this.#expected && page <= this.#expected + this.#window;
     // Random read-ahead into a full cache would only evict pages that are as likely to be needed.
     // A single page leaves the window of an interleaved scan as it is.
-    const isSingle = !ascending && this.#frames.isFull && !this.#mayBeScan(page);
-    if (!isSingle) this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
-    const count = isSingle ? 1 : Math.min(this.#window, this.pageCount - page + 1);
-    const received = this.#request(page, count);
-    if (isSingle) this.#single = page;
-    else this.#expected = page + received;
-    // Cache the requested page last, so that read-ahead cannot evict it.
-    for (let i = received - 1; i >= 0; i--) this.#take(page + i, i);
-    return this.#frameOf[page]!;
+    if (!ascending && this.#frames.isFull && !this.#mayBeScan(page)) {
+      this.#single = page;
+      this.#request(page, 1);
+      return;
+    }
+    this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
+    this.#request(page, this.#window);
   }
 
   /** Whether `page` closely follows the last single page, or a run of cached pages. */
@@ -148,14 +169,36 @@ export class RemotePages implements PageStore {
     return true;
   }
 
-  #request(page: PageNumber, count: number): number {
-    const { words } = this.#sleeper;
-    const before = Atomics.load(words, CONTROL.answers);
-    this.#ask(page, count);
-    this.#sleeper.waitWhile(CONTROL.answers, before);
-    const received = Atomics.load(words, CONTROL.answered);
+  #request(first: PageNumber, window: number): void {
+    const count = Math.min(window, this.pageCount - first + 1);
+    this.#requested = { first, count, answers: Atomics.load(this.#sleeper.words, CONTROL.answers) };
+    this.#ask(first, count);
+  }
+
+  /** Whether the outstanding request includes `page`. */
+  protected isRequested(page: PageNumber): boolean {
+    const requested = this.#requested;
+    return (
+      requested !== null && page >= requested.first && page < requested.first + requested.count
+    );
+  }
+
+  /** Waits for the outstanding request, if any, and caches its pages. */
+  receive(): void {
+    const requested = this.#awaitResponse();
+    if (requested === null) return;
+    const received = Atomics.load(this.#sleeper.words, CONTROL.answered);
     if (received < 1) throw new PagesGone('the owner of the pages has ended this read');
-    return received;
+    if (requested.count > 1) this.#expected = requested.first + received;
+    // Cache the first page last, so that read-ahead cannot evict it.
+    for (let i = received - 1; i >= 0; i--) this.#take(requested.first + i, i);
+  }
+
+  #awaitResponse(): Request | null {
+    const requested = this.#requested;
+    this.#requested = null;
+    if (requested !== null) this.#sleeper.waitWhile(CONTROL.answers, requested.answers);
+    return requested;
   }
 
   /** Caches page `i` of the response. */

@@ -22,9 +22,9 @@ class Joined {
     this.#slot = new Uint8Array(slot);
     const sleeper = new Sleeper(control, () => 0);
     sleeper.begin(1);
-    const ask = (first: number, count: number): void => {
+    const ask = (first: number, count: number, committed?: boolean): void => {
       this.thread.flush();
-      this.#answer(first, count);
+      this.#answer(first, count, committed ? this.owner.epoch : Infinity);
     };
     const outbox = new SharedArrayBuffer(OUTBOX_BYTES);
     let batches = 0;
@@ -38,10 +38,10 @@ class Joined {
     });
   }
 
-  #answer(first: number, count: number): void {
+  #answer(first: number, count: number, epoch: number): void {
     for (let i = 0; i < count; i++) {
       const out = this.#slot.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE);
-      const isThere = this.owner.read(Infinity, (first + i - 1) * PAGE_SIZE, out);
+      const isThere = this.owner.read(epoch, (first + i - 1) * PAGE_SIZE, out);
       this.#words[CONTROL.states + i] = isThere ? PAGE_STATE.present : PAGE_STATE.absent;
     }
     this.#words[CONTROL.answered] = count;
@@ -109,4 +109,22 @@ test('thread and owner match a model store after every step', () => {
     }),
     { numRuns: 60 },
   );
+});
+
+test('a scan sees writes to pages that were requested ahead, and the committed pages stay readable', () => {
+  const { owner, thread } = new Joined();
+  const bytes = new Uint8Array(PAGE_SIZE);
+  for (let page = 1; page <= 900; page++) owner.write(page, bytes.fill(1), 1, page);
+  owner.commit();
+  thread.switchTo(owner.epoch, owner.pageCount, null);
+  const valueAt = (epoch: number, page: number): number => {
+    thread.read(epoch, (page - 1) * PAGE_SIZE, bytes);
+    return bytes[0]!;
+  };
+  for (let page = 1; page <= 100; page++) valueAt(Infinity, page);
+  // Pages 113 to 176 are requested now. These writes exceed the cache, and evict each other.
+  for (let page = 113; page <= 900; page++) thread.write(page, bytes.fill(2), 2, page);
+  for (let page = 113; page <= 900; page++) {
+    expect([valueAt(Infinity, page), valueAt(thread.epoch, page)]).toEqual([2, 1]);
+  }
 });

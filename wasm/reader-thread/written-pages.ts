@@ -61,10 +61,16 @@ export class WrittenPages extends RemotePages {
       this.#committed = this.#openCommitted();
       this.#committed.switchTo(this.epoch, this.#pageCount, null);
     }
-    return this.#committed.read(this.epoch, offset, out);
+    // Both share the slot.
+    this.receive();
+    const isComplete = this.#committed.read(this.epoch, offset, out);
+    this.#committed.receive();
+    return isComplete;
   }
 
   override write(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {
+    // A response that arrived later would be older than this write.
+    if (this.isRequested(page)) this.receive();
     this.#begin();
     this.cache(page, bytes);
     if (page > this.pageCount) this.pageCount = page;
@@ -83,6 +89,7 @@ export class WrittenPages extends RemotePages {
   }
 
   override truncate(pages: number): void {
+    this.receive();
     this.#begin();
     for (let page = pages + 1; page <= this.pageCount; page++) this.evict(page);
     this.pageCount = pages;
