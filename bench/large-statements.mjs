@@ -221,7 +221,7 @@ async function compareRows() {
 
 async function compact() {
   const ms = await timed(() => {
-    const args = [MAIN, 'compact', '--url', cluster.urls.join(',')];
+    const args = [MAIN, 'compact', ...cluster.urls];
     execFileSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   });
   sqlite3('VACUUM');

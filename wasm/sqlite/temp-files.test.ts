@@ -127,7 +127,7 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
     ]);
     const before = store.stats!()['pageSpills']!;
     expect(run(spilling(store), drop, SMALL).results).toEqual([[]]);
-    expect(store.stats!()['pageSpills']! - before).toBeLessThan(20);
+    expect(store.stats!()['pageSpills']! - before).toBeLessThan(store.pageCount / 20);
   });
 
   test.each(['full', 'corrupt'] as const)('%s scratch storage is a crash', (fault) => {

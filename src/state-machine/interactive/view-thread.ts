@@ -25,6 +25,12 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
     }
     if (pages === null) throw new Error('the thread running the transaction has exited');
     const { answer = [], ...rest } = runToCompletion(view.run(work, pages));
+    // The transaction may have ended for lack of disk space.
+    if (rest.type === 'ended') {
+      view.close();
+      pages.close();
+      pages = null;
+    }
     const outcomes = encodeOutcome(
       'code' in answer
         ? { ok: false, index: 0, error: answer }
