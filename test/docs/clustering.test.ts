@@ -120,5 +120,5 @@ test('a cluster grows to five, shrinks, and replaces a node', { timeout: 180_000
   expect(await replaced.queryOne('SELECT text FROM notes')).toEqual({ text: 'first' });
 
   await reader.type('cluster demote');
-  await eventually(async () => (await replaced.status()).role === 'learner');
+  await eventually(async () => (await reader.nodes.get(3)!.status())?.role === 'learner');
 });
