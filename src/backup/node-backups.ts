@@ -257,8 +257,9 @@ export class NodeBackups implements BackupPart {
         : this.#localStatus(shipper);
     const lagMs = this.#lagMs();
     const isLagging = continuous && lagMs > interval + ALARM_MS;
+    // Without a known backup, the lag is only the time since this node started.
     const lagProblem = isLagging
-      ? `writes of the last ${Math.round(lagMs / 1000)} s are not backed up`
+      ? `writes of the last ${Math.round(lagMs / 1000)} s are not ${known.name === null ? 'known to be ' : ''}backed up`
       : '';
     return { ...known, lagMs, problem: this.#problem || known.problem || lagProblem };
   }
