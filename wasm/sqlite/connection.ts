@@ -31,6 +31,7 @@ import { numberNames } from './numbered-parameters.ts';
 import { Script } from './script.ts';
 import { isBlank } from './sql-text.ts';
 import type { CompiledStatement } from './statement.ts';
+import { StatementCache } from './statement-cache.ts';
 import { DATABASE_NAME } from './vfs.ts';
 
 /** From this many named parameters on, they are compiled as numbered ones. */
@@ -274,80 +275,6 @@ export abstract class Connection extends Compiler implements Contract {
 
 function showsNumbers(text: string): boolean {
   return text.includes('?');
-}
-
-interface CacheBounds {
-  readonly statements: number;
-  /** Total heap used to compile them. */
-  readonly bytes: number;
-}
-
-/**
- * An LRU cache over a Map's insertion order, bounded by count and by compilation memory. An evicted
- * statement is finalized as soon as it is not running.
- */
-class StatementCache {
-  readonly #bounds: CacheBounds;
-  readonly #statements = new Map<string, CompiledStatement>();
-  #newest: CompiledStatement | null = null;
-  #bytes = 0;
-
-  constructor(bounds: CacheBounds) {
-    this.#bounds = bounds;
-  }
-
-  /** The statement for `sql` unless it is running; it becomes the most recently used. */
-  take(sql: string): CompiledStatement | undefined {
-    const newest = this.#newest;
-    if (newest !== null && newest.sql === sql) return newest.running ? undefined : newest;
-    const statement = this.#statements.get(sql);
-    if (statement === undefined || statement.running) return undefined;
-    this.#statements.delete(sql);
-    this.#statements.set(sql, statement);
-    this.#newest = statement;
-    return statement;
-  }
-
-  /** Replaces any statement with the same SQL, and evicts the oldest ones beyond the bounds. */
-  put(statement: CompiledStatement): void {
-    const before = this.#statements.get(statement.sql);
-    if (before === statement) return;
-    if (before !== undefined) this.#drop(before);
-    this.#statements.set(statement.sql, statement);
-    this.#bytes += statement.compileBytes;
-    this.#newest = statement;
-    for (const oldest of this.#statements.values()) {
-      if (this.#isWithinBounds() || oldest === statement) return;
-      this.#drop(oldest);
-    }
-  }
-
-  /** Evicts statements that took more than `bytes` to compile. */
-  dropLarge(bytes: number): void {
-    if (this.#bytes <= bytes) return;
-    for (const statement of this.#statements.values()) {
-      if (statement.compileBytes > bytes) this.#drop(statement);
-    }
-  }
-
-  clear(): void {
-    if (this.#statements.size === 0) return;
-    for (const statement of this.#statements.values()) statement.retire();
-    this.#statements.clear();
-    this.#newest = null;
-    this.#bytes = 0;
-  }
-
-  #isWithinBounds(): boolean {
-    return this.#statements.size <= this.#bounds.statements && this.#bytes <= this.#bounds.bytes;
-  }
-
-  #drop(statement: CompiledStatement): void {
-    this.#statements.delete(statement.sql);
-    this.#bytes -= statement.compileBytes;
-    if (this.#newest === statement) this.#newest = null;
-    statement.retire();
-  }
 }
 
 /** Options of `sqlite3_db_config` and their values. */

@@ -30,7 +30,7 @@ import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
 import { danglingKeysError } from './savepoint.ts';
-import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './sql-cache.ts';
+import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './statement-facts.ts';
 import type { TableMarks } from './table-marks.ts';
 import { TableSources } from './table-sources.ts';
 

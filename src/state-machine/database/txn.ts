@@ -26,7 +26,7 @@ import { isCrash, isLimit, publicError } from './errors.ts';
 import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './executor.ts';
 import type { RefReader } from './params.ts';
 import { slicedSavepoint } from './savepoint.ts';
-import type { SqlText } from './sql-cache.ts';
+import type { SqlText } from './statement-facts.ts';
 
 /** Runs of one statement between two clock checks. A run may take only a microsecond. */
 const RUNS_PER_CLOCK_CHECK = 4;

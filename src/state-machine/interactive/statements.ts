@@ -12,7 +12,7 @@ import { type CommandContext, prepareText, refuseUnlessAlone } from '../database
 import { beginOfNext } from '../database/next-statement.ts';
 import { bindEncoded } from '../database/params.ts';
 import { runScriptStep, type ScriptStep } from '../database/script.ts';
-import type { SqlText } from '../database/sql-cache.ts';
+import type { SqlText } from '../database/statement-facts.ts';
 import { pragmaAt, refuseMore } from '../pragmas.ts';
 import { type TableChange, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement } from '../sql-text.ts';

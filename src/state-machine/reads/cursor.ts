@@ -9,7 +9,7 @@ import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { ReadCursor, ReadRequest } from '../contract.ts';
 import { isCrash } from '../database/errors.ts';
-import { columnsOf } from '../database/sql-cache.ts';
+import { columnsOf } from '../database/statement-facts.ts';
 import type { TakenReader } from './pool.ts';
 import { lost, readError, tooLarge } from './read-errors.ts';
 

@@ -19,7 +19,7 @@ import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from 
 import type { Database } from '../database/database.ts';
 import { isCrash } from '../database/errors.ts';
 import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
-import { columnsOf } from '../database/sql-cache.ts';
+import { columnsOf } from '../database/statement-facts.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
