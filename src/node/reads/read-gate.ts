@@ -77,6 +77,8 @@ export class ReadGate {
   #nextRoundId = 1;
   /** The highest index that a caller has seen before it was applied here. `session` reads must reach it. */
   #seen: LogIndex = 0;
+  /** As of the last tick, so that ordinary reads need not check. */
+  #isStalled = false;
   #closed: QuorliteError | null = null;
   readonly #inline: InlineReads;
   readonly #long: LongReads;
@@ -207,7 +209,7 @@ export class ReadGate {
       this.nextRound.push(waiting);
       deps.wake();
     } else this.#whenApplied(waiting, minIndex);
-    if (waiting.pass && deps.isStalled?.()) this.#tryElsewhere(waiting, since);
+    if (this.#isStalled && waiting.pass) this.#tryElsewhere(waiting, since);
     return () => this.#settle(waiting, null, true);
   }
 
@@ -424,9 +426,9 @@ export class ReadGate {
     this.streams.expire();
     this.#long.expire();
     const now = this.#deps.now();
-    const isStalled = leaderKnown && this.#deps.isStalled?.() === true;
+    this.#isStalled = leaderKnown && this.#deps.isStalled?.() === true;
     for (const waiting of this.#waiting) {
-      if (isStalled && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
+      if (this.#isStalled && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
       if (waiting.deadline > now) this.#tryElsewhere(waiting, now);
       else this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown));
     }
