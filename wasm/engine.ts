@@ -211,6 +211,11 @@ export interface Writer extends Connection {
   privileged<T>(run: () => T): T;
   /** Applies changed limits. */
   setLimits(limits: EngineLimits): void;
+  /**
+   * Makes growth beyond `pages` a `memory` error, until the next `setLimits`. `pages` is below `maxPageCount`. SQLite
+   * checks it whenever it allocates a page, so it does not depend on the connection's history. Absent without limits.
+   */
+  limitPages?(pages: number): void;
   /** Bytes of WASM memory that this instance holds. */
   memoryBytes(): number;
   /** Bytes of engine heap in use now: what `Budget.memoryBytes` counts from. For engines with a memory limit. */

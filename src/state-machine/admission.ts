@@ -202,8 +202,9 @@ export class Admission implements AdmittedEntry {
         this.#markRetry(ordinal, record.outcome);
         return;
       }
-      const mayWait = session && session.deferredFrom < sequence && op <= Op.migrate && !resolution;
-      if (mayWait && session!.hasDeferredBefore(sequence)) throw postponed();
+      const mayWait =
+        session && session.unresolvedFrom < sequence && op <= Op.migrate && !resolution;
+      if (mayWait && session!.hasUnresolvedBefore(sequence)) throw postponed();
       this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.

@@ -79,6 +79,36 @@ describe('in the log', () => {
     expect(values()).toEqual([[1], [2], [80_000], [3]]);
   });
 
+  test('a write that is postponed for another session holds up its own session', () => {
+    const [first, second] = [nth(1, insert(1)), nth(2, insert(2))];
+    expect(apply(LONG, first)).toEqual(['deferred', 'postponed']);
+    expect(apply(second)).toEqual(['postponed']);
+    expect(apply(first, second)).toEqual(['ok', 'ok']);
+    expect(values()).toEqual([[1], [2]]);
+  });
+
+  test('a resolution releases a session from a postponed write that was never resent', () => {
+    expect(apply(LONG, nth(1, insert(1)))).toEqual(['deferred', 'postponed']);
+    expect(apply(long(nth(2, insert(2))))).toEqual(['ok']);
+    expect(apply(nth(3, insert(3)))).toEqual(['ok']);
+  });
+
+  test('a write that adds many pages in few steps is deferred, unless it fills the database', () => {
+    const wide = execute(`${ROWS} INSERT INTO t (x) SELECT zeroblob(50000) FROM n LIMIT 1500`);
+    expect(apply(insert(1), wide, insert(2))).toEqual(['ok', 'deferred', 'postponed']);
+    setting({ maxPageCount: 500 });
+    expect(apply(wide, insert(3))).toEqual(['TRANSACTION_TOO_LARGE', 'ok']);
+    expect(values()).toEqual([[1], [3]]);
+  });
+
+  test('a write whose full-text index exceeds the growth limit at the commit is deferred', () => {
+    send("CREATE VIRTUAL TABLE f USING fts5(body, content='')");
+    // The limit is 17,408 pages, and this leaves fewer than 100.
+    const blobs = `${ROWS} INSERT INTO t (x) SELECT zeroblob(41000) FROM n LIMIT 1710`;
+    const words = `${ROWS} INSERT INTO f (rowid, body) SELECT i, hex(randomblob(200)) FROM n LIMIT 1500`;
+    expect(apply(execute(blobs), execute(words))).toEqual(['ok', 'deferred']);
+  });
+
   test.each<[string, TestCommand]>([
     ['session', nth(1, LONG)],
     [
@@ -199,6 +229,12 @@ describe('a trial', () => {
     attempt(FILL);
     both(between);
     both({ operation: FILL, extras: { resolution: RUN } });
+  });
+
+  test('may add more pages than an ordinary write', () => {
+    const wide = execute(`${ROWS} INSERT INTO t (x) SELECT zeroblob(50000) FROM n LIMIT 1500`);
+    expect(attempt(wide)).toMatchObject({ error: null });
+    expect(both({ operation: wide, extras: { resolution: RUN } }).map(stateOf)).toEqual(['ok']);
   });
 
   test('that fails leaves nothing, unless earlier migrations stay applied', () => {

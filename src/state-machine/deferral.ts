@@ -14,13 +14,18 @@ export function deferred(limit: QuorliteError): QuorliteError {
   return amendError(limit, { sqliteCode: DEFERRED });
 }
 
-/** The error of a write that follows a deferred one in its entry or session. It runs when it is proposed again. */
+/** The error of a write that follows a deferred one in its entry, or an unresolved one in its session. It runs when it is proposed again. */
 export function postponed(): QuorliteError {
   return new QuorliteError('OVERLOADED', 'an earlier write is deferred', { sqliteCode: POSTPONED });
 }
 
 export function isDeferred(outcome: CommandOutcome): boolean {
   return !outcome.ok && outcome.error.sqliteCode === DEFERRED;
+}
+
+/** Whether a write has not run yet, so that the later SQL writes of its session must wait. */
+export function isUnresolved(outcome: CommandOutcome): boolean {
+  return isDeferred(outcome) || isPostponed(outcome);
 }
 
 export function isPostponed(outcome: CommandOutcome): boolean {

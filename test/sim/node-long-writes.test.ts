@@ -6,6 +6,7 @@ import type { OpenApplyThread } from '../../src/node/replica/apply-thread.ts';
 import { inProcessThread } from '../../src/state-machine/database/offload-worker.ts';
 import { KEY_HASH_BYTES } from '../../src/wire/command.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
+import { tokenId } from '../../src/wire/token-format.ts';
 import { hardStepLimit } from '../../wasm/limits.ts';
 import { expectCode } from '../conformance/client-support.ts';
 import { others } from '../kit/cluster-setup.ts';
@@ -115,6 +116,43 @@ test('a long write needs no flag and runs once per node; reads and modules conti
   stop = keepDriving(cluster.world);
   const events = await nextEvents(follower.changes({ after: index })[Symbol.asyncIterator](), 1);
   expect(events[0]).toMatchObject({ index: first!.index });
+});
+
+test('a long write obeys the tables of its token, and its revocation during the trial', async () => {
+  await open();
+  await db.execute('CREATE TABLE other (v)');
+  const { token } = await db.tokens.create('narrow', { rights: ['write'], tables: ['t'] });
+  const scope = tokenId(token)! + JSON.stringify([['t'], []]);
+  const { service } = cluster.opened(others(cluster, leaderId)[0]!);
+  const write = (sql: string) =>
+    new Promise<CommandOutcome>((done) => {
+      const operation = operationBytes({ op: 'batch', atomic: true, sql });
+      service.write({ operation, scope, ...PATIENT }, done);
+    }).then((outcome) => (outcome.ok ? 'ok' : outcome.error.code));
+  expect(await write(LONG)).toBe('ok');
+  // The first attempt does not reach the second statement.
+  expect(await write(`${LONG}; INSERT INTO other VALUES (1)`)).toBe('FORBIDDEN');
+  expect(resolutions()).toEqual(['long', 'FORBIDDEN']);
+  const revoked = write(LONG);
+  await sleep(200);
+  await db.tokens.revoke('narrow');
+  expect(await revoked).toBe('UNAUTHENTICATED');
+  await follower.execute(INSERT, ['next']);
+  expect(await values()).toEqual(['long', 'next']);
+});
+
+test('a long write conflicts with a write that precedes its trial, and marks its tables at its own index', async () => {
+  await open();
+  const { index } = await follower.execute(INSERT, ['a']);
+  const guarded = (client: Client, at: number) =>
+    client.txn([{ sql: LONG }], { guard: { index: at, tables: ['t'] } });
+  // Both pass the guard in their first attempts, or the second is postponed.
+  const [first, second] = [guarded(db, index), guarded(follower, index)];
+  await expectCode(second, 'CONFLICT');
+  const committed = (await first)[0]!.index;
+  await expectCode(guarded(follower, committed - 1), 'CONFLICT');
+  await guarded(follower, committed);
+  expect(await values()).toEqual(['a', 'long', 'long']);
 });
 
 test('a write that is endless, fails, is stopped or times out leaves only its error in the log', async () => {

@@ -87,7 +87,7 @@ function kindOf(
     const failed = instance.word(WORD.heapFailed) !== 0;
     return failed && instance.word(WORD.heapRefused) === 0 ? 'crash' : 'memory';
   }
-  if (primary === SQLITE.FULL) return 'full';
+  if (primary === SQLITE.FULL) return instance.hasPageBudget ? 'memory' : 'full';
   if (code === SQLITE.CORRUPT_VTAB || code === SQLITE.CORRUPT_SEQUENCE) return 'sql';
   return FATAL.has(primary) ? 'crash' : 'sql';
 }

@@ -76,6 +76,8 @@ export class Instance {
   readonly scratchBytes: number = SCRATCH_BYTES;
   /** Bytes from address 0 that hold SQLite's static data, and perhaps its stack. */
   readonly staticBytes: number;
+  /** Whether `SQLITE_FULL` means that the budget of `Writer.limitPages` is used up. */
+  hasPageBudget = false;
   /** Called once when the instance crashes. */
   onDeath: () => void = () => {};
   #memory: WebAssembly.Memory;

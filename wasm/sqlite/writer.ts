@@ -92,6 +92,12 @@ export class WriterConnection extends Connection implements Writer {
     this.applyTextLimits(limits);
     this.exec(`PRAGMA cache_size = ${Math.floor(limits.cachePages)}`);
     this.exec(`PRAGMA max_page_count = ${Math.floor(limits.maxPageCount)}`);
+    this.instance.hasPageBudget = false;
+  }
+
+  limitPages(pages: number): void {
+    this.exec(`PRAGMA max_page_count = ${pages}`);
+    this.instance.hasPageBudget = true;
   }
 
   override exec(sql: string): void {

@@ -31,6 +31,12 @@ const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
  */
 const ORDINARY_MEMORY_BYTES = 40 * 1024 * 1024;
 
+/**
+ * From feature level 3 on, an entry whose writes can be deferred may grow the database by 64 to 68 MiB. New pages cost
+ * few steps and no memory. The limit is rounded up to a multiple of `step`, so that it rarely has to be set.
+ */
+const ORDINARY_GROWTH = { pages: 16_384, step: 1024 } as const;
+
 /** A command that ran since BEGIN and left the transaction open. A redo repeats it. */
 export interface FinishedCommand {
   readonly ordinal: number;
@@ -62,6 +68,8 @@ export class EntryTransaction {
   pristine = false;
   #settings: ClusterSettings;
   #spills = false;
+  /** The page limit of the writer, if `#limitPages` has set it; otherwise 0. */
+  #pageLimit = 0;
   #heapAtBegin = 0;
   /** The value of `#finished` at the last crash, or -1 if there was none in this entry. */
   #crashedAfter = -1;
@@ -94,6 +102,7 @@ export class EntryTransaction {
   setSettings(settings: ClusterSettings): void {
     this.#settings = settings;
     this.#writer?.setLimits(engineLimits(settings));
+    this.#pageLimit = 0;
   }
 
   /** Switches between the ordinary writer and the spilling writer of a long command. */
@@ -112,8 +121,20 @@ export class EntryTransaction {
 
   begin(): void {
     this.#context.capture?.clear();
-    this.writer.exec('BEGIN');
-    this.#heapAtBegin = this.writer.heapBytes?.() ?? 0;
+    const { writer } = this;
+    if (this.#context.level > 2 && !this.#spills) {
+      const { pages, step } = ORDINARY_GROWTH;
+      const limit = Math.ceil(this.#store.pageCount / step) * step + pages;
+      if (limit !== this.#pageLimit) this.#limitPages(limit);
+    }
+    writer.exec('BEGIN');
+    this.#heapAtBegin = writer.heapBytes?.() ?? 0;
+  }
+
+  #limitPages(limit: number): void {
+    if (limit < this.#settings.maxPageCount) this.writer.limitPages?.(limit);
+    else this.writer.setLimits(engineLimits(this.#settings));
+    this.#pageLimit = limit;
   }
 
   /** Memory available to the next command. All commands of the transaction share one allowance. */
@@ -218,6 +239,7 @@ export class EntryTransaction {
     const limits = engineLimits(this.#settings);
     const writer = this.#engine.openWriter(this.#store, this.host, limits, { spill: this.#spills });
     this.#writer = writer;
+    this.#pageLimit = 0;
     this.#context.writer = writer;
     this.#context.capture?.attach(writer);
     return writer;

@@ -8,7 +8,7 @@ import { VersionedMap } from '../../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
-import { isDeferred } from '../deferral.ts';
+import { isUnresolved } from '../deferral.ts';
 import { IdleQueue } from '../idle-queue.ts';
 import type { RetainedResults } from '../result-sizes.ts';
 import type { ClusterSettings } from '../settings.ts';
@@ -105,13 +105,13 @@ export class Sessions implements StateModule {
   }
 
   /**
-   * Empties the slot of a write that has not run yet. A resolution also empties the earlier deferred slots: the leader resolves writes in order,
+   * Empties the slot of a write that has not run yet. A resolution also empties the earlier unresolved slots: the leader resolves writes in order,
    * so their senders are gone, and they would hold up the session until it acknowledges them.
    */
   clear(session: Session, sequence: number, isResolution: boolean): void {
     this.#empty(session, sequence);
-    while (isResolution && session.hasDeferredBefore(sequence))
-      this.#empty(session, session.deferredFrom);
+    while (isResolution && session.hasUnresolvedBefore(sequence))
+      this.#empty(session, session.unresolvedFrom);
   }
 
   #empty(session: Session, sequence: number): void {
@@ -127,8 +127,8 @@ export class Sessions implements StateModule {
   settle(session: Session, sequence: number, outcome: CommandOutcome): void {
     if (!session.open || sequence < session.base) return;
     session.set(sequence, this.#retained.keep(outcome, this.#settings.current));
-    if (!outcome.ok && isDeferred(outcome))
-      session.deferredFrom = Math.min(session.deferredFrom, sequence);
+    if (!outcome.ok && isUnresolved(outcome))
+      session.unresolvedFrom = Math.min(session.unresolvedFrom, sequence);
   }
 
   expire(now: number): void {
@@ -224,8 +224,8 @@ export class Session {
    * checkpoint.
    */
   readonly generation: number;
-  /** No slot before this sequence is deferred. It only caches what the slots show. */
-  deferredFrom: number = Infinity;
+  /** No slot before this sequence is deferred or postponed. It only caches what the slots show. */
+  unresolvedFrom: number = Infinity;
   /** Power-of-two length; the slot of a sequence is `sequence & (length − 1)`. */
   #ring: Slot[] = [];
 
@@ -239,7 +239,7 @@ export class Session {
   clone(generation: number): Session {
     const copy = new Session(this.id, this.used, generation);
     copy.base = this.base;
-    copy.deferredFrom = this.deferredFrom;
+    copy.unresolvedFrom = this.unresolvedFrom;
     copy.#ring = this.#ring.slice();
     return copy;
   }
@@ -264,15 +264,15 @@ export class Session {
     this.#ring[sequence & (this.#ring.length - 1)] = slot;
   }
 
-  /** Whether an earlier command is deferred. If so, `deferredFrom` is the first. */
-  hasDeferredBefore(sequence: number): boolean {
-    for (let at = Math.max(this.deferredFrom, this.base); at < this.#end(); at++) {
+  /** Whether an earlier command is deferred or postponed. If so, `unresolvedFrom` is the first. */
+  hasUnresolvedBefore(sequence: number): boolean {
+    for (let at = Math.max(this.unresolvedFrom, this.base); at < this.#end(); at++) {
       const slot = this.at(at);
-      if (typeof slot !== 'object' || !isDeferred(slot)) continue;
-      this.deferredFrom = at;
+      if (typeof slot !== 'object' || !isUnresolved(slot)) continue;
+      this.unresolvedFrom = at;
       return at < sequence;
     }
-    this.deferredFrom = Infinity;
+    this.unresolvedFrom = Infinity;
     return false;
   }
 
@@ -331,7 +331,7 @@ export class Session {
     const base = input.uint();
     const session = new Session(id, input.f64(), generation);
     session.base = base;
-    session.deferredFrom = base;
+    session.unresolvedFrom = base;
     for (let step = input.uint(); step !== 0; step = input.uint()) {
       session.set(base + step - 1, readOutcome(input));
     }
