@@ -68,7 +68,8 @@ describe('pages in rows', () => {
       if (sql.startsWith('INSERT')) throw new Error('database or disk is full');
     };
     const fill = (): void => {
-      for (let page = 1; page <= 20; page++) store.write(page, new Uint8Array(PAGE_SIZE), 0, 0);
+      for (let page = 1; page <= 20; page++)
+        store.write(page, new Uint8Array(PAGE_SIZE).fill(page), 0, 0);
     };
     expect(fill).toThrow(expect.objectContaining({ code: 'STORAGE_FAILED' }));
     store.abort();
