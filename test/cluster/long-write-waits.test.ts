@@ -147,7 +147,13 @@ test('a long write from each entry point outlasts its default timeout, while eve
 
   const controller = new AbortController();
   const blocker = failureOf(clientAt(url).execute(ENDLESS, [], { signal: controller.signal }));
-  await untilLongWrite(true);
+  // The first attempt is an ordinary entry. On a busy machine, its threads take seconds to start.
+  await leader.says(/long write is running/);
+  for (const { url: one } of [...followers, observer]) {
+    const { index } = await admin.status();
+    const client = clientAt(one);
+    await eventually(async () => (await client.status()).index >= index);
+  }
   const writes = Promise.all([
     ...Object.entries(entryPoints).map(([name, write]) => write(long(name))),
     ...['token 1', 'token 2'].map((name) =>

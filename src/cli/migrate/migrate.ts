@@ -139,7 +139,13 @@ async function atCluster(
   const target = targetOf(invocation, invocation.words);
   const files = await filesOf(invocation, to);
   return withClient(target, async (client) => {
-    const compared = compare(files, await readApplied(client, { timeoutMs: target.timeoutMs }));
+    const compared = compare(
+      files,
+      await readApplied(client, {
+        timeoutMs: target.timeoutMs,
+        waitForLongWrites: target.waitForLongWrites,
+      }),
+    );
     return run({ ...invocation, files, compared }, client);
   });
 }

@@ -61,12 +61,21 @@ export function readRows(
   signal?: AbortSignal | undefined,
 ): Promise<ResultRows> {
   const { consistency } = shell.settings;
-  return shell.client.queryRaw(sql, params, { consistency, signal, timeoutMs: shell.timeoutMs });
+  return shell.client.queryRaw(sql, params, {
+    consistency,
+    signal,
+    timeoutMs: shell.timeoutMs,
+    waitForLongWrites: shell.waitForLongWrites,
+  });
 }
 
 /** Runs the shell's own queries about the schema, which must see every earlier write. */
-export function schemaReader({ client, timeoutMs }: Shell, signal: AbortSignal | undefined): Read {
-  return async (sql) => (await client.queryRaw(sql, [], { signal, timeoutMs })).rows;
+export function schemaReader(
+  { client, timeoutMs, waitForLongWrites }: Shell,
+  signal: AbortSignal | undefined,
+): Read {
+  return async (sql) =>
+    (await client.queryRaw(sql, [], { signal, timeoutMs, waitForLongWrites })).rows;
 }
 
 async function tryRead(

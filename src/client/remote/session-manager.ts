@@ -95,6 +95,7 @@ export class SessionManager {
       }
     });
     this.#opening = call;
+    if (waiting.restartMs > 0) call.restartMs = Math.min(waiting.restartMs, OPEN_TIMEOUT_MS);
     const left = Math.max(1, Math.ceil(waiting.deadline - runtime.monotonicMs()));
     const timeoutMs = Math.min(left, OPEN_TIMEOUT_MS);
     this.#options.submit(call, { signal: undefined, timeoutMs });

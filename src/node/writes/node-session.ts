@@ -19,7 +19,7 @@ type Done = (outcome: CommandOutcome) => void;
 
 interface Waiting {
   readonly request: WriteRequest;
-  readonly deadline: number;
+  deadline: number;
   readonly done: Done;
   readonly handle: WriteHandle;
 }
@@ -127,6 +127,11 @@ export class NodeSession {
   expire(leaderKnown: boolean): void {
     if (this.#waiting.length === 0) return;
     const now = this.#node.now();
+    if (this.#node.replica.awaitsLongWrite) {
+      for (const waiting of this.#waiting) {
+        if (waiting.request.waitForLongWrites) waiting.deadline = now + waiting.request.timeoutMs;
+      }
+    }
     const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
     if (expired.length === 0) return;
     this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
