@@ -31,6 +31,8 @@ let follower: Client;
 /** Virtual duration of a trial run, and of a long entry on a follower. */
 let trialMs: number;
 let applyMs: number;
+/** The same for an ordinary entry in a thread, such as the first attempt of a long write. */
+let attemptMs: number;
 
 const openApplyThread: OpenApplyThread = ({ timers }) => {
   const thread = inProcessThread(engineUnderTest(), null);
@@ -38,7 +40,7 @@ const openApplyThread: OpenApplyThread = ({ timers }) => {
   return {
     ...thread,
     run(work, store, done, progress) {
-      const ms = progress ? trialMs : work.long ? applyMs : 1;
+      const ms = progress ? trialMs : work.long ? applyMs : attemptMs;
       thread.run(work, store, (...result) => {
         const timer = timers.after(ms, () => done(...result));
         cancel = () => {
@@ -69,7 +71,7 @@ async function observerOf(id: number): Promise<Client> {
 }
 
 beforeEach(async () => {
-  [trialMs, applyMs] = [LONG_MS, 1];
+  [trialMs, applyMs, attemptMs] = [LONG_MS, 1, 1];
   cluster = new ServedCluster(1, { openApplyThread });
   leaderId = cluster.elect().id;
   followerId = others(cluster, leaderId)[0]!;
@@ -164,6 +166,14 @@ test("a client's own timeout is explicit, and a client that disappears cancels i
   await sleep(RESEND_MS + 1000);
   expect(isTrying()).toBe(false);
   expect(await leader.queryColumn(VALUES)).toEqual([]);
+});
+
+test('a timeout at a follower during the first attempt prevents the trial', async () => {
+  attemptMs = 2000;
+  await expectFailure(follower.execute(LONG, [], { timeoutMs: 500 }), 'TIMEOUT');
+  expect(inside(leaderId).replica.applying).toBe(true);
+  await follower.execute(SHORT);
+  expect(await leader.queryColumn(VALUES)).toEqual(['short']);
 });
 
 test('a client whose node dies gets the result through another node', async () => {

@@ -619,8 +619,7 @@ export class Proposals {
       new QuorliteError('LEADER_CHANGED', 'the leader returned this request', { outcome });
     for (let write = this.#head; write; ) {
       const { next } = write;
-      if (write.origin === origin && !write.isApplying && named.has(nameOf(write)))
-        this.abandon(write, error);
+      if (write.origin === origin && named.has(nameOf(write))) this.abandon(write, error);
       write = next;
     }
   }
