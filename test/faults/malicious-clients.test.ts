@@ -98,7 +98,7 @@ describe('statements', () => {
     [
       'a huge value',
       'execute',
-      { sql: "INSERT INTO poisoned VALUES (replace(hex(zeroblob(500000)), '0', 'xxxxxxxx'))" },
+      { sql: "INSERT INTO poisoned VALUES (replace(hex(zeroblob(1000000)), '0', 'xxxxxxxx'))" },
       /^(SQL_ERROR|TRANSACTION_TOO_LARGE)$/,
     ],
     [
