@@ -170,6 +170,8 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     await start(page, "{ storage: Q.memory('a'), log: 'warn' }");
     await runCommands(page);
     const node = await startNode({ storage: 'memory', log: 'silent' });
+    // The hash covers the settings, and servers start with a larger value limit.
+    await node.client.settings.set({ valueBytes: 2 * 1024 * 1024 });
     for (const sql of COMMANDS) await node.client.execute(sql);
     const { hash } = node.service.databaseHash();
     await node.shutdown();

@@ -76,6 +76,11 @@ export class HostedEngine implements Engine {
    * cannot hold two.
    */
   #spare: WeakRef<WebAssembly.Memory> | null = null;
+  /**
+   * The same for memory beyond `SPARE_BYTES_MAX`, such as that of the attempt that deferred a write.
+   * Only a spilling writer takes it, because it closes after one command.
+   */
+  #largeSpare: WeakRef<WebAssembly.Memory> | null = null;
 
   constructor(
     parts: EngineParts,
@@ -111,11 +116,13 @@ export class HostedEngine implements Engine {
   ): Writer {
     this.#writers.get(store)?.supersede();
     store.abort();
-    const linked = this.#link(store, host, true, options, this.#takeSpare());
+    const linked = this.#link(store, host, true, options, this.#takeSpare(options));
     const { counters } = this.#probed;
     const writer = new WriterConnection(linked, store, limits, counters, (memory) => {
       if (this.#writers.get(store) === writer) this.#writers.delete(store);
-      if (memory && memory.buffer.byteLength <= SPARE_BYTES_MAX) this.#spare = new WeakRef(memory);
+      if (memory === null) return;
+      if (memory.buffer.byteLength <= SPARE_BYTES_MAX) this.#spare = new WeakRef(memory);
+      else this.#largeSpare = new WeakRef(memory);
     });
     this.#writers.set(store, writer);
     return writer;
@@ -131,7 +138,12 @@ export class HostedEngine implements Engine {
     return new Readers(linked, () => new ReaderConnection(linked, limits));
   }
 
-  #takeSpare(): WebAssembly.Memory | undefined {
+  #takeSpare(options?: InstanceOptions): WebAssembly.Memory | undefined {
+    const large = options?.spill ? this.#largeSpare?.deref() : undefined;
+    if (large !== undefined) {
+      this.#largeSpare = null;
+      return large;
+    }
     const memory = this.#spare?.deref();
     this.#spare = null;
     return memory;

@@ -75,7 +75,7 @@ export class DiskGuard {
       this.isPaused = false;
       this.#watchTrial();
       if (this.isFull && !replica.hasLongWrite) this.#transferLeadership();
-    } else if (this.isCritical && replica.hasLongWrite) {
+    } else if (this.isCritical && (replica.hasLongWrite || replica.isStalled)) {
       // The apply thread may have to wait for space.
       this.isPaused = true;
     }
