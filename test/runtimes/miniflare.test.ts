@@ -73,6 +73,12 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     expect(await client.queryOne(sum)).toEqual(count);
     // A start has read the log as well, and memory that is done with is freed late.
     if (measured) expect(worker.residentBytes()).toBeLessThan(filled + (DATABASE_BYTES * 3) / 4);
+
+    // The table is also larger than `hardMemoryBytes`, so its journal cannot be in memory.
+    await client.execute('DROP TABLE t');
+    await worker.kill();
+    await worker.start();
+    expect(await client.queryValue("SELECT count(*) FROM sqlite_schema WHERE name = 't'")).toBe(0);
   });
 
   test('statements that need too much memory are rejected, and the object survives', {
