@@ -12,7 +12,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { NodeGate } from '../dist/src/api/access/gate.js';
+import { NodeGate } from '../dist/src/api/access/authentication.js';
 import { DEFAULT_LIMITS } from '../dist/src/config/limits.js';
 import { startNode } from '../dist/src/exports/index.js';
 import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';

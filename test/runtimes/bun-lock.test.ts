@@ -42,9 +42,9 @@ test.runIf(process.platform === 'linux' && BUN.missing === '')(
       writeFileSync(
         join(folder, 'main.ts'),
         `import { cc } from 'bun:ffi';
-      import { KERNEL_FUNCTIONS, loadKernel, openAlone } from ${JSON.stringify(MODULE)};
+      import { KERNEL_FUNCTIONS, loadKernel, openExclusive } from ${JSON.stringify(MODULE)};
       const { symbols } = cc({ source: ${JSON.stringify(source)}, symbols: KERNEL_FUNCTIONS });
-      const open = () => openAlone(${JSON.stringify(join(folder, 'LOCK'))}, symbols);
+      const open = () => openExclusive(${JSON.stringify(join(folder, 'LOCK'))}, symbols);
       const first = open();
       const second = open();
       first?.();
