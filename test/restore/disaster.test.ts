@@ -21,8 +21,11 @@ import {
 import { runHere } from '../support/cli.ts';
 import { numbers } from './kit.ts';
 
+/** Samples marked to be run are covered by test/docs/snippets. */
 const unused = new Set(
-  fencedBlocks('docs/guides/disaster-recovery.md').filter(({ language }) => language !== 'text'),
+  fencedBlocks('docs/guides/disaster-recovery.md').filter(
+    ({ language, run }) => language !== 'text' && !run,
+  ),
 );
 
 describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {

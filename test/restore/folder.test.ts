@@ -286,7 +286,10 @@ test.skipIf(!canMount())(
       stderr: expect.stringMatching(/needs [\d.]+ MiB/),
     });
     disk.resize(5);
-    expect(restore()).toMatchObject({ status: 1, stderr: expect.stringContaining('no space') });
+    expect(restore()).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/needs [\d.]+ MB/),
+    });
     expect(inside('find', site.path('disk'), '-size', '+1k').stdout).toBe('');
     disk.resize(100);
     expect(restore().stdout).toContain('matches the recorded hash');

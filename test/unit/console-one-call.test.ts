@@ -8,6 +8,6 @@ test.each([
   [true, ['INSERT INTO a VALUES (1)', 'INSERT INTO b VALUES (last_insert_rowid())']],
   [false, ['SELECT 1', 'SELECT changes()']],
   [false, ['DELETE FROM a', 'INSERT INTO changes (a) SELECT * FROM changes']],
-])('needsOneCall is %s for %j', (expected, statements) => {
+])('needsTransaction is %s for %j', (expected, statements) => {
   expect(needsTransaction(statements)).toBe(expected);
 });

@@ -52,6 +52,10 @@ function create(context: WorkloadContext): WorkloadRun {
   const bursts: number[][] = [];
   /** By write id: a term that had begun before an operator cancelled it. */
   const cancelled = new Map<number, number>();
+  /** The kinds of write rotate, so that a short run has all of them. */
+  const others = [batch, numbered, interactive, keyed, numbered];
+  let otherCount = 0;
+  let longCount = 0;
 
   /** `mustFit` is false if the write may exceed the leader's budget. */
   async function record(
@@ -105,7 +109,8 @@ function create(context: WorkloadContext): WorkloadRun {
         const isLong = random.chance(at === 0 ? 0.7 : 0.2);
         // Later writes may reach the log after the first has been deferred.
         if (at > 0) await context.sleep(at * at);
-        return execute(actor, id, isLong ? (random.chance(0.15) ? 'endless' : 'long') : 'short');
+        if (!isLong) return execute(actor, id, 'short');
+        return execute(actor, id, ++longCount % 4 === 2 ? 'endless' : 'long');
       }),
     );
   }
@@ -210,7 +215,7 @@ function create(context: WorkloadContext): WorkloadRun {
     actors: [
       ...actors(context, 'client', 1, (actor) => burst(actor).then(() => pause(actor))),
       ...actors(context, 'other', 1, async (actor) => {
-        await actor.random.pick([batch, numbered, numbered, interactive, keyed])(actor);
+        await others[otherCount++ % others.length]!(actor);
         await pause(actor);
       }),
       ...actors(context, 'counter', 1, takeNumber),
