@@ -81,7 +81,7 @@ const ADMIN: readonly Asked[] = [
   ['GET', '/v1/cluster?view=leader'],
   ['POST', '/v1/cluster/members', { id: 2, url: 'http://n2:4001', voter: false, timeoutMs: 20 }],
   ['POST', '/v1/cluster/members/1/promote', { timeoutMs: 20 }],
-  ['POST', '/v1/cluster/members/1/demote', { dryRun: true, force: false, timeoutMs: 20 }],
+  ['POST', '/v1/cluster/members/7/demote', { dryRun: true, force: false, timeoutMs: 20 }],
   ['DELETE', '/v1/cluster/members/7?timeoutMs=20'],
   ['POST', '/v1/cluster/transfer', { to: 1, timeoutMs: 20 }],
   ['POST', '/v1/snapshot', {}],
