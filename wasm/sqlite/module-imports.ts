@@ -33,6 +33,9 @@ export type StartModule = (
   used?: WebAssembly.Memory,
 ) => Started;
 
+/** One WebAssembly page, in 32-bit words. */
+const CLEAR_BLOCK_WORDS = 16_384;
+
 /** Starts SQLite's own build, whose memory is imported. */
 export function startSqlite(
   module: WebAssembly.Module,
@@ -41,9 +44,20 @@ export function startSqlite(
   used?: WebAssembly.Memory,
 ): Started {
   const memory = used ?? new WebAssembly.Memory({ initial: 128, maximum: maxPages });
-  if (used) new Uint8Array(used.buffer).fill(0);
+  if (used) clear(used);
   const imports = hostImports(module, host, maxPages, memory);
   return { memory, exported: new WebAssembly.Instance(module, imports).exports };
+}
+
+/** Zeroes a memory. It skips blocks that are already zero, because writing would make them resident. */
+function clear({ buffer }: WebAssembly.Memory): void {
+  const words = new Int32Array(buffer);
+  for (let start = 0; start < words.length; start += CLEAR_BLOCK_WORDS) {
+    const end = start + CLEAR_BLOCK_WORDS;
+    let at = start;
+    while (at < end && words[at] === 0) at++;
+    words.fill(0, at, end);
+  }
 }
 
 export function hostImports(
