@@ -210,13 +210,23 @@ async function compareRows() {
   const found = Object.values(row).join('|');
   if (found !== sqlite3(CHECK)) problems.push(`the rows differ from those of sqlite3: ${found}`);
   if (ids.length === 1) return;
-  const hashes = new Set();
-  for (const url of cluster.urls) {
-    const hash = createHash('sha256');
-    for await (const bytes of (await request(`${url}/v1/export`)).body) hash.update(bytes);
-    hashes.add(hash.digest('hex'));
+  // The leader may refresh the planner statistics between two exports.
+  let exports;
+  do {
+    exports = [];
+    for (const url of cluster.urls) exports.push(await hashExport(url));
+    if (!values.json) console.error(JSON.stringify({ exports }));
+  } while (exports.some(({ index }) => index !== exports[0].index));
+  if (exports.some(({ hash }) => hash !== exports[0].hash)) {
+    problems.push('the nodes have different pages');
   }
-  if (hashes.size > 1) problems.push('the nodes have different pages');
+}
+
+async function hashExport(url) {
+  const { headers, body } = await request(`${url}/v1/export`);
+  const hash = createHash('sha256');
+  for await (const bytes of body) hash.update(bytes);
+  return { index: headers.get('quorlite-index'), hash: hash.digest('hex') };
 }
 
 async function compact() {
