@@ -162,3 +162,10 @@ export interface OpenPageImages {
 export class PageStoreFull extends Error {
   override readonly name = 'PageStoreFull';
 }
+
+export function isZeroPage(bytes: Uint8Array): boolean {
+  const isAligned = bytes.byteOffset % 4 === 0;
+  const words = isAligned ? new Int32Array(bytes.buffer, bytes.byteOffset, PAGE_SIZE / 4) : bytes;
+  for (let at = 0; at < words.length; at++) if (words[at] !== 0) return false;
+  return true;
+}

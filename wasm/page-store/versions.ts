@@ -10,6 +10,7 @@
 import { assert } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import {
+  isZeroPage,
   PAGE_SIZE,
   type PageNumber,
   type PageSource,
@@ -89,7 +90,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     this.#begin();
     const slot = this.#newVersion(page);
     // Deleting data zeroes its pages. They need no cache frame and no scratch space.
-    if ((hashLo | hashHi) === 0 && isZero(bytes)) this.slots.zero(slot);
+    if ((hashLo | hashHi) === 0 && isZeroPage(bytes)) this.slots.zero(slot);
     else this.slots.room(slot).set(bytes);
     this.slots.lo[slot] = hashLo;
     this.slots.hi[slot] = hashHi;
@@ -308,13 +309,6 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     }
     this.#highest = this.pageCount;
   }
-}
-
-function isZero(bytes: Uint8Array): boolean {
-  const isAligned = bytes.byteOffset % 4 === 0;
-  const words = isAligned ? new Int32Array(bytes.buffer, bytes.byteOffset, PAGE_SIZE / 4) : bytes;
-  for (let at = 0; at < words.length; at++) if (words[at] !== 0) return false;
-  return true;
 }
 
 function corrupt(message: string): QuorliteError {

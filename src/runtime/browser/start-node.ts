@@ -146,7 +146,7 @@ async function startHost(
 function withoutReset(events: HostEvents): HostEvents {
   return {
     ...events,
-    stopped: (error, again) => events.stopped(error, again === 'anew' ? null : again),
+    stopped: (error, again) => events.stopped(error, again === 'now' ? null : again),
   };
 }
 

@@ -11,7 +11,7 @@
  *
  * The manifest holds the checksums, one per block.
  */
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { isZeroPage, PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FileFolder, FileHandle } from '../../platform/files.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -85,7 +85,7 @@ export function* writeGeneration(
   let entries = 0;
   for (const { page, bytes: given, hashLo, hashHi } of source.pages()) {
     // SQLite overwrites freed pages with zeros, so omitting them makes free pages cost no disk space.
-    const bytes = given !== null && (hashLo | hashHi) === 0 && isZero(given) ? null : given;
+    const bytes = given !== null && (hashLo | hashHi) === 0 && isZeroPage(given) ? null : given;
     index.u32(page);
     index.u32(bytes === null ? 0 : ++images);
     index.u32(hashLo >>> 0);
@@ -110,12 +110,6 @@ export function* writeGeneration(
   const indexCount = index.length / INDEX_ENTRY_BYTES;
   writeDirectory(out, { pageCount, indexOffset, indexCount, sections });
   return out.finish(name);
-}
-
-function isZero(page: Uint8Array): boolean {
-  const words = new DataView(page.buffer, page.byteOffset, page.length);
-  for (let at = 0; at < page.length; at += 4) if (words.getInt32(at) !== 0) return false;
-  return true;
 }
 
 function* writeSection(out: BlockWriter, section: SectionDelta): Generator<void, void> {

@@ -89,12 +89,12 @@ export class Supervisor implements NodeHost {
   }
 
   async #stopped(error: QuorliteError | null, again: RestartReason | null): Promise<void> {
-    const restarts = again === 'anew' || (again === 'later' && this.#hasStarted);
+    const restarts = again === 'now' || (again === 'later' && this.#hasStarted);
     if (!restarts || this.#isShutDown) {
       this.#events.stopped(restarts ? null : error);
       return;
     }
-    if (again === 'anew') {
+    if (again === 'now') {
       this.#pauseMs = FIRST_PAUSE_MS;
       this.#events.reset();
       await this.#pause(CLEARING_MS);

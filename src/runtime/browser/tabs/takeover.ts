@@ -20,7 +20,7 @@ export type RestartReason =
    * The site's data was cleared, so the worker's state is invalid. The node restarts with an empty
    * database.
    */
-  | 'anew'
+  | 'now'
   /** The worker's script or the engine could not be downloaded. */
   | 'later';
 
@@ -193,7 +193,7 @@ class DataCleared extends QuorliteError {
 }
 
 function restartAfter(error: unknown): RestartReason | null {
-  if (error instanceof DataCleared) return 'anew';
+  if (error instanceof DataCleared) return 'now';
   return error instanceof QuorliteError && error.code === 'NOT_READY' ? 'later' : null;
 }
 
