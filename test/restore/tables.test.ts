@@ -167,3 +167,15 @@ test('the command prints an undo command that works, and never restores everythi
   await runHere(/quorlite (restore .*)/.exec(stdout)![1]!.split(' '));
   expect(await numbers(db)).toEqual([1, 2]);
 });
+
+test('the undo point can be restored although the import outruns continuous backup', async () => {
+  const { client: db } = await new Site().begin({ spoolBytes: 1024 * 1024 });
+  await db.batch('INSERT INTO t (n) VALUES (randomblob(1000000));'.repeat(3));
+  await db.batch('INSERT INTO t (n) VALUES (randomblob(1000000));'.repeat(3));
+  const { index } = await db.backups.flush();
+  await db.batch('DELETE FROM t; INSERT INTO t (n) VALUES (7)');
+  const { undo } = await db.backups.restoreTables({ tables: ['t'], index, replace: true });
+  expect(await db.queryValue('SELECT count(*) FROM t')).toBe(6);
+  await db.backups.restoreTables({ tables: ['t'], ...undo, replace: true });
+  expect(await numbers(db)).toEqual([7]);
+});

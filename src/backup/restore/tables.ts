@@ -15,6 +15,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
 import { foldCase, quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
+import { listChains } from '../format/catalog.ts';
 import {
   discardReplay,
   pacer,
@@ -177,15 +178,17 @@ function fileOf(handle: FileHandle, name: string): ImportFile {
 }
 
 async function importTables(
-  { platform, signal, logger }: ReplayOptions,
+  options: ReplayOptions,
   node: ImportingNode,
   { tables, as = tables, replace, allowDangling, dryRun }: TableRestoreRequest,
   file: ImportFile,
   warnings: string[],
 ): Promise<Pick<TableRestoreResult, 'tables' | 'appliedIndex' | 'undo'>> {
+  const { platform, signal, logger } = options;
+  // The undo point if there is no continuous backup, or if the import outruns it.
+  const securedIndex = replace && !dryRun ? await node.secure(0) : 0;
+  let undoIndex = securedIndex;
   const client = createEmbeddedClient(node.service, { platform });
-  // Without continuous backup, the undo point is a full backup from before the import.
-  let undoIndex = replace && !dryRun && !node.continuous ? await node.secure(0) : 0;
   try {
     const result = await client.import(file, {
       format: 'sqlite',
@@ -199,7 +202,12 @@ async function importTables(
         if (phase !== 'publishing') return;
         if (node.continuous) undoIndex = node.replica.stateMachine.applied.index;
         // Log the undo point, because the caller may never receive the response.
-        logger.warn('restoring tables', { tables: as.join(), from: file.name, undoIndex });
+        logger.warn('restoring tables', {
+          tables: as.join(),
+          from: file.name,
+          undoIndex,
+          securedIndex,
+        });
       },
     });
     // The tables do not determine these values, so a difference is expected.
@@ -211,6 +219,12 @@ async function importTables(
     }));
     const hasUndo = !dryRun && restored.some(({ action }) => action === 'replace');
     if (hasUndo) {
+      if (undoIndex !== securedIndex && !(await isRestorable(options, node, undoIndex))) {
+        warnings.push(
+          `the backups do not cover index ${undoIndex}, so the undo point is index ${securedIndex}, from before the tables were loaded: it lacks the writes in between`,
+        );
+        undoIndex = securedIndex;
+      }
       await node.recordUndo?.(undoIndex).catch(({ message }: Error) => {
         warnings.push(`the undo point is not protected from quorlite backup delete: ${message}`);
       });
@@ -222,6 +236,21 @@ async function importTables(
     throw amendError(error, { hint: hintFor(error) });
   } finally {
     await client.close();
+  }
+}
+
+/** Flushes the log, and checks that the store covers `index`. False if that cannot be confirmed. */
+async function isRestorable(
+  { store }: ReplayOptions,
+  node: ImportingNode,
+  index: LogIndex,
+): Promise<boolean> {
+  try {
+    await node.secure(index);
+    const chains = await listChains(store, node.cluster);
+    return chains.some(({ bases, end }) => bases[0]!.index <= index && index <= end.index);
+  } catch {
+    return false;
   }
 }
 
