@@ -164,6 +164,8 @@ export interface StateMachine {
   databaseHash(): string;
   /** Cluster settings in force. */
   settings(): { readonly [name: string]: number };
+  /** The engine in force. Ask again after each applied entry, because a log entry can switch it. */
+  readonly engine: Engine;
   /** Feature level in force (`wire/feature-level.ts`). */
   readonly level: number;
   /**

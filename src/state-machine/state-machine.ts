@@ -192,6 +192,10 @@ class ReplicatedStateMachine implements StateMachine {
     return this.#settings.current;
   }
 
+  get engine(): Engine {
+    return this.#engine;
+  }
+
   get level(): number {
     return this.#settings.level;
   }
