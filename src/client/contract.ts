@@ -33,7 +33,7 @@ import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { BeginOptions, InteractiveTransaction } from './interactive/contract.ts';
-import type { FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
+import type { FollowOptions, LiveQuery, OrmQuery, OrmRow, QueryCache } from './live/contract.ts';
 import type {
   AsArrays,
   CallOptions,
@@ -81,6 +81,9 @@ export interface BatchOptions extends ExecuteOptions {
  * `signal` makes the loop throw `ABORTED`.
  */
 export interface LiveOptions extends ReadOptions, FollowOptions, DecodeOptions {}
+
+/** Options of `live` for a query of Drizzle or Kysely, which convert the rows themselves. */
+export type OrmLiveOptions = Omit<LiveOptions, 'format' | 'decode'>;
 
 /** Options of `run`. */
 export interface RunOptions extends ExecuteOptions, FreshnessOptions {}
@@ -237,6 +240,13 @@ export interface Client extends ChangeFeed, Topics {
     params?: Params,
     options?: ReadOptions & DecodeOptions,
   ): AsyncIterable<T>;
+  /**
+   * Starts a live query of Drizzle or Kysely. The rows have the same types and values as when the ORM runs the query.
+   *
+   * @example
+   * for await (const rows of client.live(db.select().from(todos), { key: 'id' })) render(rows);
+   */
+  live<Q extends OrmQuery>(query: Q, options?: OrmLiveOptions): LiveQuery<OrmRow<Q>>;
   /** Starts a live query whose rows are arrays. */
   live(
     sql: string | Sql,

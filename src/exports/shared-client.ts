@@ -13,6 +13,7 @@ export type {
   IntegerMode,
   LiveOptions,
   MemberOptions,
+  OrmLiveOptions,
   Query,
   QueryOptions,
   ReadOptions,
@@ -34,6 +35,8 @@ export type {
 export type {
   LiveQuery,
   LiveRows,
+  OrmQuery,
+  OrmRow,
   QueryCache,
   QueryCacheOptions,
   QueryCacheStats,

@@ -88,6 +88,11 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
     );
   }
 
+  /** Called by `client.live` for the new rows of each result. */
+  mapLiveRows(result: ArrayResult): unknown {
+    return this.mapAllResult(withBuffers(result));
+  }
+
   override mapGetResult(result: ArrayResult): unknown {
     const { rows } = result;
     if (rows.length === 0) return undefined;

@@ -10,6 +10,7 @@ import {
   type TransactionSettings,
 } from 'kysely';
 import { ConnectionState } from '../../client/connection-state.ts';
+import { type RawRows, TAKE_LIVE_ROWS } from '../../client/live/orm-query.ts';
 import { lastWins } from '../../client/rows.ts';
 import type { Lock } from '../../modules/locks/client.ts';
 import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
@@ -152,6 +153,8 @@ export class KyselyConnection implements DatabaseConnection {
 
   async executeQuery<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
     const { sql, parameters } = query;
+    const takeLiveRows: (() => RawRows) | undefined = Reflect.get(query.query, TAKE_LIVE_ROWS);
+    if (takeLiveRows) return { rows: lastWins(withBuffers(takeLiveRows())) as R[] };
     try {
       this.#queries++;
       if (query === this.control && (await this.#runControl(sql))) return { rows: [] };

@@ -1,13 +1,28 @@
 /** `db.live()`: validates the call, and ties each live query to the lifetime of its client. */
-import type { Params } from '../../wire/value.ts';
+import type { Params, SqlValue } from '../../wire/value.ts';
 import { clientClosed } from '../abort.ts';
 import { checkOptions, driverQuery, type FillLimits } from '../call-options.ts';
-import type { Client, IntegerMode, LiveOptions, Sql } from '../contract.ts';
+import type { Client, IntegerMode, LiveOptions, OrmLiveOptions, Sql } from '../contract.ts';
 import type { Dates } from '../dates.ts';
 import type { Driver } from '../driver.ts';
-import type { LiveQuery } from './contract.ts';
+import type { LiveQuery, LiveRows } from './contract.ts';
 import { follow } from './follow.ts';
+import { compileOrmQuery, isOrmQuery, mapResults } from './orm-query.ts';
 import { encodeParams } from './query-cache.ts';
+
+/** The options of every live query. */
+const OPTIONS = [
+  'key',
+  'onStale',
+  'consistency',
+  'minIndex',
+  'integers',
+  'timeoutMs',
+  'waitForLongWrites',
+  'signal',
+];
+
+type Results<T> = AsyncGenerator<LiveRows<T>, undefined>;
 
 export function createLiveQueries(
   driver: Driver,
@@ -17,36 +32,49 @@ export function createLiveQueries(
 ): Pick<Client, 'live'> & { stopAll(): void } {
   const all = new Set<AbortController>();
 
-  function live<T>(text: string | Sql, given?: Params, options?: LiveOptions): LiveQuery<T> {
+  async function followSql<T>(
+    stop: AbortController,
+    text: string | Sql,
+    given: Params | undefined,
+    options: LiveOptions | undefined,
+  ): Promise<Results<T>> {
+    checkOptions('live', options, [...OPTIONS, 'format', 'decode']);
+    const query = driverQuery(text, given, options);
+    const limits = callLimits(options);
+    const params = dates.params(query.params, limits);
+    const encoded = encodeParams(params instanceof Promise ? await params : params);
+    const asked = {
+      ...options,
+      query,
+      encoded,
+      limits,
+      stop,
+      all,
+      integers: options?.integers ?? integers,
+    };
+    return follow<T>(driver, asked);
+  }
+
+  /** `defaults` come from wrappers such as `withDecoding`, which know only the position of the options of SQL. */
+  async function followOrm<T>(
+    stop: AbortController,
+    builder: object,
+    options: OrmLiveOptions | undefined,
+    defaults: LiveOptions | undefined,
+  ): Promise<Results<T>> {
+    checkOptions('live with a query of an ORM', options, OPTIONS);
+    const { key = [], ...rest } = { ...defaults, ...options };
+    const query = compileOrmQuery(builder);
+    const asArrays = { ...rest, format: 'arrays' } as const;
+    const results = await followSql<SqlValue[]>(stop, query.sql, query.params, asArrays);
+    return mapResults<T>(results, query, [key].flat());
+  }
+
+  function live<T>(query: unknown, second?: unknown, options?: LiveOptions): LiveQuery<T> {
     const stop = new AbortController();
-    const results = (async () => {
-      checkOptions('live', options, [
-        'key',
-        'format',
-        'onStale',
-        'consistency',
-        'minIndex',
-        'integers',
-        'decode',
-        'timeoutMs',
-        'waitForLongWrites',
-        'signal',
-      ]);
-      const query = driverQuery(text, given, options);
-      const limits = callLimits(options);
-      const params = dates.params(query.params, limits);
-      const encoded = encodeParams(params instanceof Promise ? await params : params);
-      const asked = {
-        ...options,
-        query,
-        encoded,
-        limits,
-        stop,
-        all,
-        integers: options?.integers ?? integers,
-      };
-      return follow<T>(driver, asked);
-    })();
+    const results = isOrmQuery(query)
+      ? followOrm<T>(stop, query, second as OrmLiveOptions, options)
+      : followSql<T>(stop, query as Sql, second as Params, options);
     const ended = results.catch(() => {});
     return {
       next: async () => (await results).next(),

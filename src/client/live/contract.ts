@@ -6,7 +6,7 @@ import type { Column } from '../../wire/result.ts';
 export interface FollowOptions {
   /**
    * The column or columns that identify a row. Without a key, a changed row is reported as removed
-   * and added.
+   * and added. For a query of an ORM, these are properties of its rows, or paths such as `users.id`.
    */
   readonly key?: string | readonly string[] | undefined;
   /** Returns rows as objects (default) or as arrays. */
@@ -42,6 +42,22 @@ export interface LiveQuery<T> extends AsyncIterableIterator<LiveRows<T>> {
    */
   return(): Promise<IteratorResult<LiveRows<T>>>;
 }
+
+/**
+ * A select builder or relational query of Drizzle, or a select builder of Kysely. Its database must use Quorlite's adapter.
+ */
+export type OrmQuery =
+  | { readonly _: { readonly result: unknown }; prepare(): unknown }
+  | { compile(): unknown; execute(): Promise<unknown[]> };
+
+/** The type of one row of an {@link OrmQuery}. */
+export type OrmRow<Q> = Q extends { readonly _: { readonly result: infer Result } }
+  ? Result extends readonly (infer Row)[]
+    ? Row
+    : NonNullable<Result>
+  : Q extends { execute(): Promise<(infer Row)[]> }
+    ? Row
+    : never;
 
 /**
  * Whether a query uses the query cache. `{ ttlMs }` also sets the maximum age of a cached result.

@@ -163,19 +163,23 @@ function toLiveRows<T>(
   ) as T[];
   let next = 0;
   const all = from.map((at) => (at < 0 ? made[next++]! : before[at]!));
-  // Not enumerable, so that comparing, printing or copying the rows sees a plain array.
-  return Object.defineProperties(all, {
-    index: hidden(index),
-    columns: hidden(columns.map((column) => ({ ...column }))),
-    added: hidden(added.map((at) => all[at])),
-    changed: hidden(changed.map((at) => all[at])),
-    removed: hidden(removed.map((at) => before[at])),
-  }) as LiveRows<T>;
+  return liveRows(all, {
+    index,
+    columns: columns.map((column) => ({ ...column })),
+    added: added.map((at) => all[at]!),
+    changed: changed.map((at) => all[at]!),
+    removed: removed.map((at) => before[at]!),
+  });
 }
 
-/** Configurable, so that the proxies of Vue and Svelte can wrap it. */
-function hidden(value: unknown): PropertyDescriptor {
-  return { value, configurable: true };
+/**
+ * Adds the properties of a result to `rows`. They are not enumerable, so that comparing, printing or copying the rows sees a
+ * plain array, and configurable, so that the proxies of Vue and Svelte can wrap it.
+ */
+export function liveRows<T>(rows: T[], properties: Omit<LiveRows<T>, keyof T[]>): LiveRows<T> {
+  for (const [name, value] of Object.entries(properties))
+    Object.defineProperty(rows, name, { value, configurable: true });
+  return rows as LiveRows<T>;
 }
 
 /**
