@@ -74,6 +74,8 @@ export interface EngineLimits {
   readonly columns: number;
   /** `SQLITE_LIMIT_COMPOUND_SELECT`; it depends on the feature level. */
   readonly compoundTerms: number;
+  /** Whether the SQL functions of feature level 3 exist. It is read only when a connection opens. */
+  readonly hasExtensions: boolean;
 }
 
 /** Options of an engine instance. */

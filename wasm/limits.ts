@@ -63,6 +63,7 @@ export const DEFAULT_ENGINE_LIMITS: EngineLimits = {
   sqlBytes: 1_000_000,
   columns: COLUMNS_MAX,
   compoundTerms: COMPOUND_TERMS_MAX,
+  hasExtensions: true,
 };
 
 /** Bytes of heap by which two runs may differ under the default limits; see `memoryMargin`. */

@@ -211,5 +211,6 @@ function checkTogether(settings: ClusterSettings): void {
 export function engineLimits(settings: ClusterSettings, level: number = Infinity): EngineLimits {
   const { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes } = settings;
   const { columns, compoundTerms } = level < 3 ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
-  return { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes, columns, compoundTerms };
+  const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
+  return { ...sizes, columns, compoundTerms, hasExtensions: level >= 3 };
 }

@@ -17,6 +17,7 @@ import {
   type SqlValue,
   type Statement,
 } from '../engine.ts';
+import { installExtensions } from '../functions/extensions.ts';
 import {
   LARGE_STATEMENT_BYTES,
   NAMED_PARAMETERS_MAX,
@@ -67,11 +68,12 @@ export abstract class Connection extends Compiler implements Contract {
   #script: Script | null = null;
   #closed = false;
 
-  protected constructor(linked: LinkedInstance, role: 'reader' | 'writer') {
+  protected constructor(linked: LinkedInstance, role: 'reader' | 'writer', limits: EngineLimits) {
     super(linked.instance, openDatabase(linked.instance, role));
     this.linked = linked;
     this.#id = linked.register(this);
     this.#registerCallbacks();
+    if (limits.hasExtensions) (linked.registerExtensions ??= installExtensions(linked))(this.db);
   }
 
   #registerCallbacks(): void {

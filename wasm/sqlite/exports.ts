@@ -112,7 +112,33 @@ export interface SqliteExports {
   sqlite3_preupdate_hook(db: Pointer, callback: number, arg: Pointer): Pointer;
   sqlite3_preupdate_old(db: Pointer, column: number, out: Pointer): number;
   sqlite3_preupdate_new(db: Pointer, column: number, out: Pointer): number;
+  // For extensions. sql.js has only the first three.
   sqlite3_value_double(value: Pointer): number;
+  sqlite3_result_double(context: Pointer, value: number): void;
+  sqlite3_result_error(context: Pointer, text: Pointer, bytes: number): void;
+  sqlite3_result_zeroblob(context: Pointer, bytes: number): void;
+  sqlite3_value_int(value: Pointer): number;
+  sqlite3_value_int64(value: Pointer): bigint;
+  sqlite3_value_numeric_type(value: Pointer): number;
+  sqlite3_value_dup(value: Pointer): Pointer;
+  sqlite3_value_free(value: Pointer): void;
+  sqlite3_user_data(context: Pointer): number;
+  sqlite3_get_auxdata(context: Pointer, argument: number): Pointer;
+  sqlite3_set_auxdata(context: Pointer, argument: number, data: Pointer, destructor: number): void;
+  sqlite3_malloc(bytes: number): Pointer;
+  sqlite3_realloc(pointer: Pointer, bytes: number): Pointer;
+  sqlite3_free(pointer: Pointer): void;
+  sqlite3_column_type(statement: Pointer, column: number): number;
+  sqlite3_column_int(statement: Pointer, column: number): number;
+  sqlite3_column_int64(statement: Pointer, column: number): bigint;
+  sqlite3_column_double(statement: Pointer, column: number): number;
+  sqlite3_column_text(statement: Pointer, column: number): Pointer;
+  sqlite3_column_blob(statement: Pointer, column: number): Pointer;
+  sqlite3_column_bytes(statement: Pointer, column: number): number;
+  sqlite3_column_value(statement: Pointer, column: number): Pointer;
+  sqlite3_create_module(db: Pointer, name: Pointer, module: Pointer, data: number): number;
+  sqlite3_declare_vtab(db: Pointer, sql: Pointer): number;
+  sqlite3__wasm_vtab_config(db: Pointer, option: number, value: number): number;
 }
 
 /** The trampolines' exports that JavaScript calls directly. */

@@ -26,6 +26,7 @@ export const IDLE_CALLBACKS: Callbacks = {
   expired: () => 0,
   authorize: () => 0,
   call: () => {},
+  table: () => 0,
 };
 
 export function idleInstance(modules: EngineModules): Instance {

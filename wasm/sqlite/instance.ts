@@ -53,6 +53,7 @@ export interface Callbacks {
     trigger: Pointer,
   ): number;
   call(fn: number, context: Pointer, argc: number, argv: Pointer): void;
+  table(method: number, self: Pointer, a: number, b: number, c: number): number;
 }
 
 const CONFIG_MALLOC = 4;
@@ -119,8 +120,7 @@ export class Instance {
     this.staticBytes = started.staticBytes ?? stack;
     this.setWord(WORD.stackLimit, stack - STACK_BYTES_MAX);
     this.setWord(WORD.stackFloor, stack - STACK_FLOOR_BYTES);
-    this.#exported = new WebAssembly.Instance(modules.trampolines, {
-      sqlite: { ...exported, memory },
+    this.#exported = this.link(modules.trampolines, {
       host: {
         ...callbacks,
         control: new WebAssembly.Global({ value: 'i32' }, this.control),
@@ -133,7 +133,7 @@ export class Instance {
         },
         now: () => host.wallMs(),
       } as unknown as WebAssembly.ModuleImports,
-    }).exports;
+    });
     this.t = this.#exported as unknown as TrampolineExports;
     this.#configureMemory();
     assert(this.x.sqlite3_initialize() === 0, 'SQLite did not initialize');
@@ -238,11 +238,26 @@ export class Instance {
     if (index === undefined) {
       const trampoline = this.#exported![name];
       assert(typeof trampoline === 'function', () => `there is no trampoline ${name}`);
-      index = this.#table!.grow(1);
-      this.#table!.set(index, trampoline);
+      index = this.pointerTo(trampoline);
       this.#tableIndex.set(name, index);
     }
     return index;
+  }
+
+  /** Adds a WebAssembly function to SQLite's function table, and returns its index. */
+  pointerTo(exported: WebAssembly.ExportValue): number {
+    const index = this.#table!.grow(1);
+    this.#table!.set(index, exported);
+    return index;
+  }
+
+  /**
+   * Instantiates a module that shares SQLite's memory. It imports that memory and SQLite's exports
+   * from `sqlite`.
+   */
+  link(module: WebAssembly.Module, imports: WebAssembly.Imports = {}): WebAssembly.Exports {
+    const sqlite = { ...(this.x as unknown as WebAssembly.Exports), memory: this.#memory };
+    return new WebAssembly.Instance(module, { sqlite, ...imports }).exports;
   }
 
   /** Copies `text` as a NUL-terminated string into fresh memory; the caller frees it. */

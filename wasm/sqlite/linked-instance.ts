@@ -12,6 +12,7 @@ import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import { type Callbacks, type EngineModules, Instance } from './instance.ts';
 import type { ReadTimer } from './read-timer.ts';
+import type { TableFunctions } from './table-functions.ts';
 import { isShadowTable, type TableCollector } from './tables.ts';
 import { PageFiles } from './vfs.ts';
 
@@ -45,12 +46,16 @@ export type OnRelease = (memory: WebAssembly.Memory | null, isEvicted?: boolean)
 
 export class LinkedInstance {
   readonly instance: Instance;
+  readonly modules: EngineModules;
   readonly files: PageFiles;
   readonly host: EngineHost;
   /** The timer of the running statement, if it has a deadline. */
   timer: Pick<ReadTimer, 'isOver'> | null = null;
   /** Quorlite's SQL functions, indexed by their number. */
   readonly functions: SqlFunction[] = [];
+  /** Both are set when the first connection with extensions opens. */
+  registerExtensions: ((db: Pointer) => void) | undefined;
+  tables: TableFunctions | undefined;
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
   /** Charged bytes that do not yet amount to a whole step. */
@@ -65,6 +70,7 @@ export class LinkedInstance {
     options?: InstanceOptions,
     used?: WebAssembly.Memory,
   ) {
+    this.modules = modules;
     this.host = host;
     const callbacks: Callbacks = {
       ...PageFiles.callbacks(this),
@@ -72,6 +78,7 @@ export class LinkedInstance {
       authorize: (id, action, first, second, database, trigger) =>
         this.#authorize(id, action, first, second, database, trigger),
       call: (fn, context, argc, argv) => must(this.functions[fn])(context, argc, argv),
+      table: (method, self, a, b, c) => this.tables!.call(method, self, a, b, c),
     };
     this.instance = new Instance(modules, host, callbacks, used);
     this.files = new PageFiles(this.instance, store, writable, options?.spill === true);

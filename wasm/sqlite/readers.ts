@@ -68,7 +68,7 @@ export class ReaderConnection extends Connection implements Reader {
     limits: EngineLimits,
     cachePages: number = READER_CACHE_PAGES,
   ) {
-    super(linked, 'reader');
+    super(linked, 'reader', limits);
     // Reads are not replicated, so the newest rules apply.
     this.featureLevel = Infinity;
     this.#file = linked.files.lastOpened;

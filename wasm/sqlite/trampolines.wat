@@ -60,6 +60,7 @@
   (import "host" "expired" (func $expired (param i32) (result i32)))
   (import "host" "authorize" (func $authorize (param i32 i32 i32 i32 i32 i32) (result i32)))
   (import "host" "call" (func $call (param i32 i32 i32 i32)))
+  (import "host" "table" (func $table (param i32 i32 i32 i32 i32) (result i32)))
 
   ;; ---- page hash: four lanes of 64-bit multiply, keyed by position; an all-zero page hashes to 0
 
@@ -331,6 +332,28 @@
   (func (export "function") (param $context i32) (param $argc i32) (param $argv i32)
     (call $call (call $user_data (local.get $context))
       (local.get $context) (local.get $argc) (local.get $argv)))
+
+  ;; ---- sqlite3_module of the table-valued functions (table-functions.ts). A cursor: 0 its table | 4 i32 at its end
+
+  (func (export "tableConnect") (param i32 i32 i32 i32 i32 i32) (result i32)
+    (call $table (i32.const 0) (local.get 0) (local.get 1) (local.get 4) (i32.const 0)))
+  (func (export "tablePlan") (param i32 i32) (result i32)
+    (call $table (i32.const 1) (local.get 0) (local.get 1) (i32.const 0) (i32.const 0)))
+  (func (export "tableDisconnect") (param i32) (result i32)
+    (call $table (i32.const 2) (local.get 0) (i32.const 0) (i32.const 0) (i32.const 0)))
+  (func (export "tableOpen") (param i32 i32) (result i32)
+    (call $table (i32.const 3) (local.get 0) (local.get 1) (i32.const 0) (i32.const 0)))
+  (func (export "tableClose") (param i32) (result i32)
+    (call $table (i32.const 4) (local.get 0) (i32.const 0) (i32.const 0) (i32.const 0)))
+  (func (export "tableFilter") (param i32 i32 i32 i32 i32) (result i32)
+    (call $table (i32.const 5) (local.get 0) (local.get 1) (local.get 3) (local.get 4)))
+  (func (export "tableNext") (param i32) (result i32)
+    (call $table (i32.const 6) (local.get 0) (i32.const 0) (i32.const 0) (i32.const 0)))
+  (func (export "tableColumn") (param i32 i32 i32) (result i32)
+    (call $table (i32.const 7) (local.get 0) (local.get 1) (local.get 2) (i32.const 0)))
+  (func (export "tableRowid") (param i32 i32) (result i32)
+    (call $table (i32.const 8) (local.get 0) (local.get 1) (i32.const 0) (i32.const 0)))
+  (func (export "tableEof") (param i32) (result i32) (i32.load offset=4 (local.get 0)))
 
   ;; ---- the pre-update hook. Its block (row-hook.ts): 0 i32 the function to call | 8 i64 old rowid | 16 i64 new rowid
 

@@ -68,7 +68,7 @@ export class PageFiles {
   static callbacks(owner: {
     readonly files: PageFiles;
     readonly host: EngineHost;
-  }): Omit<Callbacks, 'expired' | 'authorize' | 'call'> {
+  }): Omit<Callbacks, 'expired' | 'authorize' | 'call' | 'table'> {
     const view = (at: Pointer, bytes: number) => owner.files.#instance.u8.subarray(at, at + bytes);
     const count = (bytes: number): void => {
       owner.files.pagesLeft -= bytes / PAGE_SIZE;

@@ -71,7 +71,7 @@ export class WriterConnection extends Connection implements Writer {
     counters: CounterOffsets,
     onClose: OnRelease,
   ) {
-    super(linked, 'writer');
+    super(linked, 'writer', limits);
     this.#store = store;
     const word = (offset: number): number => (this.db + offset) >> 2;
     this.#counters = {

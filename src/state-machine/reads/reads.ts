@@ -79,7 +79,10 @@ export class Reads {
     this.#host = readHost;
     this.#database = database;
     this.#applied = applied;
-    this.#limits = () => engineLimits(settings());
+    this.#limits = () => ({
+      ...engineLimits(settings()),
+      hasExtensions: database.context.level >= 3,
+    });
     this.pool = new ReaderPool(engine, database.store, {
       host: readHost,
       limits: this.#limits,

@@ -39,6 +39,10 @@ int sqlite3__wasm_db_config_ip(sqlite3 *db, int option, int value, int *out) {
   return sqlite3_db_config(db, option, value, out);
 }
 
+int sqlite3__wasm_vtab_config(sqlite3 *db, int option, int value) {
+  return sqlite3_vtab_config(db, option, value);
+}
+
 void *emscripten_stack_get_current(void) {
   return __builtin_frame_address(0);
 }
