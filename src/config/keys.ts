@@ -44,7 +44,9 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   role: oneOf(['voter', 'learner']),
   observe: listOf(checkUrl),
   token: (value) =>
-    typeof value === 'string' && value !== '' ? null : 'must be a non-empty string',
+    typeof value === 'function' || (typeof value === 'string' && value !== '')
+      ? null
+      : 'must be a non-empty string, or a function that returns one',
   wakeMs: integerWithin(0, DAY_MS, 'ms'),
   cpuMs: integerWithin(0, DAY_MS, 'ms'),
   origins: listOf(checkOrigin),

@@ -3,6 +3,7 @@
 import type { Engine } from '../../wasm/engine.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
+import type { TokenFunction } from '../wire/token-format.ts';
 import type { BackupConfig } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig } from './jwt-config.ts';
@@ -68,8 +69,8 @@ export interface NodeConfig {
    * forwards other requests. It is not a member: it has no ID, no `secretRaft` and no vote.
    */
   readonly observe?: readonly string[] | undefined;
-  /** Token or API secret with which an observer authenticates to the cluster. */
-  readonly token?: string | undefined;
+  /** Token or API secret with which an observer authenticates to the cluster. In code, a function renews short-lived tokens. */
+  readonly token?: string | TokenFunction | undefined;
   /**
    * Durable Objects only: an idle learner hibernates, and the leader wakes it for new log entries at most once in this
    * many milliseconds. Default: 60000; 0 disables hibernation. An observer hibernates only if this is set.

@@ -80,7 +80,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     auditValues: config.auditValues ?? false,
     role: config.role ?? 'voter',
     observe,
-    token: observe === null ? null : resolveSecret('token', config.token, context),
+    token: observe === null ? null : resolveToken(config, context),
     wakeMs: config.wakeMs ?? DEFAULT_WAKE_MS,
     cpuMs: config.cpuMs ?? DEFAULT_CPU_MS,
     origins: config.origins ?? [],
@@ -280,6 +280,10 @@ function resolveTiming(
     origins,
     hint: 'electionMs must be at least 3 times heartbeatMs, preferably 6 times',
   });
+}
+
+function resolveToken({ token }: NodeConfig, context: ResolveContext): ResolvedConfig['token'] {
+  return typeof token === 'function' ? token : resolveSecret('token', token, context);
 }
 
 /** Resolves a secret or a reference to one. Returns null if it is not set. */

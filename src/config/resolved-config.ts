@@ -4,6 +4,7 @@ import type { Engine } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
+import type { TokenFunction } from '../wire/token-format.ts';
 import type { HostPort } from './address.ts';
 import type { ResolvedBackup } from './backup-config.ts';
 import type { Origins } from './config-error.ts';
@@ -54,7 +55,7 @@ export interface ResolvedConfig {
   /** Null for a member. */
   readonly observe: ObserveConfig | null;
   /** The token with which an observer authenticates. */
-  readonly token: string | null;
+  readonly token: string | TokenFunction | null;
   /** 0 disables hibernation of a learner in a Durable Object. */
   readonly wakeMs: number;
   /** The CPU limit of a Durable Object; 0 for none. */

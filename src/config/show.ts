@@ -55,6 +55,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'secretApi':
     case 'secretApiAlternate':
     case 'token':
+      if (typeof resolved[key] === 'function') return '(a function)';
       return resolved[key] === null ? null : `(set, ${resolved[key].length} characters)`;
     case 'backup':
       return resolved.backup && Object.fromEntries(Object.entries(resolved.backup).map(redacted));

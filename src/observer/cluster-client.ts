@@ -170,7 +170,7 @@ function forClients(error: QuorliteError): QuorliteError {
   return new QuorliteError('NOT_READY', `the cluster rejected this observer: ${error.message}`, {
     hint: 'start the observer with a valid token for the cluster',
     outcome: error.outcome,
-    retryable: false,
+    retryable: error.retryable,
   });
 }
 

@@ -14,6 +14,7 @@ import type { OpenApplyThread } from '../node/replica/apply-thread.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import type { TokenFunction } from '../wire/token-format.ts';
 
 /**
  * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its
@@ -25,7 +26,7 @@ export interface ObserverOptions {
   /** Initial nodes of the cluster. Others are discovered through them. */
   readonly urls: readonly string[];
   /** Null if the cluster requires no token. */
-  readonly token: string | null;
+  readonly token: string | TokenFunction | null;
   readonly platform: Platform;
   /** Opens connections to the nodes. */
   readonly runtime: ClientRuntime;

@@ -2,9 +2,13 @@
  * Chooses the feeder: the node from which an observer replicates. It fails over when the connection
  * is lost, or the node has no leader or belongs to another cluster.
  */
-import { ClientConnection, type ConnectionEvents } from '../client/remote/connection.ts';
-import type { Credentials } from '../client/remote/credentials.ts';
+import {
+  ClientConnection,
+  type ConnectionEvents,
+  type ConnectionOptions,
+} from '../client/remote/connection.ts';
 import { backoff, type RemoteLimits } from '../client/remote/limits.ts';
+import { isTokenTrouble } from '../client/remote/retry-policy.ts';
 import { type ClientRuntime, randomFraction } from '../client/remote/runtime.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
@@ -23,6 +27,8 @@ import type { LeaderHint, StreamWelcome } from '../wire/stream-handshake.ts';
 export interface FeedersEvents {
   /** The cluster id of the local data; '' if there is none. */
   history(): string;
+  /** A snapshot is arriving, which cannot continue on another connection. */
+  readonly isHeld: boolean;
   request(): ObserveRequest;
   /** Handles a feed frame other than a position. If it throws, the feeder is dropped. */
   feed(part: FeedPart, input: ByteReader, end: number): void;
@@ -39,7 +45,7 @@ export interface FeedersEvents {
 
 export interface FeedersOptions {
   readonly urls: readonly string[];
-  readonly credentials: Credentials | null;
+  readonly credentials: ConnectionOptions['credentials'];
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly events: FeedersEvents;
@@ -60,6 +66,8 @@ export class Feeders implements ConnectionEvents {
   readonly #options: FeedersOptions;
   readonly #feeders = new Map<string, Feeder>();
   #connection: ClientConnection | null = null;
+  /** A connection to the same node with a renewed token. It takes over when it is open. */
+  #successor: ClientConnection | null = null;
   #timer: TimerHandle | null = null;
   #request = 0;
   /** Send times of the unanswered position requests. Requests are numbered from 1 for each feed. */
@@ -129,10 +137,37 @@ export class Feeders implements ConnectionEvents {
   }
 
   #dial({ url }: Feeder): void {
+    this.#connection = this.#create(url);
+    this.#connection.start();
+  }
+
+  #create(url: string): ClientConnection {
     const { runtime, limits, credentials } = this.#options;
     const options = { runtime, limits, credentials, agent: 'quorlite observer', events: this };
-    this.#connection = new ClientConnection(url, options);
-    this.#connection.start();
+    return new ClientConnection(url, options);
+  }
+
+  renewed(connection: ClientConnection): void {
+    if (connection !== this.#connection) return;
+    this.#dropSuccessor();
+    this.#successor = this.#create(connection.url);
+    this.#successor.start();
+  }
+
+  #dropSuccessor(): void {
+    this.#successor?.close('not needed');
+    this.#successor = null;
+  }
+
+  /** The observer stays connected throughout, so its status and readiness do not change. */
+  #handOver(successor: ClientConnection): void {
+    const { events } = this.#options;
+    this.#connection!.close('the token was renewed');
+    this.#connection = successor;
+    this.#successor = null;
+    this.#request = 0;
+    if (events.isHeld)
+      events.lost(successor.url, new QuorliteError('ABORTED', 'the token was renewed'));
   }
 
   /** Cancels all backoffs and retries immediately. */
@@ -149,7 +184,8 @@ export class Feeders implements ConnectionEvents {
     const own = this.#options.events.history();
     if (own !== '' && history !== '' && history !== own) throw this.#mismatch(feeder, history);
     this.lastError = null;
-    this.#options.events.began(connection.url, history);
+    if (connection === this.#successor) this.#handOver(connection);
+    else this.#options.events.began(connection.url, history);
     this.observe();
   }
 
@@ -224,7 +260,7 @@ export class Feeders implements ConnectionEvents {
       const feeder = this.#feeders.get(connection.url)!;
       feeder.history ||= '?';
     }
-    this.leave(error);
+    this.leave(connection.checkRefusal(error));
   }
 
   leave(error: QuorliteError): void {
@@ -236,13 +272,15 @@ export class Feeders implements ConnectionEvents {
 
   closed(connection: ClientConnection, error: QuorliteError): void {
     if (connection !== this.#connection) return;
+    this.#dropSuccessor();
     this.#connection = null;
     this.#request = 0;
     this.lastError = error;
     const feeder = this.#feeders.get(connection.url)!;
     feeder.failures++;
     const pause = backoff(this.#options.limits.redialMs, feeder.failures, this.#random);
-    feeder.blockedUntil = this.#now + pause;
+    // The token's source has its own backoff.
+    if (!isTokenTrouble(error)) feeder.blockedUntil = this.#now + pause;
     if (this.#closed) return;
     this.#options.events.lost(connection.url, error);
     this.#checkForeignCluster();
@@ -285,6 +323,7 @@ export class Feeders implements ConnectionEvents {
     this.#closed = true;
     if (this.#timer !== null) this.#options.runtime.timers.cancel(this.#timer);
     this.#timer = null;
+    this.#dropSuccessor();
     this.#connection?.close('closed');
     this.#connection = null;
   }

@@ -4,8 +4,7 @@
  */
 
 import { LocalError } from '../client/local-error.ts';
-import { Credentials } from '../client/remote/credentials.ts';
-import { findHashing } from '../client/remote/hashing.ts';
+import { credentialsFor } from '../client/remote/credentials.ts';
 import { DEFAULT_REMOTE_LIMITS } from '../client/remote/limits.ts';
 import { isVolatile } from '../modules/cache/operations.ts';
 import type {
@@ -99,8 +98,7 @@ class Service implements ObserverService, ObserverDeps {
   constructor(options: ObserverOptions) {
     this.#options = options;
     const { platform, limits, token, runtime, wakeMs } = options;
-    this.credentials =
-      token === null ? null : new Credentials(token, runtime.findHashing ?? findHashing);
+    this.credentials = credentialsFor(token, runtime);
     this.limits = wakeMs > 0 ? { ...FEED_LIMITS, idleMs: Math.max(30_000, wakeMs) } : FEED_LIMITS;
     this.#observer = new Observer(options, this);
     const observer = this.#observer;

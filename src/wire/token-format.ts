@@ -5,6 +5,12 @@
 import { QuorliteError } from './error.ts';
 
 /**
+ * Returns the current token. It is called when the first connection or request needs one, shortly before a JWT expires,
+ * and after a node has refused the token. `refused` is true in the last case, so that a cache can be bypassed.
+ */
+export type TokenFunction = (request: { readonly refused: boolean }) => string | Promise<string>;
+
+/**
  * The public id of a cluster token. Its format is `qlt_`, 12 hexadecimal digits of id, and 32 of
  * secret.
  */

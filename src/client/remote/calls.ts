@@ -62,6 +62,8 @@ export abstract class Call implements RetryState {
   lastError: QuorliteError | null = null;
   trace: string | undefined;
   attempts = 0;
+  /** The `holder` of the token with which a write was sent, if that came from a function. */
+  holder: string | undefined;
   settled = false;
   /** A long poll: silence is expected, and any node serves it as well as the leader. */
   listens = false;

@@ -22,11 +22,12 @@ import {
 } from '../../wire/stream-handshake.ts';
 import { isJwt, maySendToken } from '../../wire/token-format.ts';
 import { asClientError } from '../local-error.ts';
-import type { Credentials } from './credentials.ts';
+import { type Credentials, fixedCredentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
 import type { RemoteLimits } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
+import { type IssuedToken, TokenSource } from './token-source.ts';
 
 export interface PendingCall {
   readonly id: number;
@@ -50,6 +51,8 @@ export interface ConnectionEvents {
   ): void;
   /** The node reports a long write. */
   waiting?(): void;
+  /** There is a newer token than this open connection's, which the node closes when its token expires. */
+  renewed(connection: ClientConnection): void;
   /** The node is shutting down. */
   goodbye(connection: ClientConnection): void;
   /** The last event. */
@@ -72,7 +75,7 @@ export interface Logins {
 export interface ConnectionOptions {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
-  readonly credentials: Credentials | null;
+  readonly credentials: Credentials | TokenSource | null;
   /** Without it, the connection dials immediately. */
   readonly logins?: Logins | undefined;
   readonly agent: string;
@@ -96,7 +99,12 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   maxRequests = 0;
   maxCallBytes = 0;
   readonly #options: ConnectionOptions;
-  readonly #handshake: ClientHandshake;
+  #credentials: Credentials | null = null;
+  #handshake = new ClientHandshake(null);
+  /** Set if the token came from a function. */
+  issued: IssuedToken | null = null;
+  /** Stops waiting for a token, or for its renewal. */
+  #leaveSource = (): void => {};
   /**
    * The token looks like a JWT, and this connection is not encrypted, so it is not sent. It may
    * still be the API secret.
@@ -116,13 +124,31 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   constructor(url: string, options: ConnectionOptions) {
     this.url = url;
     this.#options = options;
-    this.#handshake = new ClientHandshake(options.credentials);
     this.#lastReceivedAt = options.runtime.monotonicMs();
   }
 
-  /** Dials as soon as `logins` allows. Events may fire before this returns. */
+  /** Dials as soon as there is a token and `logins` allows. Events may fire before this returns. */
   start(): void {
+    const { credentials, runtime } = this.#options;
+    if (!(credentials instanceof TokenSource)) {
+      this.#logIn(credentials);
+      return;
+    }
+    this.#leaveSource = credentials.get((result) => {
+      if (this.#state === 'closed') return;
+      if (result instanceof QuorliteError) {
+        this.#end(result);
+        return;
+      }
+      this.issued = result;
+      this.#logIn(fixedCredentials(result.token, runtime));
+    });
+  }
+
+  #logIn(credentials: Credentials | null): void {
     const { logins } = this.#options;
+    this.#credentials = credentials;
+    this.#handshake = new ClientHandshake(credentials);
     if (logins) logins.enter(this);
     else this.dial();
   }
@@ -130,7 +156,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   dial(): void {
     try {
       this.#startHandshakeTimer();
-      const link = this.#options.runtime.dial(streamUrl(this.url), this);
+      const link = this.#options.runtime.dial(streamUrl(this.url), this, this.#credentials?.token);
       if (this.#state === 'closed') link.close();
       else this.#link = link;
     } catch (error) {
@@ -162,7 +188,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   opened(): void {
     if (this.#state !== 'connecting') return;
-    const token = this.#options.credentials?.token ?? '';
+    const token = this.#credentials?.token ?? '';
     this.#withholdsToken =
       isJwt(token) && !this.#link.carriesToken && !maySendToken(token, streamUrl(this.url));
     try {
@@ -271,7 +297,16 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
     this.#watchSilence();
-    this.#options.events.ready(this, welcome);
+    const { credentials, events } = this.#options;
+    if (credentials instanceof TokenSource)
+      this.#leaveSource = credentials.watch(() => this.isOpen && events.renewed(this));
+    events.ready(this, welcome);
+  }
+
+  /** Passes an error of the node through `TokenSource.checkRefusal`, if the token came from a function. */
+  checkRefusal(error: QuorliteError): QuorliteError {
+    if (this.issued === null) return error;
+    return (this.#options.credentials as TokenSource).checkRefusal(this.issued, error);
   }
 
   /**
@@ -362,6 +397,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   #setState(state: 'open' | 'closed'): void {
     this.#state = state;
     this.#unwatch();
+    this.#leaveSource();
     this.#options.logins?.leave(this);
   }
 
@@ -375,7 +411,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   #end(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     this.#setState('closed');
-    this.#options.events.closed(this, error);
+    this.#options.events.closed(this, this.checkRefusal(error));
   }
 }
 

@@ -1,6 +1,8 @@
 /** The client side of SCRAM authentication. See `wire/token-proof.ts`. */
-import { isJwt, tokenId } from '../../wire/token-format.ts';
-import type { Hashing } from './hashing.ts';
+import { isJwt, type TokenFunction, tokenId } from '../../wire/token-format.ts';
+import { findHashing, type Hashing } from './hashing.ts';
+import type { ClientRuntime } from './runtime.ts';
+import { TokenSource } from './token-source.ts';
 
 export interface TokenProof {
   readonly proof: Uint8Array;
@@ -16,6 +18,19 @@ interface Keys {
 
 /** Each node has its own salt. */
 const MAX_CACHED_SALTS = 64;
+
+/** The credentials for a `token` option. */
+export function credentialsFor(
+  token: string | TokenFunction | null | undefined,
+  runtime: ClientRuntime,
+): Credentials | TokenSource | null {
+  if (typeof token === 'function') return new TokenSource(token, runtime);
+  return typeof token === 'string' ? fixedCredentials(token, runtime) : null;
+}
+
+export function fixedCredentials(token: string, runtime: ClientRuntime): Credentials {
+  return new Credentials(token, runtime.findHashing ?? findHashing);
+}
 
 /** A token with a cache of its derived keys. Deriving them takes milliseconds per salt. */
 export class Credentials {

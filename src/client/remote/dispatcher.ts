@@ -22,6 +22,7 @@ import {
   connectionLost,
   type FailedAttempt,
   hasTimeToRetry,
+  isTokenTrouble,
   judge,
   nodeTimeoutMs,
   notServed,
@@ -32,6 +33,7 @@ import {
 import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionManager } from './session-manager.ts';
+import { holderChanged, TokenSource } from './token-source.ts';
 
 /** A node repeats its report of a long write several times within this interval. */
 const REPORT_MS = 500;
@@ -51,6 +53,7 @@ export class Dispatcher implements Dispatching {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly #router: Router;
+  readonly #tokens: TokenSource | null;
   readonly #sessions: SessionManager;
   readonly #deadlines: Deadlines;
   readonly #recordIndex = (index: number): void => {
@@ -77,6 +80,7 @@ export class Dispatcher implements Dispatching {
     this.runtime = options.runtime;
     this.limits = options.limits;
     this.#router = new Router({ ...options, events: this });
+    this.#tokens = options.credentials instanceof TokenSource ? options.credentials : null;
     this.#deadlines = new Deadlines(this.runtime, this.#calls, (call) => this.#expired(call));
     this.#sessions = new SessionManager({
       runtime: this.runtime,
@@ -196,6 +200,13 @@ export class Dispatcher implements Dispatching {
       this.#fail(call, tooLarge(call, maxCallBytes));
       return;
     }
+    if (connection.issued !== null && call.isWrite) {
+      call.holder ??= connection.issued.holder;
+      if (call.holder !== connection.issued.holder) {
+        this.#fail(call, holderChanged(call.outcome));
+        return;
+      }
+    }
     const left = call.deadline - this.runtime.monotonicMs();
     call.connection = connection;
     call.attempts++;
@@ -252,7 +263,9 @@ export class Dispatcher implements Dispatching {
     call.connection = null;
   }
 
-  #failed(call: Call, connection: ClientConnection, attempt: FailedAttempt): void {
+  #failed(call: Call, connection: ClientConnection, failed: FailedAttempt): void {
+    const attempt = { ...failed, error: connection.checkRefusal(failed.error) };
+    if (isTokenTrouble(attempt.error)) this.#router.unauthenticated(connection);
     const verdict = judge(call, attempt);
     call.lastError = attempt.error;
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
@@ -291,6 +304,8 @@ export class Dispatcher implements Dispatching {
       else this.#fail(call, connectionLost(error, outcome));
     }
     this.#requeue(again);
+    // A draining connection has a successor already, so no new one would pick up its calls.
+    if (this.#router.active) this.#pump();
   }
 
   refused(error: QuorliteError): void {
@@ -302,6 +317,7 @@ export class Dispatcher implements Dispatching {
   #expired(call: Call): void {
     const { outcome } = call;
     const reason =
+      (this.#router.active === null ? this.#tokens?.problem : null) ??
       call.lastError ??
       (isKeyed(call) && call.session === null ? this.#sessions.lastError : null) ??
       (this.#router.active === null ? this.#router.lastError : null);

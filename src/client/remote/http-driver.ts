@@ -2,7 +2,9 @@
  * An HTTP-only driver, for callers with a custom `fetch`. Otherwise `connect` falls back to HTTP by
  * itself.
  */
+import type { TokenFunction } from '../../wire/token-format.ts';
 import type { Driver } from '../driver.ts';
+import { credentialsFor } from './credentials.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';
 import { DEFAULT_REMOTE_LIMITS } from './limits.ts';
@@ -12,8 +14,8 @@ import { webRuntime } from './web-runtime.ts';
 export interface HttpOptions {
   /** The URLs of the nodes. */
   readonly urls: readonly string[];
-  /** The API secret or a token. It is sent with every request. */
-  readonly token: string | undefined;
+  /** The API secret or a token, or a function that returns one. It is sent with every request. */
+  readonly token: string | TokenFunction | undefined;
   /** The `fetch` function to use. Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
 }
@@ -28,7 +30,7 @@ export interface HttpOptions {
  * const db = connect('https://db.example.com', { token, http: overHttp, webSocket: false });
  */
 export function overHttp({ urls, token, fetch }: HttpOptions): Driver {
-  const runtime = webRuntime({ webSocket: undefined, token, fetch });
+  const runtime = webRuntime({ webSocket: undefined, fetch });
   const limits = DEFAULT_REMOTE_LIMITS;
   const dispatcher = new Dispatcher({
     urls,
@@ -36,7 +38,7 @@ export function overHttp({ urls, token, fetch }: HttpOptions): Driver {
     agent: 'quorlite over HTTP',
     runtime,
     limits,
-    credentials: null,
+    credentials: credentialsFor(token, runtime),
   });
   return createRemoteDriver(dispatcher, runtime, limits.streamCreditBytes);
 }

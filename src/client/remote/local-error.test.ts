@@ -94,7 +94,7 @@ describe('an exception of the runtime', () => {
       broken.thrown++;
       unsupported();
     };
-    const real = webRuntime({ webSocket: WebSocket, token });
+    const real = webRuntime({ webSocket: WebSocket });
     const runtime: ClientRuntime = {
       ...real,
       timers: {

@@ -1,7 +1,6 @@
 /** Creates the dispatcher of a remote client from the options of `connect`. */
-import { Credentials } from './credentials.ts';
+import { credentialsFor } from './credentials.ts';
 import { Dispatcher, type DispatcherOptions } from './dispatcher.ts';
-import { findHashing } from './hashing.ts';
 import type { ConnectTarget } from './remote-client.ts';
 import { webRuntime } from './web-runtime.ts';
 
@@ -10,16 +9,16 @@ export function openDispatcher(
   { urls, limits, options }: ConnectTarget,
   shared?: Pick<DispatcherOptions, 'logins' | 'credentials'>,
 ): Dispatcher {
-  const { token, runtime, followLeader = true, agent = 'quorlite' } = options;
+  const { token, followLeader = true, agent = 'quorlite' } = options;
   const { webSocket = globalThis.WebSocket } = options;
+  const runtime = options.runtime ?? webRuntime({ webSocket: webSocket || undefined });
   return new Dispatcher({
     urls,
     limits,
     agent,
     follow: followLeader,
-    runtime: runtime ?? webRuntime({ webSocket: webSocket || undefined, token }),
-    credentials:
-      token === undefined ? null : new Credentials(token, runtime?.findHashing ?? findHashing),
-    ...shared,
+    runtime,
+    logins: shared?.logins,
+    credentials: shared?.credentials ?? credentialsFor(token, runtime),
   });
 }

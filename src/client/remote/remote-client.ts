@@ -3,6 +3,7 @@ import type { Tracing } from '../../telemetry/tracing/contract.ts';
 import { didYouMean } from '../../wire/did-you-mean.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { shownArgument } from '../../wire/redact-url.ts';
+import type { TokenFunction } from '../../wire/token-format.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import type { Driver } from '../driver.ts';
@@ -35,8 +36,10 @@ export interface ConnectOptions extends DecodeOptions {
   /**
    * The API secret or a token. During the WebSocket handshake, the client rejects a node that
    * cannot prove that it knows this credential.
+   *
+   * Pass a function to renew short-lived tokens. All of its JWTs must have the same subject.
    */
-  readonly token?: string | undefined;
+  readonly token?: string | TokenFunction | undefined;
   /**
    * TLS options for Node.js, Deno and Bun. When set, nothing is sent unencrypted. Browsers and
    * Workers cannot configure trust, and reject this option.
@@ -57,7 +60,7 @@ export interface ConnectOptions extends DecodeOptions {
    * optionally with a custom `fetch`.
    */
   readonly http?:
-    | ((options: { urls: readonly string[]; token: string | undefined }) => Driver)
+    | ((options: { urls: readonly string[]; token: ConnectOptions['token'] }) => Driver)
     | undefined;
   /**
    * Whether to connect to the leader, which saves one network hop per write. With `false`, the
@@ -107,6 +110,8 @@ export function remoteClient(
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
   const { token, integers = 'auto', timeoutMs } = options;
   checkIntegers(integers);
+  if (typeof token === 'object' && token !== null)
+    throw badRequest('token must be a string, or a function that returns one');
   if (options.tracing && !options.tracing.client)
     throw badRequest("tracing must be created with 'quorlite/tracing'");
   const { http, runtime, webSocket = globalThis.WebSocket } = options;

@@ -61,13 +61,20 @@ const NODE_TROUBLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'SHUTTING_DOWN',
 ]);
 
+/** Whether a token function has failed or its token was refused. Its next token may be accepted. */
+export function isTokenTrouble({ code, retryable }: QuorliteError): boolean {
+  return code === 'UNAUTHENTICATED' && retryable;
+}
+
 /**
  * Decides whether to retry. A write in doubt stays in doubt until a log entry determines its result
  * (C2).
  */
 export function judge(call: RetryState, { error, decided }: FailedAttempt): Verdict {
   const { code } = error;
-  const passing = TRANSIENT_ERRORS.has(code) && !decided && (call.patient || code !== 'NOT_READY');
+  const passing =
+    isTokenTrouble(error) ||
+    (TRANSIENT_ERRORS.has(code) && !decided && (call.patient || code !== 'NOT_READY'));
   if (!call.isWrite) {
     const again = passing && call.repeatable;
     return {
@@ -77,15 +84,19 @@ export function judge(call: RetryState, { error, decided }: FailedAttempt): Verd
       outcome: error.outcome,
     };
   }
-  const wasInDoubt = call.inDoubt === true;
+  // An observer reports whether its own attempts to forward the write are in doubt.
+  const wasInDoubt =
+    call.inDoubt === true || (code === 'SESSION_EXPIRED' && error.outcome === 'unknown');
   if (passing && error.outcome === 'unknown') call.inDoubt = true;
   if (code === 'SESSION_EXPIRED' && call.keyed) {
     const outcome: Outcome = wasInDoubt ? 'unknown' : 'not-applied';
     return { again: !wasInDoubt, avoid: false, expiredSession: true, outcome };
   }
   const again = passing || (wasInDoubt && !decided && code === 'OVERLOADED');
+  // A log entry that does not know the session says nothing about earlier attempts.
+  const isKnown = decided && code !== 'SESSION_EXPIRED';
   const outcome =
-    wasInDoubt && !decided && error.outcome === 'not-applied' ? 'unknown' : error.outcome;
+    wasInDoubt && !isKnown && error.outcome === 'not-applied' ? 'unknown' : error.outcome;
   return { again, avoid: passing && NODE_TROUBLE.has(code), expiredSession: false, outcome };
 }
 
@@ -129,6 +140,7 @@ export function notServed(cause: QuorliteError | null, outcome: Outcome): Quorli
   if (cause === null) {
     return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });
   }
+  if (isTokenTrouble(cause)) return withOutcome(cause, outcome);
   const { code, hint } = cause;
   const keepsCode =
     TRANSIENT_ERRORS.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);

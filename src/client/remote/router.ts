@@ -7,6 +7,7 @@ import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
 import { backoff } from './limits.ts';
+import { isTokenTrouble } from './retry-policy.ts';
 import { randomFraction } from './runtime.ts';
 
 export interface RouterEvents extends Pick<ConnectionEvents, 'answer' | 'waiting'> {
@@ -226,6 +227,17 @@ export class Router implements ConnectionEvents {
     return this.#urlsById.get(hint.leader) ?? member?.url.replace(/\/+$/, '') ?? null;
   }
 
+  /** Connects with the new token while the old connection still serves. */
+  renewed(connection: ClientConnection): void {
+    if (connection === this.active && !this.#closed) this.#dial(connection.url);
+  }
+
+  /** Moves new calls away from a connection whose token was refused. */
+  unauthenticated(connection: ClientConnection): void {
+    if (connection === this.active) this.active = null;
+    this.#drain(connection);
+  }
+
   goodbye(connection: ClientConnection): void {
     this.#block(connection.url);
     this.#drain(connection);
@@ -267,7 +279,8 @@ export class Router implements ConnectionEvents {
   }
 
   closed(connection: ClientConnection, error: QuorliteError): void {
-    this.#block(connection.url);
+    // The token's source has its own backoff, and the node is not at fault.
+    if (!isTokenTrouble(error)) this.#block(connection.url);
     const wasOpen = this.#open.delete(connection);
     if (this.#dialling.delete(connection)) this.#dialFailed(connection, error);
     if (connection === this.active) {
@@ -287,7 +300,8 @@ export class Router implements ConnectionEvents {
     if (!this.active) {
       this.lastError = error;
       const allUnusable = [...this.#nodes.values()].every(({ useless }) => useless);
-      if (FINAL.has(error.code) || allUnusable) this.#options.events.refused(error);
+      if ((FINAL.has(error.code) && !isTokenTrouble(error)) || allUnusable)
+        this.#options.events.refused(error);
       return;
     }
     this.#followFailures++;

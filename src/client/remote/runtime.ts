@@ -39,8 +39,11 @@ export interface ClientClock {
  * The clock, randomness and network access of a remote client. Simulations and tests replace it.
  */
 export interface ClientRuntime extends ClientClock {
-  /** Opens a link to a WebSocket URL. Failures are reported through `closed`. */
-  dial(url: string, events: ClientLinkEvents): ClientLink;
+  /**
+   * Opens a link to a WebSocket URL. Failures are reported through `closed`. `token` is for a link
+   * that carries it with every message.
+   */
+  dial(url: string, events: ClientLinkEvents, token?: string): ClientLink;
   /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;
 }

@@ -22,6 +22,8 @@ import {
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
+import { holderChanged, type IssuedToken, TokenSource } from './token-source.ts';
+import { webClock } from './web-clock.ts';
 
 export interface HttpCall {
   readonly path: string;
@@ -51,11 +53,14 @@ export class HttpExchange {
   history = '';
   closed = false;
   readonly #options: HttpOptions;
+  readonly #token: string | TokenSource | undefined;
   /** Position of the URL to try first. */
   #first = 0;
 
   constructor(options: HttpOptions) {
+    const { token } = options;
     this.#options = options;
+    this.#token = typeof token === 'function' ? new TokenSource(token, webClock()) : token;
   }
 
   async json<T>(call: HttpCall, read: (parsed: ResponseBody) => T): Promise<T> {
@@ -85,14 +90,25 @@ export class HttpExchange {
     if (signal?.aborted) throw aborted(signal, 'not-applied');
     const time = { deadline: performance.now() + timeoutMs };
     const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
+    const source = this.#token;
+    let holder: string | undefined;
     for (let attempt = 1; ; attempt++) {
+      let issued: IssuedToken | undefined;
+      if (source instanceof TokenSource) {
+        const outcome = retry.inDoubt ? 'unknown' : 'not-applied';
+        issued = await source.within(time.deadline - performance.now(), signal, outcome);
+        holder ??= issued.holder;
+        if (call.key && holder !== issued.holder) throw holderChanged(outcome);
+      }
       const urlIndex = this.#first;
       let error: QuorliteError;
       try {
-        return await this.#attempt(call, urlIndex, time);
+        const token = source instanceof TokenSource ? issued!.token : source;
+        return await this.#attempt(call, token, urlIndex, time);
       } catch (failure) {
         error = asClientError(failure, call.key ? 'unknown' : 'not-applied');
       }
+      if (source instanceof TokenSource) error = source.checkRefusal(issued!, error);
       if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
       const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
       if (!again) throw withOutcome(error, outcome);
@@ -107,10 +123,11 @@ export class HttpExchange {
 
   async #attempt(
     { path, body, limits, key }: HttpCall,
+    token: string | undefined,
     urlIndex: number,
     time: { deadline: number },
   ): Promise<ResponseBody> {
-    const { token, fetch: send = globalThis.fetch } = this.#options;
+    const { fetch: send = globalThis.fetch } = this.#options;
     const left = Math.max(1, time.deadline - performance.now());
     // A node restarts its own default timeout during a long write.
     const mayWaitLong = key !== null && limits.waitForLongWrites;

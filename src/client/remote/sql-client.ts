@@ -8,6 +8,7 @@ import { hexOf } from '../../wire/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
+import type { TokenFunction } from '../../wire/token-format.ts';
 import type { Params } from '../../wire/value.ts';
 import { createCallLimits, statementText } from '../call-options.ts';
 import type {
@@ -52,8 +53,8 @@ export type SqlClient = Pick<
 
 /** Options of `connectSql`. */
 export interface SqlClientOptions {
-  /** The API secret or a token. It is sent with every request, so use https. */
-  readonly token?: string | undefined;
+  /** The API secret or a token, or a function that renews one. It is sent with every request, so use https. */
+  readonly token?: string | TokenFunction | undefined;
   /** How integers are returned. Default: `'auto'`. */
   readonly integers?: IntegerMode | undefined;
   /** The default timeout of calls in milliseconds. Default: 10,000, not counting the time that a long write takes. */

@@ -10,7 +10,7 @@ import { setLenientTimeout } from './lenient-timeout.ts';
 import type { ClientLink, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
 
-export interface WebDialerOptions extends HttpLinkOptions {
+export interface WebDialerOptions extends Omit<HttpLinkOptions, 'token'> {
   /** Undefined selects HTTP only. */
   readonly webSocket: WebSocketConstructor | undefined;
   monotonicMs(): number;
@@ -22,13 +22,15 @@ const FALLBACK_DELAY_MS = 1_500;
 const REFUSED_MS = 60_000;
 
 export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'] {
-  const { webSocket, token, timers, monotonicMs, fetch } = options;
-  if (webSocket === undefined) return (url, events) => dialHttp(url, options, events);
+  const { webSocket, timers, monotonicMs, fetch } = options;
+  if (webSocket === undefined)
+    return (url, events, token) => dialHttp(url, { fetch, timers, token }, events);
   /** For each address, the time until which WebSockets are not tried. */
   const refused = new Map<string, number>();
 
-  return (url, events) => {
-    if ((refused.get(url) ?? 0) > monotonicMs()) return dialHttp(url, options, events);
+  return (url, events, token) => {
+    const http = { fetch, timers, token };
+    if ((refused.get(url) ?? 0) > monotonicMs()) return dialHttp(url, http, events);
     let link: ClientLink;
     let isOpen = false;
     let isOver = false;
@@ -72,7 +74,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         return;
       }
       let hasResponded = false;
-      link = dialHttp(url, options, {
+      link = dialHttp(url, http, {
         opened: () => events.opened(),
         message(bytes) {
           if (!hasResponded) {

@@ -7,14 +7,12 @@ import type { WebSocketConstructor } from './websocket.ts';
 export interface WebRuntimeOptions {
   /** Undefined selects HTTP only. */
   readonly webSocket: WebSocketConstructor | undefined;
-  /** Sent with each HTTP request. */
-  readonly token: string | undefined;
   /** Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
 }
 
 export function webRuntime(options: WebRuntimeOptions): ClientRuntime {
-  const { webSocket, token, fetch = globalThis.fetch } = options;
+  const { webSocket, fetch = globalThis.fetch } = options;
   const clock = webClock();
-  return { ...clock, dial: createWebDialer({ webSocket, token, fetch, ...clock }) };
+  return { ...clock, dial: createWebDialer({ webSocket, fetch, ...clock }) };
 }

@@ -6,7 +6,7 @@ export const OPTIONS = ['token', 'integers', 'decode', 'timeoutMs', 'followLeade
 
 /**
  * Options of `connectRqlite`. `token` has the form `user:password`, and is needed only if the URL
- * has no credentials.
+ * has no credentials. A function is called for the first request, and again after a refusal.
  */
 export interface RqliteOptions extends Pick<ConnectOptions, (typeof OPTIONS)[number]> {
   /** The `fetch` function to use. Default: the global one. */

@@ -8,6 +8,8 @@ import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { callFetch, LocalError } from '../local-error.ts';
+import { TokenSource } from '../remote/token-source.ts';
+import { webClock } from '../remote/web-clock.ts';
 import { requestError, unexpectedResponse, unsettled } from './errors.ts';
 import { parseResponse, type RqliteResponse } from './json.ts';
 import { Nodes } from './nodes.ts';
@@ -36,7 +38,7 @@ export class Exchange {
   readonly #nodes: Nodes;
   readonly #request: typeof fetch;
   readonly #follows: boolean;
-  readonly #headers: Record<string, string> = { 'content-type': 'application/json' };
+  readonly #login: string | TokenSource | undefined;
   /** The discovery request of each node that has not failed since. */
   readonly #greetings = new Map<string, Promise<void>>();
   readonly #running = new Set<AbortController>();
@@ -50,9 +52,7 @@ export class Exchange {
     this.#nodes = new Nodes(urls);
     this.#follows = followLeader;
     this.#request = request;
-    if (login === undefined) return;
-    const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
-    this.#headers['authorization'] = `Basic ${encodeBase64(pair)}`;
+    this.#login = typeof login === 'function' ? new TokenSource(login, webClock(), userOf) : login;
   }
 
   /** Throws the error of the last attempt. */
@@ -65,7 +65,7 @@ export class Exchange {
         pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
       ) {
         try {
-          return await this.#attempt(request, stop);
+          return await this.#authenticated(request, stop, timeoutMs);
         } catch (error) {
           if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
           if (!stop.aborted || error.outcome === 'unknown') failure = error;
@@ -75,6 +75,8 @@ export class Exchange {
       const outcome = failure?.outcome ?? 'not-applied';
       if (signal?.aborted) throw aborted(signal, outcome);
       if (this.#isClosed) throw clientClosed(outcome);
+      const noLogin = this.#login instanceof TokenSource && this.#login.problem;
+      if (noLogin && outcome === 'not-applied') throw noLogin;
       if (failure?.outcome === 'not-applied') throw failure;
       throw unsettled('TIMEOUT', `rqlite did not respond within ${timeoutMs} ms`, outcome);
     });
@@ -85,19 +87,34 @@ export class Exchange {
     for (const one of this.#running) one.abort();
   }
 
+  async #authenticated(
+    request: RqliteRequest,
+    stop: AbortSignal,
+    timeoutMs: number,
+  ): Promise<RqliteResponse> {
+    const source = this.#login;
+    if (!(source instanceof TokenSource)) return this.#attempt(request, source, stop);
+    const issued = await source.within(timeoutMs, stop, 'not-applied');
+    return this.#attempt(request, issued.token, stop).catch((error) => {
+      throw error instanceof QuorliteError ? source.checkRefusal(issued, error) : error;
+    });
+  }
+
   async #attempt(
     { path, body, writes }: RqliteRequest,
+    login: string | undefined,
     stop: AbortSignal,
   ): Promise<RqliteResponse> {
     const inDoubt = writes ? 'unknown' : 'not-applied';
     for (let redirects = 0; ; redirects++) {
-      const url = await this.#greeted(stop);
+      const url = await this.#greeted(login, stop);
       const wantsRedirect =
         this.#follows && body !== null && performance.now() >= this.#forwardsUntil;
       const { response, text } = await this.#fetch(
         url,
         wantsRedirect ? `${path}&redirect` : path,
         body,
+        login,
         stop,
         inDoubt,
       );
@@ -145,10 +162,10 @@ export class Exchange {
    * Returns the next node once it has responded to something. A write to an unresponsive address
    * would have an unknown outcome.
    */
-  async #greeted(stop: AbortSignal): Promise<string> {
+  async #greeted(login: string | undefined, stop: AbortSignal): Promise<string> {
     for (;;) {
       const url = this.#nodes.next();
-      if (!this.#greetings.has(url)) this.#greetings.set(url, this.#greet(url));
+      if (!this.#greetings.has(url)) this.#greetings.set(url, this.#greet(url, login));
       await untilAborted(stop, this.#greetings.get(url));
       if (stop.aborted) throw aborted(stop, 'not-applied');
       if (this.#nodes.next() === url) return url;
@@ -156,9 +173,16 @@ export class Exchange {
   }
 
   /** Any status is accepted, because the user may lack the permission. */
-  #greet(url: string): Promise<void> {
+  #greet(url: string, login: string | undefined): Promise<void> {
     return this.#within(GREETING_MS, undefined, async (stop) => {
-      const { response, text } = await this.#fetch(url, GREETING_PATH, null, stop, 'not-applied');
+      const { response, text } = await this.#fetch(
+        url,
+        GREETING_PATH,
+        null,
+        login,
+        stop,
+        'not-applied',
+      );
       if (this.#follows && response.ok) this.#nodes.learn(url, text);
     });
   }
@@ -167,12 +191,19 @@ export class Exchange {
     url: string,
     path: string,
     body: string | null,
+    login: string | undefined,
     signal: AbortSignal,
     inDoubt: Outcome,
   ): Promise<{ readonly response: Response; readonly text: string }> {
     try {
       const method = body === null ? 'GET' : 'POST';
-      const init = { method, body, signal, headers: this.#headers, redirect: 'manual' } as const;
+      const init = {
+        method,
+        body,
+        signal,
+        headers: headersFor(login),
+        redirect: 'manual',
+      } as const;
       const response = await callFetch(this.#request, url + path, init, inDoubt);
       const text = await response.text();
       // On a response delimited by closing the connection, `fetch` cannot detect truncation.
@@ -214,6 +245,17 @@ export class Exchange {
       this.#running.delete(controller);
     }
   }
+}
+
+function userOf(login: string): string {
+  return login.slice(0, Math.max(0, login.indexOf(':')));
+}
+
+function headersFor(login: string | undefined): Record<string, string> {
+  const headers = { 'content-type': 'application/json' };
+  if (login === undefined) return headers;
+  const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
+  return { ...headers, authorization: `Basic ${encodeBase64(pair)}` };
 }
 
 function isRedirect({ type, status }: Response): boolean {

@@ -75,7 +75,7 @@ function sharedCredentials(token: string): Credentials {
 export function openWithSharedLogins(reached: ConnectTarget, runtime?: ClientRuntime): Dispatcher {
   const { options } = reached;
   if (options.runtime !== undefined) return openDispatcher(reached);
-  const credentials = options.token === undefined ? null : sharedCredentials(options.token);
+  const credentials = typeof options.token === 'string' ? sharedCredentials(options.token) : null;
   const over = runtime ? { ...reached, options: { ...options, runtime } } : reached;
   return openDispatcher(over, { logins, credentials });
 }

@@ -12,12 +12,11 @@ import { type DialOptions, openTls } from './tls.ts';
  */
 export async function secureRuntime(
   config: ResolvedTls,
-  { token, webSocket }: ConnectOptions,
+  { webSocket }: ConnectOptions,
 ): Promise<ClientRuntime> {
   const tls = await openTls(config);
   let newest: DialOptions;
   const runtime = webRuntime({
-    token,
     fetch: tls.fetch,
     webSocket: webSocket === false ? undefined : webSocketWith(() => newest),
   });

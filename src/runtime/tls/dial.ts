@@ -32,7 +32,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 
 /** Wraps `dialWith`: resolves the TLS options for the URL first, then dials. */
 export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): Dial {
-  return (url, events) => {
+  return (url, events, token) => {
     const closed = new AbortController();
     const wrapped = withHandshakeErrors(url, events);
     let link: ClientLink | null = null;
@@ -42,7 +42,7 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
       const secure = tls.secureUrl(url);
       const options = await tls.optionsFor(secure, closed.signal);
       if (closed.signal.aborted) return;
-      link = dialWith(options)(secure, wrapped);
+      link = dialWith(options)(secure, wrapped, token);
       link.limitIncoming?.(limit);
     }
 

@@ -54,7 +54,7 @@ export function connect(
   // A stub stays broken if its object is reset during a request, so each request gets a new one.
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>
     callObject(find(), input instanceof URL ? input.href : input, init);
-  const runtime = webRuntime({ webSocket: undefined, token: rest.token, fetch: fetchThere });
+  const runtime = webRuntime({ webSocket: undefined, fetch: fetchThere });
   return connectRemote(ORIGIN + nodePath(isStandalone ? STANDALONE : node), {
     ...rest,
     followLeader: false,

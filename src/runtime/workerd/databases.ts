@@ -2,7 +2,7 @@
 
 import { type Problem, refusalOf } from '../../api/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
+import { bearerHeader, type TokenFunction } from '../../wire/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
 import { callObject } from './platform-errors.ts';
 
@@ -67,9 +67,10 @@ export async function forwardToDatabase(
 export async function deleteDatabase(
   namespace: ObjectNamespace,
   name: string,
-  options: { readonly token?: string | undefined } = {},
+  options: { readonly token?: string | TokenFunction | undefined } = {},
 ): Promise<void> {
-  const { token } = options;
+  const given = options.token;
+  const token = typeof given === 'function' ? await given({ refused: false }) : given;
   const response = await callObject(
     databaseOf(namespace, name),
     `http://localhost${nodePath(STANDALONE)}`,

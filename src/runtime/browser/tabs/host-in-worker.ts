@@ -1,6 +1,7 @@
 /** Runs the node in a dedicated worker, and forwards calls and events. */
 import { configError } from '../../../config/config-error.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
+import type { TokenFunction } from '../../../wire/token-format.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import { LinksForWorker, type LinksRequest } from '../links/link-bridge.ts';
 import type { ContenderEvents } from './takeover.ts';
@@ -53,10 +54,22 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
       events.stopped(asQuorliteError(error), null);
     }
   }
+  async function sendToken(call: number, refused: boolean): Promise<void> {
+    try {
+      const token = await (config.token as TokenFunction)({ refused });
+      post({ type: 'token', call, token: typeof token === 'string' ? token : '' });
+    } catch (error) {
+      const failure = error instanceof Error ? error.message : 'it threw an exception';
+      post({ type: 'token', call, token: '', failure });
+    }
+  }
   worker.onmessage = ({ data }: MessageEvent<FromWorker>) => {
     switch (data.type) {
       case 'hash':
         hashes.get(data.call)?.(data.answer);
+        return;
+      case 'token':
+        void sendToken(data.call, data.refused);
         return;
       case 'stopped':
         events.stopped(data.error && errorFrom(data.error), data.again);
@@ -80,7 +93,9 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     events.stopped(error, missing ? 'later' : null);
   };
   try {
-    post({ type: 'start', config: plain, links: config.links?.suffix ?? null });
+    const asksForToken = typeof config.token === 'function';
+    const sent = asksForToken ? { ...plain, token: undefined } : plain;
+    post({ type: 'start', config: sent, links: config.links?.suffix ?? null, asksForToken });
   } catch (cause) {
     worker.terminate();
     const problem = 'the configuration contains a value that cannot be sent to a worker';

@@ -5,8 +5,21 @@ import type { IncomingLink, LinksRequest } from '../links/link-bridge.ts';
 import type { RestartReason } from './takeover.ts';
 
 export type ToWorker =
-  /** `links` is the host name suffix of the page's custom transport, or null. */
-  | { readonly type: 'start'; readonly config: BrowserNodeConfig; readonly links: string | null }
+  | {
+      readonly type: 'start';
+      readonly config: BrowserNodeConfig;
+      /** The host name suffix of the page's custom transport, or null. */
+      readonly links: string | null;
+      /** The `token` option is a function, which stays in the web page. */
+      readonly asksForToken: boolean;
+    }
+  /** The result of the token function, or the message of its exception. */
+  | {
+      readonly type: 'token';
+      readonly call: number;
+      readonly token: string;
+      readonly failure?: string;
+    }
   | IncomingLink
   /** Serves a client over `port`. */
   | { readonly type: 'serve'; readonly port: MessagePort }
@@ -17,6 +30,7 @@ export type FromWorker =
   | LinksRequest
   /** The configuration is valid. Precedes `waiting` and `running`. */
   | { readonly type: 'resolved'; readonly about: NodeInfo }
+  | { readonly type: 'token'; readonly call: number; readonly refused: boolean }
   | { readonly type: 'waiting' }
   | { readonly type: 'running' }
   | { readonly type: 'hash'; readonly call: number; readonly answer: DatabaseHash | ErrorData }

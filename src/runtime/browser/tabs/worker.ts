@@ -13,6 +13,26 @@ const worker = globalThis as unknown as {
 let contender: Contender | null = null;
 let pageLinks: PageLinks | null = null;
 
+/** The pending calls of the web page's token function. */
+const tokenCalls = new Map<number, (reply: ToWorker & { type: 'token' }) => void>();
+/** Bounds `tokenCalls` if the function never returns. */
+const MAX_TOKEN_CALLS = 16;
+let lastTokenCall = 0;
+
+/** Each tab has its own worker, so a tab that takes over the node uses its own function. */
+function askForToken({ refused }: { readonly refused: boolean }): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const call = ++lastTokenCall;
+    tokenCalls.delete(call - MAX_TOKEN_CALLS);
+    tokenCalls.set(call, ({ token, failure }) => {
+      tokenCalls.delete(call);
+      if (failure === undefined) resolve(token);
+      else reject(new Error(failure));
+    });
+    worker.postMessage({ type: 'token', call, refused });
+  });
+}
+
 function start(config: BrowserNodeConfig, suffix: string | null): void {
   if (suffix !== null) {
     pageLinks = new PageLinks(suffix, (asked, transfer) => worker.postMessage(asked, transfer));
@@ -40,7 +60,7 @@ worker.onmessage = ({ data }) => {
   switch (data.type) {
     case 'start':
       try {
-        start(data.config, data.links);
+        start(data.asksForToken ? { ...data.config, token: askForToken } : data.config, data.links);
       } catch (error) {
         worker.postMessage({
           type: 'stopped',
@@ -48,6 +68,9 @@ worker.onmessage = ({ data }) => {
           again: null,
         });
       }
+      return;
+    case 'token':
+      tokenCalls.get(data.call)?.(data);
       return;
     case 'acceptLink':
       pageLinks?.accept(data);

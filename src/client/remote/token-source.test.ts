@@ -1,0 +1,128 @@
+/** When a token function is called, in fake time. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { QuorliteError } from '../../wire/error.ts';
+import type { TokenFunction } from '../../wire/token-format.ts';
+import { type IssuedToken, TokenSource } from './token-source.ts';
+import { webClock } from './web-clock.ts';
+
+const REFUSAL = new QuorliteError('UNAUTHENTICATED', 'expired');
+const HOUR_MS = 3_600_000;
+let serial = 0;
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** An unsigned JWT for an hour. `skewMs` is how far the issuer's clock is ahead. */
+function jwt(claims: object = {}, skewMs = 0): string {
+  const iat = (Date.now() + skewMs) / 1000;
+  const payload = { sub: 'åda', iat, exp: iat + 3600, jti: ++serial, ...claims };
+  return `eyJ9.${Buffer.from(JSON.stringify(payload)).toString('base64url')}.x`;
+}
+
+function sourceOf(getToken: TokenFunction) {
+  const calls = vi.fn(getToken);
+  const source = new TokenSource(calls, webClock());
+  const next = (ms = 10_000): Promise<IssuedToken> => source.within(ms, undefined, 'not-applied');
+  return { source, calls, next };
+}
+
+test('ten thousand concurrent requests share one call, and one renewal after a refusal', async () => {
+  const { source, calls, next } = sourceOf(async () => jwt());
+  const first = await Promise.all(Array.from({ length: 10_000 }, () => next()));
+  expect(new Set(first).size).toBe(1);
+  const second = await Promise.all(first.map((one) => source.checkRefusal(one, REFUSAL) && next()));
+  expect(source.checkRefusal(first[0]!, REFUSAL).retryable).toBe(true);
+  expect(new Set([...second, await next()]).size).toBe(1);
+  expect(calls.mock.calls).toEqual([[{ refused: false }], [{ refused: true }]]);
+  expect([source.user, vi.getTimerCount()]).toEqual(['åda', 0]);
+});
+
+test.each([0, 24 * HOUR_MS, -24 * HOUR_MS])(
+  'a watched JWT is renewed once before each expiry, with a clock that is off by %d ms',
+  async (skewMs) => {
+    const { source, next } = sourceOf(() => jwt({}, skewMs));
+    await next();
+    const renewed = vi.fn();
+    const stop = source.watch(renewed);
+    await vi.advanceTimersByTimeAsync(HOUR_MS - 60_000);
+    expect(renewed).toHaveBeenCalledTimes(0);
+    await vi.advanceTimersByTimeAsync(59_000);
+    expect(renewed).toHaveBeenCalledTimes(1);
+    await vi.advanceTimersByTimeAsync(9 * HOUR_MS);
+    expect(renewed).toHaveBeenCalledTimes(10);
+    stop();
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);
+
+test('a function that caches its token is asked again until it has a new one', async () => {
+  let token = jwt();
+  const { source, calls, next } = sourceOf(() => token);
+  await next();
+  const renewed = vi.fn();
+  source.watch(renewed);
+  await vi.advanceTimersByTimeAsync(HOUR_MS - 5_000);
+  expect(renewed).not.toHaveBeenCalled();
+  token = jwt();
+  await vi.advanceTimersByTimeAsync(4_000);
+  expect(renewed).toHaveBeenCalledOnce();
+  expect(calls.mock.calls.length).toBeLessThan(7);
+});
+
+test.each<[string, TokenFunction]>([
+  ['throws', () => JSON.parse('{')],
+  ['rejects', () => Promise.reject('no')],
+  ['hangs', () => new Promise(() => {})],
+  ['returns nothing', () => undefined as never],
+])('a function that %s is called with backoff', async (_, getToken) => {
+  const { calls, next } = sourceOf(getToken);
+  for (let i = 0; i < 1200; i++) {
+    const failure = next(50).catch((error) => error);
+    await vi.advanceTimersByTimeAsync(50);
+    expect(await failure).toMatchObject({ code: 'UNAUTHENTICATED', retryable: true });
+  }
+  expect(calls.mock.calls.length).toBeGreaterThan(4);
+  expect(calls.mock.calls.length).toBeLessThan(35);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test('tokens that are always refused are requested with backoff', async () => {
+  const { source, calls } = sourceOf(() => jwt());
+  function use(result: IssuedToken | QuorliteError): void {
+    source.checkRefusal(result as IssuedToken, REFUSAL);
+    source.get(use);
+  }
+  source.get(use);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(calls.mock.calls.length).toBeGreaterThan(10);
+  expect(calls.mock.calls.length).toBeLessThan(35);
+});
+
+test('the result of a slow function is used although its call has timed out', async () => {
+  const { next } = sourceOf(() => new Promise((resolve) => setTimeout(resolve, 8_000, 'slow')));
+  const issued = next();
+  await vi.advanceTimersByTimeAsync(8_000);
+  expect((await issued).token).toBe('slow');
+});
+
+test('a failed renewal leaves the valid token in use', async () => {
+  const { source, calls, next } = sourceOf(() => jwt());
+  const issued = await next();
+  calls.mockRejectedValue(new Error('offline'));
+  source.watch(() => {});
+  await vi.advanceTimersByTimeAsync(HOUR_MS - 1_000);
+  expect(calls.mock.calls.length).toBeGreaterThan(2);
+  expect([await next(), source.problem]).toEqual([issued, null]);
+});
+
+test('JWTs have the same holder only with the same rights, under any claim name', async () => {
+  const grant = { db: { rights: ['write'] } };
+  const tokens = [grant, { ...grant, sid: 2 }, { db: { rights: ['read'] } }, { scope: 'x' }];
+  const holders = await Promise.all(tokens.map((claims) => sourceOf(() => jwt(claims)).next()));
+  expect(holders.map(({ holder }) => holder === holders[0]!.holder)).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
+});

@@ -1,0 +1,300 @@
+/**
+ * Obtains and renews the token of a client whose `token` option is a function. All connections and
+ * requests of the client share one token, one pending call of the function, and one backoff.
+ */
+import type { TimerHandle } from '../../platform/contract.ts';
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { isJwt, type TokenFunction, tokenId } from '../../wire/token-format.ts';
+import { aborted } from '../abort.ts';
+import { backoff } from './limits.ts';
+import { withOutcome } from './retry-policy.ts';
+import { type ClientClock, randomFraction } from './runtime.ts';
+
+/** The function is called again after this long without a result. A late result is still used. */
+const CALL_TIMEOUT_MS = 5_000;
+/** Backoff after repeated failures of the function or refusals of its tokens. */
+const BACKOFF_MS = [100, 5_000] as const;
+/** The backoff resets after this long without a failure. A login alone does not show that a token works. */
+const RESET_MS = 15_000;
+/** A JWT is renewed this long before it expires, or after half of its remaining time if that is later. */
+const MARGIN_MS = 30_000;
+/** Minimum time for which a token is used before it is renewed without a refusal. */
+const MIN_USE_MS = 500;
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export interface IssuedToken {
+  readonly token: string;
+  /**
+   * Equal for tokens that share sessions and idempotency keys in the cluster (`Caller.id`). A write
+   * is deduplicated only among those.
+   */
+  readonly holder: string;
+}
+
+type Waiter = (result: IssuedToken | QuorliteError) => void;
+
+export class TokenSource {
+  readonly #getToken: TokenFunction;
+  readonly #clock: ClientClock;
+  readonly #userOf: ((token: string) => string) | undefined;
+  readonly #waiters = new Set<Waiter>();
+  readonly #watchers = new Set<(renewed: IssuedToken) => void>();
+  #current: IssuedToken | null = null;
+  /** Undefined before the first token. */
+  #user: string | null | undefined;
+  #renewAt = 0;
+  #expiresAt = 0;
+  #wasRefused = false;
+  #lastError: QuorliteError | null = null;
+  #failures = 0;
+  #blockedUntil = -Infinity;
+  /** The pending call's number, or 0. */
+  #pending = 0;
+  #calledAt = 0;
+  #calls = 0;
+  /** The call that produced the latest token. */
+  #latest = 0;
+  /** The timeout of the pending call, or else the start of the next one. */
+  #timer: TimerHandle | null = null;
+
+  /** `userOf` is for tokens that name their user in another way than a JWT. */
+  constructor(getToken: TokenFunction, clock: ClientClock, userOf?: (token: string) => string) {
+    this.#userOf = userOf;
+    this.#getToken = getToken;
+    this.#clock = clock;
+  }
+
+  /** The subject of the first JWT, which all later ones must have too. Null before that, and for other tokens. */
+  get user(): string | null {
+    return this.#user ?? null;
+  }
+
+  /** The reason why there is no usable token, or null if there is one. */
+  get problem(): QuorliteError | null {
+    if (this.#usable !== null) return null;
+    return this.#lastError ?? tokenError('has not returned yet');
+  }
+
+  get #now(): number {
+    return this.#clock.monotonicMs();
+  }
+
+  get #usable(): IssuedToken | null {
+    return this.#now < this.#expiresAt ? this.#current : null;
+  }
+
+  /**
+   * Calls back with a token, synchronously if one is cached, or with the error of the next call of
+   * the function. Returns a cancel function.
+   */
+  get(done: Waiter): () => void {
+    const usable = this.#usable;
+    if (usable === null) {
+      this.#waiters.add(done);
+      this.#schedule();
+    } else {
+      const isDue = this.#now >= Math.max(this.#renewAt, this.#blockedUntil);
+      if (isDue && this.#pending === 0) this.#call();
+      done(usable);
+    }
+    return () => {
+      if (this.#waiters.delete(done)) this.#schedule();
+    };
+  }
+
+  /** Waits for a token through failures of the function. Its errors have the caller's `outcome`. */
+  within(ms: number, signal: AbortSignal | undefined, outcome: Outcome): Promise<IssuedToken> {
+    return new Promise((resolve, reject) => {
+      const { timers } = this.#clock;
+      let cancel: (() => void) | undefined;
+      function finish(result: IssuedToken | QuorliteError): void {
+        cancel?.();
+        timers.cancel(timer);
+        signal?.removeEventListener('abort', abort);
+        if (result instanceof QuorliteError) reject(withOutcome(result, outcome));
+        else resolve(result);
+      }
+      const abort = (): void => finish(aborted(signal!, outcome));
+      const take: Waiter = (result) => {
+        if (result instanceof QuorliteError && result.retryable) cancel = this.get(take);
+        else finish(result);
+      };
+      const timer = timers.after(ms, () => finish(this.problem ?? this.#current!));
+      signal?.addEventListener('abort', abort);
+      if (signal?.aborted) abort();
+      else cancel = this.get(take);
+    });
+  }
+
+  /** Keeps renewing the token before it expires, and reports each new one. Returns a function that stops this. */
+  watch(listener: (renewed: IssuedToken) => void): () => void {
+    this.#watchers.add(listener);
+    this.#schedule();
+    return () => {
+      if (this.#watchers.delete(listener)) this.#schedule();
+    };
+  }
+
+  /**
+   * If a node's error refuses `issued`, discards that token unless it is already replaced, and
+   * returns the error as retryable. Other errors are returned unchanged.
+   */
+  checkRefusal(issued: IssuedToken, response: QuorliteError): QuorliteError {
+    const { code, message, outcome, hint } = response;
+    if (code !== 'UNAUTHENTICATED') return response;
+    const error = new QuorliteError('UNAUTHENTICATED', message, {
+      outcome,
+      retryable: true,
+      hint: hint ?? 'the token function must return a new, valid token',
+    });
+    if (issued !== this.#current) return error;
+    this.#current = null;
+    this.#wasRefused = true;
+    this.#backOff(error);
+    this.#schedule();
+    return error;
+  }
+
+  /** Keeps a timer only while there is a waiter or a watcher, so that a closed client holds none. */
+  #schedule(): void {
+    const { timers } = this.#clock;
+    if (this.#timer !== null) timers.cancel(this.#timer);
+    this.#timer = null;
+    if (this.#waiters.size + this.#watchers.size === 0) return;
+    const call = this.#pending;
+    if (call !== 0) {
+      this.#timer = timers.after(Math.max(0, this.#calledAt + CALL_TIMEOUT_MS - this.#now), () =>
+        this.#failed(call, tokenError(`did not return within ${CALL_TIMEOUT_MS} ms`)),
+      );
+      return;
+    }
+    const dueAt = Math.max(this.#blockedUntil, this.#usable === null ? 0 : this.#renewAt);
+    const wait = dueAt - this.#now;
+    if (wait <= 0) this.#call();
+    else if (wait <= MAX_TIMER_MS) this.#timer = timers.after(wait, () => this.#call());
+  }
+
+  #call(): void {
+    const call = ++this.#calls;
+    this.#pending = call;
+    this.#calledAt = this.#now;
+    this.#schedule();
+    const [getToken, refused] = [this.#getToken, this.#wasRefused];
+    // Deferred, so that the function cannot reenter the client in the middle of a call.
+    Promise.resolve()
+      .then(() => getToken({ refused }))
+      .then(
+        (token) => this.#returned(call, token),
+        (cause) => {
+          const reason = cause instanceof Error ? cause.message : 'see the cause of this error';
+          this.#failed(call, tokenError(`failed: ${reason}`, cause));
+        },
+      );
+  }
+
+  #returned(call: number, token: unknown): void {
+    if (call < this.#latest) return;
+    if (typeof token !== 'string' || token === '') {
+      this.#failed(call, tokenError('must return a non-empty string'));
+      return;
+    }
+    const claims = claimsOf(token);
+    const issued = token === this.#current?.token ? this.#current : issuedOf(token, claims);
+    const user = this.#userOf?.(token) ?? (claims && String(claims['sub']));
+    if (this.#user !== undefined && user !== this.#user) {
+      this.#failed(call, otherUser());
+      return;
+    }
+    const isNew = issued !== this.#current;
+    const leftMs = isNew || this.#usable === null ? lifeMs(claims) : this.#expiresAt - this.#now;
+    this.#latest = call;
+    this.#current = issued;
+    this.#user = user;
+    this.#renewAt = this.#now + Math.max(leftMs - MARGIN_MS, leftMs / 2, MIN_USE_MS);
+    this.#expiresAt = this.#now + Math.max(leftMs, MIN_USE_MS);
+    this.#wasRefused = false;
+    this.#lastError = null;
+    this.#finish(issued);
+    if (isNew) for (const watcher of [...this.#watchers]) watcher(issued);
+  }
+
+  #failed(call: number, error: QuorliteError): void {
+    if (call !== this.#pending) return;
+    this.#backOff(error);
+    this.#finish(error);
+  }
+
+  #finish(result: IssuedToken | QuorliteError): void {
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    this.#pending = 0;
+    this.#schedule();
+    for (const waiter of waiters) waiter(result);
+  }
+
+  /** The first failure is retried immediately, because an expired token is routine. */
+  #backOff(error: QuorliteError): void {
+    const now = this.#now;
+    const failures = now - this.#blockedUntil > RESET_MS ? 0 : this.#failures;
+    const random = randomFraction(this.#clock.entropy);
+    this.#blockedUntil = now + (failures === 0 ? 0 : backoff(BACKOFF_MS, failures, random));
+    this.#failures = failures + 1;
+    this.#lastError = error;
+  }
+}
+
+type Claims = { readonly [name: string]: unknown };
+
+/** The unverified claims of a JWT, or null for any other token. */
+function claimsOf(token: string): Claims | null {
+  if (!isJwt(token)) return null;
+  try {
+    const binary = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'));
+    return JSON.parse(new TextDecoder().decode(Uint8Array.from(binary, (c) => c.charCodeAt(0))));
+  } catch {
+    return null;
+  }
+}
+
+/** The name of the claim with the grant is a node's setting, so every claim that could be it counts. */
+function issuedOf(token: string, claims: Claims | null): IssuedToken {
+  if (claims === null) return { token, holder: tokenId(token) ?? 'secret' };
+  const { sub, scope, scp } = claims;
+  const grants = Object.values(claims).filter((value) => 'rights' in Object(value));
+  return { token, holder: JSON.stringify([sub, scope, scp, grants]) };
+}
+
+/**
+ * The time until a JWT expires. If this device's clock contradicts the token, the token counts as
+ * just issued: only a node decides that it has expired.
+ */
+function lifeMs(claims: Claims | null): number {
+  const { exp, iat } = claims ?? {};
+  if (typeof exp !== 'number') return Infinity;
+  const whole = typeof iat === 'number' ? (exp - iat) * 1000 : Infinity;
+  const left = exp * 1000 - Date.now();
+  return left > 0 ? Math.min(left, whole) : whole;
+}
+
+function tokenError(problem: string, cause?: unknown): QuorliteError {
+  return new QuorliteError('UNAUTHENTICATED', `the token function ${problem}`, {
+    retryable: true,
+    hint: 'the client calls it again after a backoff',
+    cause,
+  });
+}
+
+function otherUser(): QuorliteError {
+  return new QuorliteError('FORBIDDEN', 'the token function returned the token of another user', {
+    hint: 'create a new client or observer for each user',
+  });
+}
+
+/** The error for a write that was sent with one token, and cannot be deduplicated with the next. */
+export function holderChanged(outcome: Outcome): QuorliteError {
+  return new QuorliteError(
+    'FORBIDDEN',
+    'the write was not retried, because the token was replaced by one with another identity or other rights',
+    { outcome, hint: 'check the outcome, and send the write again if it is still wanted' },
+  );
+}
