@@ -10,6 +10,7 @@ import {
   withoutLists,
 } from '../../src/wire/sql-cost.ts';
 import { endOfStatement } from '../../src/wire/sql-statements.ts';
+import { skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
 import {
   type Connection as Contract,
   type EngineLimits,
@@ -46,6 +47,7 @@ import { DATABASE_NAME } from './vfs.ts';
 const NUMBERED_MIN = 500;
 /** Lists of values with fewer characters fit within `INLINE_PREPARE_BYTES`. */
 const LONG_LISTS = 2048;
+const NOT_DROPPED = /^table (\w+) may not be dropped$/;
 
 export abstract class Connection extends Compiler implements Contract {
   readonly linked: LinkedInstance;
@@ -179,10 +181,32 @@ export abstract class Connection extends Compiler implements Contract {
     return statement;
   }
 
-  /** Compiles a statement that SQLite rejected with `error`, if it is an UPDATE or DELETE with LIMIT. Otherwise throws `error`. */
+  /** Compiles a statement that SQLite rejected with `error`, if it is one that Quorlite rewrites. Otherwise throws `error`. */
   #compileRewritten(sql: string, from: number, error: unknown): Compiled {
     if (this.featureLevel < 3) throw error;
-    return compileLimitedWrite(this, { sql, from, maxLength: this.#sqlBytes }, error);
+    return (
+      this.#compileNeedlessDrop(sql, from, error) ??
+      compileLimitedWrite(this, { sql, from, maxLength: this.#sqlBytes }, error)
+    );
+  }
+
+  /**
+   * SQLite rejects `DROP TABLE IF EXISTS` with the name of a table-valued function. Programs may use
+   * that name for a table of their own, so the statement does nothing instead.
+   */
+  #compileNeedlessDrop(given: string, from: number, error: unknown): Compiled | null {
+    const name = error instanceof SqlError ? NOT_DROPPED.exec(error.message)?.[1] : undefined;
+    if (name === undefined || !this.linked.tables?.has(name)) return null;
+    const tokens = new Tokens(given, skipBlank(given, from, true));
+    if (!tokens.take('DROP', 'TABLE', 'IF') && !tokens.take('DROP', 'VIEW', 'IF')) return null;
+    const sql = 'DROP VIEW IF EXISTS quorlite_nothing';
+    const script = new Script(this.instance, sql, { sql, given, from, names: [], columns: [] });
+    try {
+      const { statement } = this.compile(script, 0, false, false);
+      return { statement, next: endOfStatement(given, from) };
+    } finally {
+      script.free();
+    }
   }
 
   /**

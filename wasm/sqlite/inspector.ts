@@ -5,6 +5,7 @@
 import type { Connection, SqlValue, Statement } from '../engine.ts';
 import { trustedRights } from './authorizer.ts';
 import type { Compiler } from './compiler.ts';
+import type { Connection as LinkedConnection } from './connection.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import { Script } from './script.ts';
 import type { CompiledStatement } from './statement.ts';
@@ -20,6 +21,11 @@ export class Inspector {
   /** Incremented by everything that may change this connection's schema. */
   get generation(): number {
     return this.#connection.schemaGeneration;
+  }
+
+  /** Whether an extension defines a table-valued function with this lower-case name. */
+  hasTableFunction(name: string): boolean {
+    return (this.#connection as LinkedConnection).linked.tables?.has(name) === true;
   }
 
   /** Exactly what SQLite compiled. */

@@ -60,6 +60,13 @@ export class LinkedInstance {
   #nextConnection = 1;
   /** Charged bytes that do not yet amount to a whole step. */
   chargedBytes = 0;
+  /**
+   * Changes with each command, and with each statement of an interactive transaction. A function
+   * must not let anything from before affect its result or its charge.
+   */
+  command = 0;
+  /** The position of the running statement in its interactive transaction; otherwise 0. */
+  position = 0;
 
   /** `used` is the released memory of another instance. */
   constructor(

@@ -114,6 +114,10 @@ export class TableFunctions {
     });
   }
 
+  has(name: string): boolean {
+    return this.#tables.some((table) => table.name === name);
+  }
+
   register(db: Pointer): void {
     const instance = this.#instance;
     this.#tables.forEach(({ name }, number) => {

@@ -11,9 +11,9 @@ import type { WriterConnection } from './writer.ts';
 
 const DBCONFIG_DEFENSIVE = 1010;
 
-/** Resets SQLite's random generator and FTS5's cursor ids in the middle of a command. */
-export function forgetHistory(writer: Writer): void {
-  (writer as WriterConnection).forgetHistory();
+/** Resets SQLite's random generator and FTS5's cursor ids before a statement of an interactive transaction. */
+export function forgetHistory(writer: Writer, position: number): void {
+  (writer as WriterConnection).forgetHistory(position);
 }
 
 /** These statements count towards the command's budget. */

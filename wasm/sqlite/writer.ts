@@ -225,7 +225,9 @@ export class WriterConnection extends Connection implements Writer {
    * Resets the state that earlier statements left, which differs between replicas. No cursor may be
    * open.
    */
-  forgetHistory(): void {
+  forgetHistory(position: number = 0): void {
+    this.linked.command++;
+    this.linked.position = position;
     this.instance.forgetRandomness();
     this.#cursorCounter ??= takeOverCursors(this);
     if (this.#cursorCounter > 0) this.instance.i32[this.#cursorCounter] = 0;

@@ -63,7 +63,7 @@ export class Statements {
     const { host, input, writer } = context;
     host.wall = wall;
     host.entropy.start(position);
-    forgetHistory(writer);
+    forgetHistory(writer, position);
     context.startResult(flags);
     const text = context.texts.read(input);
     if (input.u8() !== 0) throw malformed('statement of a transaction');
