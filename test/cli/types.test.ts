@@ -78,3 +78,12 @@ test('--decode, --bigint and --out', async () => {
   const { code, stderr } = await runHere(['types', node.url!, '--out', folder]);
   expect([code, stderr]).toEqual([2, expect.stringContaining('cannot write the types')]);
 });
+
+test('a vector column is bytes, or a Float32Array with --vectors', async () => {
+  await node.client.execute('CREATE TABLE docs (a F32_BLOB(3) NOT NULL, b FLOAT32(3), c FLOAT8)');
+  const fields = (type: string) => `  a: ${type};\n  b: ${type} | null;\n  c: number | null;\n`;
+  expect((await runHere(['types', node.url!, '--decode'])).stdout).toContain(fields('Uint8Array'));
+  expect((await runHere(['types', node.url!, '--vectors'])).stdout).toContain(
+    fields('Float32Array'),
+  );
+});

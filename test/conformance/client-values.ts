@@ -6,6 +6,7 @@ import { sql } from '../../src/client/sql.ts';
 import { toDate } from '../../src/client/to-date.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import type { Params, SqlInput, SqlValue } from '../../src/wire/value.ts';
+import { toVector } from '../../src/wire/vector-value.ts';
 import type { ClientFixture } from './client.ts';
 import { collect, expectCode } from './client-support.ts';
 
@@ -60,6 +61,27 @@ export function testClientValues(fixture: ClientFixture): void {
       expect(written.rows).toEqual([{ t: type, v: output }]);
       const read = await client.query(`SELECT typeof(v) AS t, v, ? AS p FROM ${table}`, [input]);
       expect(read).toEqual([{ t: type, v: output, p: output }]);
+    });
+
+    test('a Float32Array binds as a vector in every kind of call, and toVector decodes it', async () => {
+      const { client } = fixture;
+      const table = await fixture.table('v F32_BLOB(2)');
+      const vector = Float32Array.of(9, 0.1, -2, 9).subarray(1, 3);
+      const insert = `INSERT INTO ${table} VALUES (?)`;
+      await client.execute(sql`INSERT INTO ${sql.raw(table)} VALUES (${vector})`);
+      await client.txn([{ sql: insert, many: [[vector]] }]);
+      await client.execute(`INSERT INTO ${table} VALUES (:v)`, { v: vector });
+      await client.transaction(async (tx) => tx.execute(insert, [vector]));
+
+      const read = `SELECT v FROM ${table} WHERE v = ?`;
+      const decode = { F32_BLOB: toVector };
+      const decoded = Array(4).fill({ v: Float32Array.of(0.1, -2) });
+      expect(await client.query(read, [vector], { decode })).toEqual(decoded);
+      expect(await collect(client.stream(read, [vector], { decode }))).toEqual(decoded);
+      // Programs rely on bytes without that decoder, and on a buffer that holds nothing else.
+      const [bytes] = await client.queryColumn<Uint8Array>(read, [vector], { decode: true });
+      expect(bytes).toBeInstanceOf(Uint8Array);
+      expect(new Float32Array(bytes!.buffer)).toEqual(Float32Array.of(0.1, -2));
     });
 
     test('−0 binds as REAL', async () => {

@@ -7,6 +7,7 @@ import {
   cellExpression,
   NULL,
   parameterOf,
+  previewOf,
   storedCell,
   typedCell,
   validationError,
@@ -14,7 +15,7 @@ import {
 import { conditionOf, filterFor, filtersIn, queryOf } from '../../ui/console/logic/filters.ts';
 import { formatJson, jsonTree } from '../../ui/console/logic/json-tree.ts';
 import { withLiterals, withParameters } from '../../ui/console/logic/statement.ts';
-import { fullText } from '../../ui/kit/values.ts';
+import { cellText, fullText } from '../../ui/kit/values.ts';
 import type { SqlValue } from '../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { all, CommandHost, command, limits } from '../conformance/engine-support.ts';
@@ -131,4 +132,15 @@ test('valid input becomes a literal of its type', () => {
     }),
     RUNS,
   );
+});
+
+test('the grid and the result table show the elements of a vector column', () => {
+  const bytes = new Uint8Array(Float32Array.of(0.5, -2).buffer);
+  const cell = selected('?1', [bytes]);
+  expect(previewOf(cell, 'F32_BLOB(2)')).toBe('[0.5, -2]');
+  expect(previewOf(cell, 'BLOB')).toMatch(/^x'0000003f/);
+  expect(cellText({ $blob: encodeBase64(bytes) }, 'FLOAT32(2)')).toEqual({
+    text: '[0.5, -2]',
+    cut: false,
+  });
 });

@@ -10,6 +10,8 @@ export interface RowsTableProps {
   /** The accessible name. */
   readonly label: string;
   readonly columns: readonly string[];
+  /** The declared types of the columns. */
+  readonly types?: readonly string[];
   readonly rows: readonly (readonly JsonValue[])[];
   /** Renders a column header. Defaults to the column name. */
   readonly head?: (column: string, position: number) => ComponentChildren;
@@ -20,7 +22,7 @@ export interface RowsTableProps {
 }
 
 export function RowsTable(props: RowsTableProps): JSX.Element {
-  const { label, columns, rows, head, sorted, open } = props;
+  const { label, columns, types, rows, head, sorted, open } = props;
   const [drawn, setDrawn] = useState(ROWS);
   const numeric = columns.map((_, column) => isNumeric(rows, column));
   const left = rows.length - drawn;
@@ -62,7 +64,12 @@ export function RowsTable(props: RowsTableProps): JSX.Element {
                 </td>
               )}
               {row.map((value, column) => (
-                <Cell key={String(column)} value={value} numeric={numeric[column]!} />
+                <Cell
+                  key={String(column)}
+                  value={value}
+                  type={types?.[column]}
+                  numeric={numeric[column]!}
+                />
               ))}
             </tr>
           ))}
@@ -77,10 +84,14 @@ export function RowsTable(props: RowsTableProps): JSX.Element {
   );
 }
 
-function Cell(props: { readonly value: JsonValue; readonly numeric: boolean }): JSX.Element {
-  const { value, numeric } = props;
+function Cell(props: {
+  readonly value: JsonValue;
+  readonly type: string | undefined;
+  readonly numeric: boolean;
+}): JSX.Element {
+  const { value, type, numeric } = props;
   const kind = kindOf(value);
-  const { text, cut } = cellText(value);
+  const { text, cut } = cellText(value, type);
   const style = kind === 'null' ? 'none' : kind === 'blob' ? 'bytes' : numeric ? 'number' : '';
   return (
     <td

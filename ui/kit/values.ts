@@ -1,5 +1,6 @@
 /** Formats SQL values for display and as CSV. */
 import { csvField, withoutFormulas } from '../../src/wire/csv.ts';
+import { vectorPreview } from '../../src/wire/vector-value.ts';
 
 /**
  * A SQL value in the API's JSON encoding. Tagged objects hold values that JSON cannot represent.
@@ -29,10 +30,15 @@ export const CELL_CHARS = 200;
 /** Bytes of a blob shown in a cell. */
 const CELL_BYTES = 16;
 
-/** `cut` is true if the value was truncated. */
-export function cellText(value: JsonValue): { readonly text: string; readonly cut: boolean } {
+/** `cut` is true if the value was truncated. `declared` is the type of its column. */
+export function cellText(
+  value: JsonValue,
+  declared?: string,
+): { readonly text: string; readonly cut: boolean } {
   if (value !== null && typeof value === 'object' && '$blob' in value) {
     const bytes = blobBytes(value.$blob);
+    const vector = vectorPreview(declared, bytes);
+    if (vector !== null) return { text: vector, cut: vector.includes('…') };
     const cut = bytes.length > CELL_BYTES;
     const unit = bytes.length === 1 ? 'byte' : 'bytes';
     return {

@@ -24,6 +24,17 @@ describe('formats', () => {
     ]);
   });
 
+  test('table and line show the elements of a vector column', () => {
+    const blobs = [Float32Array.of(0.1, -2), Float32Array.of(1, 2, 3, 4, 5), Uint16Array.of(7)];
+    const result = {
+      columns: [{ name: 'v', decltype: 'F32_BLOB(2)' }],
+      rows: blobs.map(({ buffer }) => [new Uint8Array(buffer)]),
+    };
+    const shown = ['[0.1, -2]', '[1, 2, 3, 4, …] (5 dimensions)', "x'0700'"];
+    expect(formatRows('table', result).slice(2)).toEqual(shown);
+    expect(formatRows('line', result).filter(Boolean)).toEqual(shown.map((text) => `v = ${text}`));
+  });
+
   test('json tags big integers and blobs as the HTTP API does', () => {
     expect(JSON.parse(format('json'))).toEqual([
       { id: 1, name: 'ada', data: null },

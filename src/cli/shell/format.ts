@@ -5,6 +5,7 @@ import { oneLine } from '../../wire/control-characters.ts';
 import { csvField } from '../../wire/csv.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { vectorPreview } from '../../wire/vector-value.ts';
 import { displayWidth, pad, renderTable } from '../table.ts';
 
 export type RowFormat = 'table' | 'json' | 'csv' | 'line';
@@ -47,9 +48,11 @@ export function formatRows(
 }
 
 /** Formats a value for display on one line, without control characters. */
-export function displayValue(value: SqlValue): string {
+export function displayValue(value: SqlValue, column?: Column): string {
   if (value === null) return 'NULL';
   if (value instanceof Uint8Array) {
+    const vector = vectorPreview(column?.decltype, value);
+    if (vector !== null) return vector;
     const hex = Buffer.from(value.subarray(0, SHOWN_BLOB_BYTES)).toString('hex');
     const more = value.length > SHOWN_BLOB_BYTES ? `… (${value.length} bytes)` : '';
     return `x'${hex}'${more}`;
@@ -86,7 +89,9 @@ function lines({ columns, rows }: ResultRows): string[] {
   const width = Math.max(0, ...names.map(displayWidth));
   return rows.flatMap((row, i) => [
     ...(i === 0 ? [] : ['']),
-    ...names.map((name, c) => `${pad(name, width, 'right')} = ${displayValue(row[c]!)}`),
+    ...names.map(
+      (name, c) => `${pad(name, width, 'right')} = ${displayValue(row[c]!, columns[c])}`,
+    ),
   ]);
 }
 
@@ -103,8 +108,8 @@ function table({ columns, rows }: ResultRows, painter: RowPainter): string[] {
       align: numeric[c] ? 'right' : 'left',
     })),
     rows.map((row) =>
-      row.map((value) =>
-        value === null ? painter.nullValue(displayValue(value)) : displayValue(value),
+      row.map((value, c) =>
+        value === null ? painter.nullValue(displayValue(value)) : displayValue(value, columns[c]),
       ),
     ),
     painter.heading,

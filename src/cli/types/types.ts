@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import type { Client } from '../../client/contract.ts';
 import { typeName } from '../../client/decode.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { isVectorType } from '../../wire/vector-value.ts';
 import type { Command, Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import type { Output } from '../output.ts';
@@ -20,6 +21,7 @@ interface TableColumn {
 interface Reading {
   readonly decode: boolean;
   readonly bigint: boolean;
+  readonly vectors: boolean;
 }
 
 const DECODED: { readonly [name: string]: string } = {
@@ -51,6 +53,10 @@ export const typesCommand: Command = {
     out: { type: 'text', shape: 'FILE', help: 'Write to this file instead of standard output' },
     decode: { type: 'boolean', help: 'Generate row types for a client with decode: true' },
     bigint: { type: 'boolean', help: "Generate row types for a client with integers: 'bigint'" },
+    vectors: {
+      type: 'boolean',
+      help: 'Generate row types for a client that decodes vector columns with toVector',
+    },
   },
   details: URL_DETAILS,
   examples: ['quorlite types --decode --out src/tables.ts'],
@@ -61,7 +67,11 @@ async function types(invocation: Invocation): Promise<undefined> {
   const { flags, words, output } = invocation;
   const target = targetOf(invocation, words);
   const columns = await withClient(target, (db) => readColumns(db, target.timeoutMs, output));
-  const source = declarations(columns, { decode: flags.on('decode'), bigint: flags.on('bigint') });
+  const source = declarations(columns, {
+    decode: flags.on('decode'),
+    bigint: flags.on('bigint'),
+    vectors: flags.on('vectors'),
+  });
   const file = flags.text('out');
   if (file === undefined) {
     output.result({ source }, () => output.line(source));
@@ -112,7 +122,8 @@ function declarations(columns: readonly TableColumn[], reading: Reading): string
 }
 
 /** Follows SQLite's affinity rules in order, then guesses from the declared type. */
-function valueType(declared: string, { decode, bigint }: Reading): string {
+function valueType(declared: string, { decode, bigint, vectors }: Reading): string {
+  if (isVectorType(declared)) return vectors ? 'Float32Array' : 'Uint8Array';
   const decoded = DECODED[typeName(declared)];
   if (decode && decoded) return decoded;
   const number = bigint ? 'number | bigint' : 'number';

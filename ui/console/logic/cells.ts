@@ -3,6 +3,7 @@
  * 7.0 and '7' remain distinct.
  */
 import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
+import { isVectorType, vectorPreview } from '../../../src/wire/vector-value.ts';
 import { bytes as sizeText } from '../../kit/format.ts';
 import { CELL_CHARS, fullText, type JsonValue, kindOf, type ValueKind } from '../../kit/values.ts';
 
@@ -29,6 +30,7 @@ const REAL = /^[+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|Infinity)$/;
 
 /** The column's type by SQLite's affinity rules, or null if it has no clear preference. */
 export function preferredKind(declared: string): ValueKind | null {
+  if (isVectorType(declared)) return 'blob';
   if (/int/i.test(declared)) return 'integer';
   if (/char|clob|text/i.test(declared)) return 'text';
   if (/blob/i.test(declared)) return 'blob';
@@ -97,11 +99,13 @@ export function typedCell(declared: string, before: Cell, text: string): Cell {
   return REAL.test(bare) ? { kind: 'real', text: bare } : { kind: preferred ?? 'text', text };
 }
 
-/** One line that represents the value. */
-export function previewOf({ kind, text, longBytes }: Cell): string {
+/** One line that represents the value. `declared` is the type of its column. */
+export function previewOf({ kind, text, longBytes }: Cell, declared?: string): string {
   if (kind === 'null' || kind === 'default') return kind.toUpperCase();
   if (kind === 'blob') {
     const hex = text.replace(/\s/g, '');
+    const vector = isVectorType(declared) && !longBytes && vectorPreview(declared, bytesOf(hex));
+    if (vector) return vector;
     const more = hex.length > 2 * BLOB_PREVIEW ? '…' : '';
     return `x'${hex.slice(0, 2 * BLOB_PREVIEW)}${more}' ${sizeText(longBytes ?? hex.length >> 1)}`;
   }

@@ -38,6 +38,7 @@ function Result(props: { readonly outcome: Outcome; readonly named: boolean }): 
   const { sql, columns, rows, problem, plan } = outcome;
   const [open, setOpen] = useState<number | null>(null);
   const names = columns.map(({ name }) => name);
+  const types = columns.map(({ decltype }) => decltype ?? '');
   return (
     <article class="result">
       {named && <p class="mono soft asked">{sql}</p>}
@@ -48,7 +49,7 @@ function Result(props: { readonly outcome: Outcome; readonly named: boolean }): 
           {plan !== null &&
             (plan.length === 0 ? <p>This statement has no query plan.</p> : <Plan steps={plan} />)}
           {columns.length > 0 && (
-            <RowsTable label="Rows" columns={names} rows={rows} open={setOpen} />
+            <RowsTable label="Rows" columns={names} types={types} rows={rows} open={setOpen} />
           )}
           <Facts outcome={outcome} />
         </>
@@ -57,7 +58,7 @@ function Result(props: { readonly outcome: Outcome; readonly named: boolean }): 
         <RowDialog
           title={`Row ${open + 1} of ${rows.length}`}
           columns={names}
-          types={columns.map(({ decltype }) => decltype ?? '')}
+          types={types}
           cells={rows[open].map(plainCell)}
           close={() => setOpen(null)}
         />

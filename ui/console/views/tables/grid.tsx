@@ -392,7 +392,7 @@ function Row(props: {
               aria-invalid={error !== '' || undefined}
               title={error || (before && `Was: ${previewOf(before)}`) || undefined}
             >
-              <span class="cell-text">{previewOf(cell)}</span>
+              <span class="cell-text">{previewOf(cell, column.type)}</span>
               {href && (
                 <a
                   class="parent-link"
