@@ -54,6 +54,13 @@ export class Inspector {
     });
   }
 
+  /** All rows of an internal query. */
+  rows(sql: string): SqlValue[][] {
+    const rows: SqlValue[][] = [];
+    this.each(sql, (at) => rows.push(at.row()));
+    return rows;
+  }
+
   /** The single value of an internal query. */
   value(sql: string): SqlValue {
     let value: SqlValue = null;

@@ -6,6 +6,7 @@
 
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import { selectAllOf } from '../../state-machine/sql-text.ts';
+import { TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../../state-machine/vector-sources.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf, ownerOfShadow } from '../../wire/full-text.ts';
@@ -31,7 +32,7 @@ const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity 
 const UNKNOWN: Sources = { tables: [null], isVolatile: true };
 /** All date functions count, because 'now' may come from a parameter or a row. */
 const VOLATILE =
-  /^(random|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
+  /^(random|uuid|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
 const SCHEMA =
   "SELECT rootpage, tbl_name, iif(rootpage, '', sql) FROM sqlite_schema WHERE type IN ('table', 'index')";
 
@@ -56,6 +57,7 @@ export class Dependencies {
   /** The CREATE statement of each virtual table. */
   readonly #virtual = new Map<string, string>();
   readonly #cache = new Map<string, Sources>();
+  #vectors: VectorSources | undefined;
 
   constructor(machine: StateMachine) {
     this.#machine = machine;
@@ -100,14 +102,28 @@ export class Dependencies {
     }
     // The program identifies virtual tables only by address.
     for (const name of virtual.size > 0 ? this.#machine.tablesRead(query.sql) : []) {
-      if (!this.#virtual.has(name) && !/^jsonb?_(each|tree)$/.test(name)) continue;
-      const opened = this.#program({ sql: selectAllOf(name) }).find((row) => row[1] === 'VOpen');
-      virtual.delete(opened?.[5]);
+      if (!this.#virtual.has(name) && !/^(jsonb?_(each|tree)|generate_series)$/.test(name)) continue;
+      virtual.delete(this.#addressIn(selectAllOf(name)));
       if (this.#addVirtual(name, tables)) isVolatile = true;
     }
+    if (virtual.size > 0) this.#addSearched(query.sql, tables, virtual);
     if (virtual.size === 0 && !/\bpragma\b/i.test(query.sql)) return isVolatile;
     tables.add(null);
     return true;
+  }
+
+  /** The address of the virtual table that `sql` opens. */
+  #addressIn(sql: string): unknown {
+    return this.#program({ sql }).find((row) => row[1] === 'VOpen')?.[5];
+  }
+
+  /** Adds the tables that `vector_top_k` searches, and removes its address from `virtual`. */
+  #addSearched(sql: string, tables: Set<string | null>, virtual: Set<unknown>): void {
+    this.#vectors ??= new VectorSources(this.#read({ sql: VECTOR_SCHEMA }));
+    const searched = this.#vectors.of(sql);
+    if (searched === null) return;
+    for (const table of searched) tables.add(table.toLowerCase());
+    virtual.delete(this.#addressIn(TOP_K_CALL));
   }
 
   #addPage(page: unknown, tables: Set<string | null>): void {

@@ -1,15 +1,18 @@
 /**
- * Finds all tables that a read depends on, for guards. SQLite's authorizer misses two kinds: tables
- * that are used only through USING or NATURAL, and the content tables of virtual tables.
+ * Finds all tables that a read depends on, for guards. SQLite's authorizer misses three kinds: tables
+ * that are used only through USING or NATURAL, the content tables of virtual tables, and the tables
+ * that `vector_top_k` searches.
  */
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { ownerOfShadow, sourceOf } from '../../wire/full-text.ts';
 import { selectAllOf } from '../sql-text.ts';
+import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../vector-sources.ts';
 
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
 const HIDING_JOIN = /using|natural/i;
+const SEARCH = /vector_top_k/i;
 
 /**
  * Valid for one schema version. Names are lower case. Its queries do not count towards a command's
@@ -23,17 +26,24 @@ export class TableSources {
   readonly #virtual = new Map<string, readonly [written: string, sql: string]>();
   readonly #known = new WeakMap<readonly string[], string[]>();
   #viewsMayHide = false;
+  #viewsMaySearch = false;
+  /** False if a table or view of that name hides `vector_top_k`. */
+  #hasTopK: boolean;
+  #vectors: VectorSources | undefined;
   /** The feature level whose rules apply. */
   readonly level: number;
 
   constructor(connection: Connection, level: number) {
     this.level = level;
+    this.#hasTopK = level > 2;
     this.#inspector = new Inspector(connection);
     this.#inspector.each(SCHEMA, (at) => {
       const [page, table, type, sql] = at.row() as [number, string, string, string];
       if (page) this.#byPage.set(page, table.toLowerCase());
       else if (type === 'table') this.#virtual.set(table.toLowerCase(), [table, sql]);
       else this.#viewsMayHide ||= HIDING_JOIN.test(sql);
+      this.#viewsMaySearch ||= SEARCH.test(sql);
+      if (table.toLowerCase() === TOP_K) this.#hasTopK = false;
     });
   }
 
@@ -47,14 +57,25 @@ export class TableSources {
   #find(sql: string, named: readonly string[]): string[] {
     const tables = new Set(named);
     if (this.#viewsMayHide || HIDING_JOIN.test(sql)) this.#addOpened(sql, tables);
+    this.#addSearched(sql, tables);
     // The iteration also visits the tables that it adds.
     for (const name of tables) {
       const owner = ownerOfShadow(name);
       if (this.#virtual.has(owner)) tables.add(owner);
       const source = sourceOf(this.#virtual.get(name)?.[1] ?? '', this.level);
-      if (source) this.#addOpened(selectAllOf(source), tables);
+      if (!source) continue;
+      this.#addOpened(selectAllOf(source), tables);
+      this.#addSearched(selectAllOf(source), tables);
     }
     return [...tables];
+  }
+
+  /** Replaces `vector_top_k` with the tables that it searches. */
+  #addSearched(sql: string, tables: Set<string>): void {
+    if (!this.#hasTopK || !(this.#viewsMaySearch || SEARCH.test(sql))) return;
+    this.#vectors ??= new VectorSources(this.#inspector.rows(VECTOR_SCHEMA));
+    tables.delete(TOP_K);
+    for (const table of this.#vectors.of(sql) ?? []) tables.add(table.toLowerCase());
   }
 
   #addOpened(sql: string, tables: Set<string>): void {

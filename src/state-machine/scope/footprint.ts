@@ -10,6 +10,7 @@ import { shadowTablesOf, sourceOf } from '../../wire/full-text.ts';
 import { foldCase } from '../../wire/sql-names.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { firstTokens, selectAllOf, skipBlank } from '../sql-text.ts';
+import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../vector-sources.ts';
 
 export interface Footprint {
   readonly read: Set<string>;
@@ -41,6 +42,7 @@ export class Footprints {
   /** From feature level 3 on: virtual tables by the folded names of their shadow tables, which need the same rights. */
   readonly #owners = new Map<string, string>();
   readonly #keysAreOff: boolean;
+  #vectors: VectorSources | undefined;
   /** The feature level whose rules apply. */
   readonly level: number;
 
@@ -94,12 +96,34 @@ export class Footprints {
     }
     if (addresses.size === 0) return;
     for (const table of [...read, ...written].flatMap((name) => this.#virtualOf(name))) {
-      this.#inspector.each(`EXPLAIN ${selectAllOf(table)}`, (at) => {
-        if (at.column(1) === 'VOpen') addresses.delete(at.column(5));
-      });
+      this.#deleteOpened(selectAllOf(table), addresses);
       this.#collectSource(table, found, followed);
     }
+    if (addresses.size > 0 && this.level > 2) this.#collectSearched(sql, written, found, addresses);
     if (addresses.size > 0) found.beyond = 'a virtual table of this statement';
+  }
+
+  #deleteOpened(sql: string, addresses: Set<unknown>): void {
+    this.#inspector.each(`EXPLAIN ${sql}`, (at) => {
+      if (at.column(1) === 'VOpen') addresses.delete(at.column(5));
+    });
+  }
+
+  /** Adds the tables that `vector_top_k` searches. */
+  #collectSearched(
+    sql: string,
+    written: readonly string[],
+    found: Footprint,
+    addresses: Set<unknown>,
+  ): void {
+    // A table or view of that name hides the function.
+    if (this.#byName.has(TOP_K)) return;
+    this.#vectors ??= new VectorSources(this.#inspector.rows(VECTOR_SCHEMA));
+    const changed = [...found.written].map((table) => table.toLowerCase());
+    const searched = this.#vectors.of(sql, [...written, ...changed]);
+    if (searched === null) return;
+    for (const table of searched) found.read.add(table);
+    this.#deleteOpened(TOP_K_CALL, addresses);
   }
 
   /** Adds the content table of a virtual table. */
