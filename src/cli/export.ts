@@ -1,5 +1,7 @@
 /** `quorlite export`: exports the database, in a format inferred from the file name. */
+
 import { extname } from 'node:path';
+import type { Client } from '../client/contract.ts';
 import { readForm } from '../export/options.ts';
 import {
   EXPORT_FORMATS,
@@ -7,6 +9,8 @@ import {
   type ExportFormat,
   holdsOneTable,
 } from '../wire/export-format.ts';
+import { foldCase } from '../wire/sql-names.ts';
+import { isVectorIndex, VECTOR_INDEXES } from '../wire/vector-index.ts';
 import type { Command, Flags, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { printExport, saveExport } from './export-files.ts';
@@ -81,16 +85,33 @@ async function runExport(invocation: Invocation): Promise<undefined> {
   }
   const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
   const target = targetOf(invocation, urls);
-  await withClient(target, (client) => {
-    const chunks = client.export({
-      ...form,
-      consistency,
-      timeoutMs: target.timeoutMs,
-      waitForLongWrites: target.waitForLongWrites,
-    });
-    if (path === '-') return printExport(chunks, output);
-    return saveExport(chunks, { path, folder: form.folder, replace: flags.on('force') }, output);
+  const { timeoutMs, waitForLongWrites } = target;
+  await withClient(target, async (client) => {
+    const chunks = client.export({ ...form, consistency, timeoutMs, waitForLongWrites });
+    if (path === '-') await printExport(chunks, output);
+    else
+      await saveExport(chunks, { path, folder: form.folder, replace: flags.on('force') }, output);
+    for (const index of await omittedIndexes(client, form, timeoutMs)) {
+      output.note(
+        `the vector index ${index} is exported only as a view with its definition; quorlite import rebuilds it`,
+      );
+    }
   });
+}
+
+/** The export is complete, so a failure of this read only loses the note. */
+async function omittedIndexes(
+  client: Client,
+  { format, folder, tables }: ExportForm,
+  timeoutMs: number,
+): Promise<string[]> {
+  if (!folder && holdsOneTable(format!)) return [];
+  const { rows } = await client
+    .queryRaw(VECTOR_INDEXES, [], { consistency: 'stale', timeoutMs })
+    .catch(() => ({ rows: [] }));
+  return (rows as [name: string, table: string, sql: string][])
+    .filter(([, table]) => tables?.map(foldCase).includes(foldCase(table)) ?? true)
+    .flatMap(([name, , sql]) => (isVectorIndex(sql) ? [name] : []));
 }
 
 function formOf(path: string, flags: Flags): ExportForm {

@@ -5,7 +5,11 @@
 import type { Export } from '../export/export.ts';
 import { askBackups } from '../node/ask-backups.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
-import { openFreshExport } from '../node/reads/fresh-export.ts';
+import {
+  type ExportRequest,
+  type OpenExport,
+  openFreshExport,
+} from '../node/reads/fresh-export.ts';
 import type { Platform } from '../platform/contract.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../wire/error.ts';
 import type { ExportForm } from '../wire/export-format.ts';
@@ -90,6 +94,25 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
     return read();
   }
 
+  /** Loads the export formats only if the pages cannot be copied as they are. */
+  async function openSource(
+    request: ExportRequest,
+    limits: CallLimits,
+    form: ExportForm,
+  ): Promise<Export> {
+    if (Object.keys(form).length === 0) {
+      const pages = await call<OpenExport>(limits, 'not-applied', (finish) =>
+        openFreshExport(service, request, finish),
+      );
+      if (!pages.hasVectorIndex) return pages;
+      pages.close();
+    }
+    const { openExport, readForm } = await import('../export/export.ts');
+    return call<Export>(limits, 'not-applied', (finish) =>
+      openExport(service, request, readForm(form), finish),
+    );
+  }
+
   async function* exportChunks(
     freshness: Freshness,
     limits: CallLimits,
@@ -100,12 +123,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
       timeoutMs: limits.timeoutMs,
       waitForLongWrites: limits.waitForLongWrites,
     };
-    const formats = Object.keys(form).length > 0 ? await import('../export/export.ts') : null;
-    const source = await call<Export>(limits, 'not-applied', (finish) =>
-      formats
-        ? formats.openExport(service, request, formats.readForm(form), finish)
-        : openFreshExport(service, request, finish),
-    );
+    const source = await openSource(request, limits, form);
     try {
       for (;;) {
         const refused = refusal(limits);

@@ -5,7 +5,7 @@ import type { DatabaseExport } from '../state-machine/export.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { asQuorliteError } from '../wire/error.ts';
 import type { ExportForm } from '../wire/export-format.ts';
-import { readSchema } from './schema.ts';
+import { readSchema, withPlaceholders } from './schema.ts';
 import { Snapshot } from './snapshot.ts';
 import { fileChunks } from './sqlite-file/tables.ts';
 import { textChunks } from './text/files.ts';
@@ -30,7 +30,8 @@ export function openExport(
   done: Callback<Export>,
 ): () => void {
   return openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
-    if (pages === null || (isFile(form) && form.tables === undefined)) done(error, pages);
+    if (pages === null || (isFile(form) && form.tables === undefined && !pages.hasVectorIndex))
+      done(error, pages);
     else convert(pages, form, done);
   });
 }
@@ -65,7 +66,7 @@ class Conversion implements Export {
     try {
       this.#snapshot = new Snapshot(pages.readers.take());
       this.#snapshot.begin();
-      const objects = readSchema(this.#snapshot, form.tables);
+      const objects = withPlaceholders(readSchema(this.#snapshot, form.tables));
       this.#chunks = isFile(form)
         ? fileChunks(pages, this.#snapshot, objects)
         : textChunks(this.#snapshot, objects, form);

@@ -4,6 +4,7 @@ import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
+import { isVectorIndex, placeholderOf, withoutPlaceholder } from '../wire/vector-index.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
 
@@ -54,6 +55,23 @@ function chosen(objects: readonly SchemaObject[], tables: readonly string[]): Sc
   }
   const wanted = new Set(tables.map(foldCase));
   return objects.filter(({ owner }) => wanted.has(foldCase(owner)));
+}
+
+/** Replaces each vector index with its placeholder, so that other programs can write to its table. */
+export function withPlaceholders(objects: readonly SchemaObject[]): SchemaObject[] {
+  const indexes = objects.filter(({ sql }) => isVectorIndex(sql ?? ''));
+  const outdated = new Set(indexes.map(({ name }) => `${name}_definition`));
+  // A dump that was run as a script, not imported, has left its placeholders behind.
+  const kept = objects.filter(
+    ({ name, sql }) => !outdated.has(name) || withoutPlaceholder(sql ?? '') === sql,
+  );
+  const taken = new Set(kept.map(({ name }) => foldCase(name)));
+  return kept.map((object) => {
+    if (!indexes.includes(object)) return object;
+    let name = `${object.name}_definition`;
+    while (taken.has(foldCase(name))) name += '_';
+    return { kind: 'view', name, owner: name, root: 0, sql: placeholderOf(name, object.sql!) };
+  });
 }
 
 export interface Columns {

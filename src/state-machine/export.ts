@@ -1,7 +1,8 @@
 /** Exports the database as a plain SQLite file: the pages of one snapshot, in order. */
-import type { Engine } from '../../wasm/engine.ts';
+import { type Engine, SqlError } from '../../wasm/engine.ts';
 import type { PageStore, Pin } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import { VECTOR_INDEXES } from '../wire/vector-index.ts';
 import { isCrash } from './database/errors.ts';
 import type { ReaderPool } from './reads/pool.ts';
 import { lost, readError } from './reads/read-errors.ts';
@@ -12,6 +13,8 @@ export interface DatabaseExport {
   bytes: number;
   read(maxBytes: number): Uint8Array | null;
   close(): void;
+  /** Whether the schema has a vector index, with which other programs could not write to the file. */
+  hasVectorIndex: boolean;
   /** Throws if the caller has lost the right to read. */
   check?(): void;
   /**
@@ -33,6 +36,7 @@ export function exportDatabase(
   engine: Engine,
   pageCount: number = store.pageCount,
 ): DatabaseExport {
+  const hasVectorIndex = findsVectorIndex(readers);
   const pin = store.pin();
   const { pageSize } = store;
   let next = 1;
@@ -43,6 +47,7 @@ export function exportDatabase(
     readers,
     engine,
     explain: (error) => (isCrash(error) ? lost(error) : readError(error)),
+    hasVectorIndex,
     bytes: pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {
       const pages = Math.min(Math.max(1, Math.floor(maxBytes / pageSize)), pageCount + 1 - next);
@@ -59,4 +64,20 @@ export function exportDatabase(
       open = false;
     },
   };
+}
+
+/** False for an unreadable schema: the pages must remain exportable. */
+function findsVectorIndex(readers: ReaderPool): boolean {
+  try {
+    const reader = readers.instant();
+    reader.setDeadline(Infinity);
+    const statement = reader.prepare(VECTOR_INDEXES)!;
+    const found = statement.step();
+    statement.reset();
+    return found;
+  } catch (error) {
+    if (isCrash(error)) readers.crashed();
+    else if (!(error instanceof SqlError)) throw error;
+    return false;
+  }
 }

@@ -8,6 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { foldCase } from '../../wire/sql-names.ts';
+import { libsqlShadowTables } from '../../wire/vector-index.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { hasKeyAction } from './foreign-keys.ts';
@@ -58,6 +59,7 @@ export class Plan {
     this.#only = options.only && new Set(options.only.map(foldCase));
     this.#skipped = new Set(options.skip?.map(foldCase));
     this.#refuseUnknownNames();
+    this.#skipLibsqlShadows();
     this.#skipUnusable();
     this.#chooseSchema();
     this.#resolveNameConflicts();
@@ -167,6 +169,15 @@ export class Plan {
         'BAD_REQUEST',
         `${file} has no table, index, view or trigger named ${unknown}${didYouMean(unknown, names)}`,
       );
+  }
+
+  /** A vector index is built from the rows of its table. */
+  #skipLibsqlShadows(): void {
+    const { objects, createdLater } = this.survey;
+    const shadows = libsqlShadowTables([...objects.values(), ...createdLater.values()]);
+    for (const shadow of shadows) this.#skipped.add(shadow);
+    if (shadows.length === 0) return;
+    this.notes.push("libSQL's shadow tables are skipped: vector indexes are rebuilt from the rows");
   }
 
   /**
