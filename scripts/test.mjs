@@ -41,8 +41,17 @@ const TIERS = {
   },
   runtimes: { packages: ['test/runtimes'] },
   compat: {
-    packages: ['test/runtimes', 'test/orms', 'test/protocols', 'test/tools', 'scripts/api-docs'],
+    packages: [
+      'test/runtimes',
+      'test/orms',
+      'test/protocols',
+      'test/tools',
+      'test/bindings',
+      'test/bindings/oldest',
+      'scripts/api-docs',
+    ],
     checks: {
+      'types of test/bindings': [TSC, '-p', 'test/bindings'],
       'types of test/orms': [TSC, '-p', 'test/orms'],
       'types of test/protocols': [TSC, '-p', 'test/protocols'],
       'API reference': ['scripts/api-docs/generate.mjs', '--check'],

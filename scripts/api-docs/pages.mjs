@@ -71,6 +71,24 @@ export const PAGES = [
     entries: ['./d1'],
   },
   {
+    name: 'react',
+    title: 'React API',
+    summary: 'The provider and hooks for React, and the types that all UI bindings share.',
+    entries: ['./react'],
+  },
+  {
+    name: 'svelte',
+    title: 'Svelte API',
+    summary: 'The provider, live queries and sync status for Svelte.',
+    entries: ['./svelte'],
+  },
+  {
+    name: 'vue',
+    title: 'Vue API',
+    summary: 'The plugin and composables for Vue.',
+    entries: ['./vue'],
+  },
+  {
     name: 'sqljs',
     title: 'sql.js engine API',
     summary: 'The alternative SQL engine.',

@@ -272,8 +272,10 @@ describe('installed by npm in another folder', () => {
         const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
           exports: { readonly [path: string]: unknown };
         };
-        // Two need their ORM, whose own types do not pass this check: test/orms has them.
-        const entries = Object.keys(exports).filter((path) => !/json|drizzle|kysely/.test(path));
+        // These need their ORM or framework. test/orms and test/bindings check their types.
+        const entries = Object.keys(exports).filter(
+          (path) => !/json|drizzle|kysely|react|svelte|vue/.test(path),
+        );
         expect(entries).toContain('./client/http');
         const imports = entries.map(
           (path, i) => `export * as e${i} from 'quorlite${path.slice(1)}';`,

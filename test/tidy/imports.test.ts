@@ -19,6 +19,8 @@ const LAYERS: { readonly [beginning: string]: string } = {
   'src/client/remote/': 'remote',
   'src/client/rqlite/': 'rqlite',
   'src/adapters/': 'adapters',
+  'src/bindings/': 'bindings',
+  'src/offline/': 'offline',
   'src/import/': 'import',
   'src/import/option-specs.ts': 'import-options',
   // It says where the code of imports is loaded from.
@@ -140,6 +142,8 @@ const USES: { readonly [room: string]: readonly string[] } = {
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
   adapters: ['wire', 'client'],
+  bindings: ['wire', 'client'],
+  offline: ['wire'],
   'import-options': [],
   import: ['import-options', 'wire', 'client', 'state-machine'],
   // The rest of the client layer also imports only `wire`.
@@ -159,7 +163,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'client-entry': ['import', 'wire', 'client', 'remote'],
   proxy: [...SHARED, 'runtime'],
   cli: [...SHARED, 'engines', 'runtime', 'proxy', 'simulator'],
-  entry: [...SHARED, 'engines', 'runtime', 'client-entry', 'adapters'],
+  entry: [...SHARED, 'engines', 'runtime', 'client-entry', 'adapters', 'bindings'],
 };
 
 /** The additional layers whose types each layer may import. */
@@ -170,6 +174,7 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   'state-machine': ['telemetry', 'platform'],
   client: ['node', 'import'],
   adapters: ['node', 'remote'],
+  bindings: ['offline'],
   'import-options': ['import'],
   api: ['import'],
   backup: ['import'],

@@ -26,10 +26,13 @@ export const TAKE_LIVE_ROWS: symbol = Symbol.for('quorlite.takeLiveRows');
 export interface CompiledQuery {
   readonly sql: string;
   readonly params: readonly SqlInput[];
+  /** The names that the rows get, if the SQL does not contain them. */
+  readonly shape?: unknown;
   map(result: RawRows): unknown[] | Promise<unknown[]>;
 }
 
 interface DrizzleBuilder {
+  readonly _?: { readonly selectedFields?: object };
   prepare(): {
     getQuery(): { sql: string; params: SqlInput[] };
     mapLiveRows?(result: RawRows): unknown;
@@ -63,7 +66,13 @@ function compileDrizzle(query: DrizzleBuilder): CompiledQuery {
     throw badRequest("a live query needs a database from drizzle() of 'quorlite/drizzle'");
   const { sql, params } = prepared.getQuery();
   // `findFirst` returns a row instead of a list.
-  return { sql, params, map: (result) => [prepared.mapLiveRows!(result) ?? []].flat() };
+  const map = (result: RawRows): unknown[] => [prepared.mapLiveRows!(result) ?? []].flat();
+  return { sql, params, shape: namesIn(query._?.selectedFields), map };
+}
+
+function namesIn(fields: unknown): unknown {
+  if (!fields || Object.getPrototypeOf(fields) !== Object.prototype) return null;
+  return Object.entries(fields).map(([name, field]) => [name, namesIn(field)]);
 }
 
 function compileKysely(query: KyselyBuilder): CompiledQuery {

@@ -1,0 +1,19 @@
+/** `quorlite/react`: a provider, live queries and the sync status for React. */
+'use client';
+
+export type {
+  LiveQueryOptions,
+  LiveState,
+  ProvidedNode,
+  QueryInput,
+  QuorliteSource,
+  QuorliteState,
+  SyncStatus,
+} from '../bindings/contract.ts';
+export {
+  QuorliteProvider,
+  type QuorliteProviderProps,
+  useLiveQuery,
+  useQuorlite,
+  useSyncStatus,
+} from '../bindings/react.ts';

@@ -1,0 +1,12 @@
+/** `quorlite/svelte`: a provider, live queries and the sync status for Svelte. */
+
+export type {
+  LiveQueryOptions,
+  LiveState,
+  ProvidedNode,
+  QueryInput,
+  QuorliteSource,
+  QuorliteState,
+  SyncStatus,
+} from '../bindings/contract.ts';
+export { getQuorlite, liveQuery, setQuorlite, syncStatus } from '../bindings/svelte.ts';
