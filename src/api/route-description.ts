@@ -1,6 +1,6 @@
 /** Route metadata, used for routing, request validation and OpenAPI. */
 import type { QuorliteError } from '../wire/error.ts';
-import type { Role } from '../wire/module-operation.ts';
+import type { Right } from '../wire/grant.ts';
 import type { ApiRequest } from './http-types.ts';
 import type { Shape } from './shape.ts';
 
@@ -17,7 +17,7 @@ export interface RouteDescription<B = unknown> {
    * `open` skips the token, origin and Host checks (probes). `page` skips only the token. Otherwise
    * the required role.
    */
-  readonly access: 'open' | 'page' | Role;
+  readonly access: 'open' | 'page' | Right;
   /** Extracts the token from a request. Default: `Authorization: Bearer`. */
   token?(request: ApiRequest): string | null;
   /**
@@ -41,7 +41,7 @@ export interface RouteDescription<B = unknown> {
 }
 
 /** Null if the route requires no token. */
-export function roleFor({ access }: Pick<RouteDescription, 'access'>): Role | null {
+export function roleFor({ access }: Pick<RouteDescription, 'access'>): Right | null {
   return access === 'open' || access === 'page' ? null : access;
 }
 

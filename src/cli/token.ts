@@ -21,7 +21,11 @@ const PAGE = 100;
 
 const GRANT_FLAGS: FlagSpecs = {
   read: { type: 'boolean', help: 'Allow reads (always granted)' },
-  write: { type: 'boolean', help: 'Allow writes' },
+  edit: {
+    type: 'boolean',
+    help: 'Allow inserting, updating and deleting rows, but no schema changes',
+  },
+  write: { type: 'boolean', help: 'Allow all writes, including schema changes' },
   observe: {
     type: 'boolean',
     help: 'Allow an observer (read replica) to replicate the whole database',

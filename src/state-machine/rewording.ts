@@ -90,6 +90,10 @@ const BAD_REQUEST: readonly Rule[] = [
     'the name of a token has 1 to 64 of A-Z a-z 0-9 _ . @ -, and is not the token itself',
     'the name of a token must be 1 to 64 characters from A-Z a-z 0-9 _ . @ - and must not be the token itself',
   ],
+  [
+    'rights is a list of one or more of read, write, observe, admin',
+    'rights must be a list of one or more of read, write, observe, admin; the edit right requires feature level 3',
+  ],
   ['rights is a list of one or more of {}', 'rights must be a list of one or more of $1'],
   [
     'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',

@@ -5,10 +5,13 @@ import { badRequest } from './error.ts';
 import type { Role } from './module-operation.ts';
 import { foldCase } from './sql-names.ts';
 
-/** A right of a token. Every right includes `read`, and `admin` includes all rights. `observe` lets an observer replicate the database. */
-export type Right = Role | 'observe';
+/**
+ * A right of a token. Every right includes `read`, and `admin` includes all rights. `edit` inserts, updates and deletes rows,
+ * and is part of `write`. `observe` lets an observer replicate the whole database.
+ */
+export type Right = Role | 'edit' | 'observe';
 
-export const RIGHTS: readonly Right[] = ['read', 'write', 'observe', 'admin'];
+export const RIGHTS: readonly Right[] = ['read', 'edit', 'write', 'observe', 'admin'];
 
 /** The restriction lists, with their descriptions. */
 export const SCOPES = {
@@ -65,7 +68,13 @@ export const SCOPE_NAMES: readonly ScopeName[] = Object.keys(SCOPES) as ScopeNam
 const MAX_GRANT_LENGTH = 4096;
 
 export function hasRight({ rights }: Grant, right: Right): boolean {
+  if (right === 'edit' && rights.includes('write')) return true;
   return right === 'read' || rights.includes(right) || rights.includes('admin');
+}
+
+/** Whether the grant may write rows, but not change the schema or use modules that write. */
+export function editsOnly(grant: Grant): boolean {
+  return hasRight(grant, 'edit') && !hasRight(grant, 'write');
 }
 
 /** Whether the grant has any restriction list. */
@@ -88,12 +97,13 @@ export function readGrant(given: unknown, level: number = 3): Grant {
   const fields = ['rights', ...SCOPE_NAMES, 'limits', ...(level >= 3 ? ['begin'] : [])];
   const grant = withFields<Grant>(given, 'a token', fields);
   const { rights, limits = {} } = grant;
+  const known = RIGHTS.filter((right) => level >= 3 || right !== 'edit');
   if (
     !Array.isArray(rights) ||
     rights.length === 0 ||
-    !rights.every((one) => RIGHTS.includes(one))
+    !rights.every((one) => known.includes(one))
   ) {
-    throw badRequest(`rights is a list of one or more of ${RIGHTS.join(', ')}`);
+    throw badRequest(`rights is a list of one or more of ${known.join(', ')}`);
   }
   for (const name of SCOPE_NAMES) checkNames(name, grant[name]);
   checkLimits(limits, level);
@@ -115,7 +125,7 @@ export function readGrant(given: unknown, level: number = 3): Grant {
  * intended.
  */
 function checkReadTables({ rights, tables = [], readTables = [] }: Grant): void {
-  const written = rights.includes('write') ? tables.map(foldCase) : [];
+  const written = rights.includes('write') || rights.includes('edit') ? tables.map(foldCase) : [];
   const both = readTables.find((name) => covers(written, foldCase(name)));
   if (both === undefined) return;
   throw badRequest(

@@ -1,12 +1,30 @@
 /**
  * The scope of a request: its token and the tables that it may access. A scope is a string with the
- * id of the stored token, if any, followed by a `TableScope` as JSON if the token is restricted.
+ * id of the stored token, if any, followed by a `TableScope` as JSON if the token is restricted
+ * or has only the `edit` right.
  */
-import { covers, type Grant, isRestricted } from './grant.ts';
+import { covers, editsOnly, type Grant, isRestricted } from './grant.ts';
 import { foldCase } from './sql-names.ts';
 
-/** Case-folded names and patterns. */
-export type TableScope = readonly [written: readonly string[], onlyRead: readonly string[]];
+/**
+ * Case-folded names and patterns. Every scope is limited to statements about rows. `reason`, from
+ * feature level 3, means that the token could not change the schema without its lists either.
+ */
+export type TableScope = readonly [
+  written: readonly string[],
+  onlyRead: readonly string[],
+  reason?: 'rows',
+];
+
+/** The encoded scope of a write with the `edit` right on all tables. */
+export const ROWS_ONLY = '[["*"],[],"rows"]';
+
+/** The encoded `TableScope` of a grant's writes; '' if they are not limited. */
+export function writtenTablesOf(grant: Grant): string {
+  const scope = tableScopeOf(grant);
+  if (!editsOnly(grant)) return scope ? JSON.stringify(scope) : '';
+  return scope ? JSON.stringify([...scope, 'rows']) : ROWS_ONLY;
+}
 
 /** Returns null if the grant allows all tables. */
 export function tableScopeOf(grant: Grant): TableScope | null {

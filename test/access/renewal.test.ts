@@ -81,7 +81,7 @@ describe.concurrent.each([
 ] as const)('%s', (_, open) => {
   /** With `isLate`, the function returns its old token until a node has refused it. */
   test.for([false, true])(
-    'writes, a live query, a subscription, a lock and a transaction outlast two tokens (late: %s)',
+    'writes, a live query, a subscription and a lock outlast two tokens (late: %s)',
     async (isLate, { expect }) => {
       const [table, issued] = [await newTable(), [] as string[]];
       const db = await open(({ refused }) => {
@@ -99,10 +99,15 @@ describe.concurrent.each([
       while (issued.length < 3 || written === 0 || !isExpired(issued[1]!)) {
         const insert = () => db.execute(`INSERT INTO ${table} VALUES (1)`);
         written += (await Promise.all([insert(), insert(), insert()])).length;
-        expect(await transaction.queryValue('SELECT 1')).toBe(1);
+        // A node rolls back a transaction whose token expires before it has seen the next one.
+        if (!isLate) expect(await transaction.queryValue('SELECT 1')).toBe(1);
         await sleep(40);
       }
-      await transaction.commit();
+      if (isLate)
+        await expect(transaction.query('SELECT 1')).rejects.toMatchObject({
+          code: 'TRANSACTION_ENDED',
+        });
+      else await transaction.commit();
       expect(await count(table)).toBe(written);
       for await (const [row] of live) if (row!.n === written) break;
       await db.notify(table, 'still here');

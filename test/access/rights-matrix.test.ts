@@ -23,10 +23,20 @@ import { all, ask, first, inTransaction, SECRET } from './kit.ts';
  * The right that a row requires. `+` means access outside a restricted token's scope. A row with
  * `NAME` runs for `mine`, and with `+` for `other`.
  */
-type Need = 'nothing' | 'read' | 'read+' | 'write' | 'write+' | 'observe' | 'admin';
+type Need =
+  | 'nothing'
+  | 'read'
+  | 'read+'
+  | 'edit'
+  | 'edit+'
+  | 'write'
+  | 'write+'
+  | 'observe'
+  | 'admin';
 
 const READER = ['read', 'read+'] as const;
-const WRITER = [...READER, 'write', 'write+'] as const;
+const EDITOR = [...READER, 'edit', 'edit+'] as const;
+const WRITER = [...EDITOR, 'write', 'write+'] as const;
 /**
  * The requirements that each kind of token meets. An empty list means that authentication fails.
  */
@@ -39,11 +49,14 @@ const KINDS = {
   ticket: [],
   foreignJwt: [],
   narrowRead: ['read'],
-  narrowWrite: ['read', 'write'],
-  narrowJwt: ['read', 'write'],
+  narrowEdit: ['read', 'edit'],
+  narrowWrite: ['read', 'edit', 'write'],
+  narrowJwt: ['read', 'edit', 'write'],
   jwt: READER,
   read: READER,
   observe: [...READER, 'observe'],
+  editJwt: EDITOR,
+  device: [...EDITOR, 'observe'],
   write: WRITER,
   admin: [...WRITER, 'observe', 'admin'],
   secret: [...WRITER, 'observe', 'admin'],
@@ -51,6 +64,7 @@ const KINDS = {
 
 const SELECT = 'SELECT * FROM NAME';
 const DELETE = 'DELETE FROM NAME';
+const CREATE = 'CREATE TABLE IF NOT EXISTS more (a)';
 const GROUP = '/v1/topics/NAME/groups/g';
 const RECEIPT = { receipt: '1.1' };
 
@@ -118,10 +132,10 @@ const HTTP: readonly Row[] = [
   ['read', 'POST /v1/live', { sql: SELECT }],
   ['read', 'POST /v1/transactions', { mode: 'readonly' }],
   ['read', 'POST /v1/transactions/TX/execute', { sql: SELECT }],
-  ['write', 'POST /v1/transactions/TX/batch', { sql: DELETE }],
-  ['write', 'POST /v1/execute', { sql: DELETE }],
-  ['write', 'POST /v1/batch', { sql: DELETE }],
-  ['write', 'POST /v1/txn', { statements: [{ sql: DELETE }] }],
+  ['edit', 'POST /v1/transactions/TX/batch', { sql: DELETE }],
+  ['edit', 'POST /v1/execute', { sql: DELETE }],
+  ['edit', 'POST /v1/batch', { sql: DELETE }],
+  ['edit', 'POST /v1/txn', { statements: [{ sql: DELETE }] }],
   ['write', 'POST /v1/txn', { statements: [{ counter: 'NAME', add: 1 }] }],
   ['write+', 'POST /v1/migrate', { migrations: [{ id: 1, name: 'a', sql: 'SELECT 1' }] }],
   ['write', 'POST /v1/counters/NAME', { add: 1 }],
@@ -134,11 +148,18 @@ const HTTP: readonly Row[] = [
   ['read', 'POST /db/query', [SELECT]],
   ['read', 'POST /db/query?transaction', [SELECT, SELECT]],
   ['read', 'POST /db/request', [SELECT]],
-  ['write', 'POST /db/request', [DELETE]],
-  ['write', 'POST /db/execute', [DELETE]],
-  ['write', 'POST /db/execute?queue&wait', [DELETE]],
+  ['edit', 'POST /db/request', [DELETE]],
+  ['edit', 'POST /db/execute', [DELETE]],
+  ['edit', 'POST /db/execute?queue&wait', [DELETE]],
   ...hranaRows('read', SELECT),
-  ...hranaRows('write', DELETE),
+  ...hranaRows('edit', DELETE),
+  ['write+', 'POST /v1/transactions/TX/batch', { sql: CREATE }],
+  ['write+', 'POST /v1/execute', { sql: CREATE }],
+  ['write+', 'POST /v1/batch', { sql: CREATE }],
+  ['write+', 'POST /v1/txn', { statements: [{ sql: CREATE }] }],
+  ['write+', 'POST /db/request', [CREATE]],
+  ['write+', 'POST /db/execute', [CREATE]],
+  ...hranaRows('write+', CREATE),
 ];
 
 /** The frames `query`, `write` and `call`. A function that takes a name runs for both names. */
@@ -154,12 +175,13 @@ const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<un
   ['read', (db, name) => inTransaction(db, named(SELECT, name))],
   ['read', (db) => Promise.all([db.ready(), db.status(), db.settings.get(), db.metrics()])],
   ['read+', (db) => all(db.export())],
-  ['write', (db, name) => db.execute(named(DELETE, name))],
-  ['write', (db, name) => inTransaction(db, named(DELETE, name))],
+  ['edit', (db, name) => db.execute(named(DELETE, name))],
+  ['edit', (db, name) => inTransaction(db, named(DELETE, name))],
   ['write', (db, name) => db.txn([{ topic: name, notify: 1 }])],
   ['write', (db, name) => db.cache(name, { volatile: true }).set('k', 1)],
   ['write', (db, name) => db.cache(name).getOrSet(crypto.randomUUID(), () => 1)],
-  ['write+', (db) => db.batch('CREATE TABLE IF NOT EXISTS more (a)', { atomic: true })],
+  ['write+', (db) => db.batch(CREATE, { atomic: true })],
+  ['write+', (db) => inTransaction(db, CREATE)],
   ['admin', (db) => db.settings.set({ changeMs: 600_000 })],
   ['admin', (db) => db.tokens.list()],
   ['admin', (db) => db.webhooks.list()],
@@ -199,11 +221,14 @@ beforeAll(async () => {
     ticket: (await (await ask(url, SECRET, 'POST /v1/tokens/sse')).json()).token,
     foreignJwt: new Provider().issue(),
     narrowRead: await make('narrowRead', { rights: ['read'], ...narrow }),
+    narrowEdit: await make('narrowEdit', { rights: ['edit'], ...narrow }),
     narrowWrite: await make('narrowWrite', { rights: ['write'], ...narrow }),
     narrowJwt: provider.issue({ quorlite: { rights: ['write'], ...narrow } }),
     jwt: provider.issue(),
     read: await make('read', { rights: ['read'] }),
     observe: await make('observe', { rights: ['observe'] }),
+    editJwt: provider.issue({ scope: 'quorlite:edit' }),
+    device: await make('device', { rights: ['observe', 'edit'] }),
     write: await make('write', { rights: ['write'] }),
     admin: await make('admin'),
     secret: SECRET,
@@ -226,7 +251,7 @@ function named<T>(value: T, name: string): T {
  */
 function verdictOf(answer: string): string {
   const lacksRight =
-    /this token may not|requires the \w+ right|not available to a restricted token|limit cannot|a read-only transaction/;
+    /this token may not|requires the \w+ right|not available to a (restricted )?token|limit cannot|a read-only transaction/;
   if (/^(403|"FORBIDDEN) /.test(answer) || lacksRight.test(answer)) return 'forbidden';
   return /^(401|429|"UNAUTHENTICATED) |hello_error/.test(answer) ? 'not let in' : 'passes';
 }
@@ -354,7 +379,8 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])('%s', async (kind) => {
   if (KINDS[kind].length > 0) await holdFrames(url, kind, token, { webSocket: false });
   await hold(kind, 'observe', 'observe', false, () => observe(token));
   await hold(kind, 'read', 'Hrana', true, (name) => overHranaSocket(token, named(SELECT, name)));
-  await hold(kind, 'write', 'Hrana', true, (name) => overHranaSocket(token, named(DELETE, name)));
+  await hold(kind, 'edit', 'Hrana', true, (name) => overHranaSocket(token, named(DELETE, name)));
+  await hold(kind, 'write+', 'Hrana', false, () => overHranaSocket(token, CREATE));
 });
 
 test('a ticket in a URL opens the event streams of its token, and nothing else', async () => {

@@ -1,10 +1,12 @@
 /** The `whoami` response, shared by the HTTP API and the client protocol. */
-import { hasRight, isRestricted, RIGHTS } from '../../wire/grant.ts';
+import { editsOnly, hasRight, isRestricted, RIGHTS } from '../../wire/grant.ts';
 import type { Caller, Gate } from './contract.ts';
 
-/** `rights` includes implied rights. `audited` means that reads are audited too. */
+/** `rights` includes implied rights, but not `edit` beside `write`. `audited` means that reads are audited too. */
 export function whoAmI({ auditsReads: audited }: Gate, { holder }: Caller): object {
   const { name, kind, grant, expiresAt } = holder;
-  const rights = RIGHTS.filter((right) => hasRight(grant, right));
+  const rights = RIGHTS.filter((right) =>
+    right === 'edit' ? editsOnly(grant) : hasRight(grant, right),
+  );
   return { name, kind, ...grant, rights, narrowed: isRestricted(grant), audited, expiresAt };
 }

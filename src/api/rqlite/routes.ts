@@ -1,7 +1,7 @@
 /** The routes of the rqlite API, with their required rights and Basic authentication. */
 
 import { badRequest } from '../../wire/error.ts';
-import type { Role } from '../../wire/module-operation.ts';
+import type { Right } from '../../wire/grant.ts';
 import { bearerToken } from '../access/credentials/bearer.ts';
 import type { Call } from '../context.ts';
 import type { ApiRequest, ApiResponse } from '../http-types.ts';
@@ -15,8 +15,8 @@ import { execute, query, request } from './sql.ts';
 
 type Handler = (call: Call, options: Options) => ApiResponse | Promise<ApiResponse>;
 
-const TABLE: readonly (readonly [Method, path: string, Role, Handler])[] = [
-  ['POST', '/db/execute', 'write', execute],
+const TABLE: readonly (readonly [Method, path: string, Right, Handler])[] = [
+  ['POST', '/db/execute', 'edit', execute],
   ['GET', '/db/query', 'read', query],
   ['POST', '/db/query', 'read', query],
   ['POST', '/db/request', 'read', request],

@@ -90,6 +90,15 @@ export function enforceReadScope(reader: Reader, statement: Statement, tables: s
 }
 
 function refusalOf({ read, written, beyond }: Footprint, scope: TableScope): QuorliteError | null {
+  if (beyond !== null && scope[2] === 'rows') {
+    return new QuorliteError(
+      'FORBIDDEN',
+      `${beyond} is not available to a token with the edit right`,
+      {
+        hint: 'edit allows INSERT, UPDATE and DELETE; other changes require the write right',
+      },
+    );
+  }
   if (beyond !== null) {
     return new QuorliteError(
       'FORBIDDEN',

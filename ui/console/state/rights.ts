@@ -32,9 +32,9 @@ export function mayChangeSchema(): boolean {
   return may('write') && hasAllTables();
 }
 
-export function mayUse(table: string, right: 'read' | 'write'): boolean {
+export function mayUse(table: string, right: 'read' | 'edit'): boolean {
   const scope = tableScopeOf(grant());
-  return may(right) && (scope === null || mayTouch(scope, table, right === 'write'));
+  return may(right) && (scope === null || mayTouch(scope, table, right === 'edit'));
 }
 
 /** The token's names and patterns in one scope. */

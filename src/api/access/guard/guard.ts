@@ -16,7 +16,7 @@ import {
   type Right,
   type TokenLimits,
 } from '../../../wire/grant.ts';
-import { type TableScope, tableScopeOf } from '../../../wire/scope.ts';
+import { type TableScope, tableScopeOf, writtenTablesOf } from '../../../wire/scope.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { ApiPools } from '../pools.ts';
@@ -58,7 +58,8 @@ export class Guard {
     this.isNarrowed = isRestricted(holder.grant);
     this.tables = tableScopeOf(holder.grant);
     this.readScope = this.tables ? JSON.stringify(this.tables) : undefined;
-    this.writeScope = holder.kind === 'token' ? holder.id + (this.readScope ?? '') : this.readScope;
+    const storedId = holder.kind === 'token' ? holder.id : '';
+    this.writeScope = storedId + writtenTablesOf(holder.grant) || undefined;
   }
 
   /** Throws `UNAUTHENTICATED` or `FORBIDDEN`. */

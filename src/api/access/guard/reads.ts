@@ -157,7 +157,7 @@ function feedParams(scope: TableScope, params: unknown): BoundValue[] {
   const [after = null, named = null, waitMs = null]: BoundValue[] = Array.isArray(params)
     ? params
     : [];
-  const tables = [...(tablesIn(named) ?? scope.flat())];
+  const tables = [...(tablesIn(named) ?? [...scope[0], ...scope[1]])];
   if (named === null && (tables.length === 0 || tables.some((name) => name.endsWith('*')))) {
     throw forbiddenWhenRestricted('the change feed of all tables', 'specify the tables');
   }

@@ -32,20 +32,15 @@ const LISTS: readonly (readonly [RegExp, ScopeName])[] = [
 ];
 /** Operations whose first argument is a name prefix. */
 const BY_PREFIX = /\.(list|groups)$/;
-const WRITE_OPS: readonly number[] = [
-  Op.execute,
-  Op.txn,
-  Op.batch,
-  Op.migrate,
-  Op.openSession,
-  Op.closeSession,
-];
+/** Operations whose statements the state machine checks against the command's scope. */
+const EDIT_OPS: readonly number[] = [Op.execute, Op.txn, Op.batch, Op.openSession, Op.closeSession];
 
 export function checkRight(grant: Grant, right: Right): void {
   if (hasRight(grant, right)) return;
+  const needed = right === 'edit' ? 'write right, or edit for rows only' : `${right} right`;
   throw new QuorliteError(
     'FORBIDDEN',
-    `this operation requires the ${right} right; the token has ${grant.rights.join(', ')}`,
+    `this operation requires the ${needed}; the token has ${grant.rights.join(', ')}`,
   );
 }
 
@@ -58,7 +53,8 @@ export function forbiddenWhenRestricted(what: string, hint?: string): QuorliteEr
 export function rightFor(operation: Uint8Array): Right {
   const [code = 0, flags = 0] = operation;
   if (code >= FIRST_MODULE_CODE) return rightForCall(code);
-  return WRITE_OPS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'write' : 'admin';
+  if (code === Op.migrate) return 'write';
+  return EDIT_OPS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'edit' : 'admin';
 }
 
 /** Throws `FORBIDDEN`. Table scopes are checked later, when the operation is applied. */

@@ -8,7 +8,7 @@ import { ADMIN } from '../../../node/pools.ts';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
-import { hasRight } from '../../../wire/grant.ts';
+import { editsOnly, hasRight } from '../../../wire/grant.ts';
 import {
   MAX_OVERHEAD_PER_BYTE,
   MeteredReader,
@@ -171,7 +171,7 @@ function holdSlot(service: NodeService, queue: Queue): void {
 /** Throws if the caller may not send the operation, or exceeds a rate limit. */
 function admitWrite(guard: Guard, operation: Uint8Array): void {
   const { share } = guard;
-  guard.needs('write');
+  guard.needs(rightFor(operation) === 'edit' ? 'edit' : 'write');
   if (isAboutSession(operation)) share?.count('sessions');
   else if (operation[0]! < FIRST_MODULE_CODE) share?.count('writes');
   if (hasCalls(operation, 0)) share?.count('calls');
@@ -181,12 +181,12 @@ function admitWrite(guard: Guard, operation: Uint8Array): void {
 }
 
 /**
- * Admits a transaction step, and returns it bound to the caller. Without the `write` right it is
+ * Admits a transaction step, and returns it bound to the caller. Without the `edit` right it is
  * read-only.
  */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement } = decodeStep(step);
-  const mayWrite = hasRight(guard.grant, 'write');
+  const mayWrite = hasRight(guard.grant, 'edit');
   // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');
   if (action !== 'rollback' && action !== 'commit') {
@@ -231,8 +231,19 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
       { hint: 'use a token that also has a writeSteps limit' },
     );
   }
+  if (!guard.writeScope) return;
+  const level = guard.context.service.inside?.replica.stateMachine.level ?? 1;
+  if (level < 3 && editsOnly(guard.grant)) {
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `the edit right requires ${releaseOf(3)} on all nodes`,
+      {
+        hint: 'finish the upgrade, so that the cluster reaches feature level 3',
+      },
+    );
+  }
   // Older nodes cannot decode a command with a scope.
-  if (guard.writeScope && (guard.context.service.inside?.replica.stateMachine.level ?? 1) < 2) {
+  if (level < 2) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
       `a write with a restricted token requires ${releaseOf(2)} on all nodes`,

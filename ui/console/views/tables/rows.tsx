@@ -266,7 +266,7 @@ export function Rows(props: {
 
 function readOnlyReason({ name, kind }: SchemaTable, hasKey: boolean): string {
   if (kind === 'view') return 'this is a view';
-  if (!mayUse(name, 'write')) return 'your token cannot write this table';
+  if (!mayUse(name, 'edit')) return 'your token cannot write this table';
   return hasKey ? '' : 'columns hide the rowid';
 }
 

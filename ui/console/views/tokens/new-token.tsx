@@ -19,8 +19,11 @@ const LIFETIMES = [
 ] as const;
 const RIGHTS: Readonly<Record<string, string>> = {
   read: 'Read-only access.',
+  edit: 'Read access, and inserting, updating and deleting rows. No schema changes.',
   write: 'Read and write access. Includes schema changes unless the token is restricted to names.',
   observe: 'Read access, and replication of the whole database to an observer (read replica).',
+  'observe, edit':
+    'Replication of the whole database to an observer (read replica), and changes to its rows. No schema changes.',
   'observe, write':
     'Read and write access, and replication of the whole database to an observer (read replica).',
   admin: 'Full access, including tokens, membership, imports, backups and restores.',
@@ -86,7 +89,7 @@ export function NewToken({
             <Choice label="Expires" value={hours} options={LIFETIMES} set={setHours} />
           </div>
           <p class="soft">{RIGHTS[rights]}</p>
-          <Bounds canNarrow={rights === 'read' || rights === 'write'} />
+          <Bounds canNarrow={['read', 'edit', 'write'].includes(rights)} />
           {problem && (
             <ProblemNote problem={problem} write>
               {problem.outcome === 'unknown' && (
