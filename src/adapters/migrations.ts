@@ -15,7 +15,7 @@ import { isClientError } from './sqlite-error.ts';
 
 /** Default timeout per file. */
 export const MIGRATION_TIMEOUT_MS = 600_000;
-/** The number of statements that `scriptOf` puts before a file's own. */
+/** The number of statements that `scriptOf` puts before a file's own, besides an upgrade. */
 const PREFIXED = 3;
 
 /** A migration file. */
@@ -32,6 +32,12 @@ export interface Migrated {
   readonly applied: readonly string[];
 }
 
+/** A file to apply. */
+type Pending<F> = F & {
+  /** Statements that upgrade the tool's table before the file's row is inserted. */
+  readonly upgrade?: readonly string[];
+};
+
 /** The table in which a tool records applied migrations. */
 export interface Ledger<F extends MigrationFile> {
   readonly table: string;
@@ -39,8 +45,8 @@ export interface Ledger<F extends MigrationFile> {
   readonly definition: string;
   /** The SELECT list of the rows that `next` receives. */
   readonly selected: string;
-  /** The first file that is not applied. */
-  next(rows: readonly SqlValue[][]): F | undefined;
+  /** The first file that is not applied. `columns` is empty if the table does not exist. */
+  next(rows: readonly SqlValue[][], columns: readonly string[]): Pending<F> | undefined;
   /** Columns and values of a file's row, for INSERT. Every server must produce the same SQL. */
   rowOf(file: F, sha256: string): string;
   /** Converts the tool's SQL to a script, if it is not one already. */
@@ -58,8 +64,9 @@ export async function applyPending<F extends MigrationFile>(
   for (let taken = 0; ; ) {
     // The order matters: a process that applies a file after the first read takes this id, which
     // makes our attempt fail.
-    const [last] = await rowsOf(client, 'max(id)', 'quorlite_migrations', signal);
-    const file = ledger.next(await rowsOf(client, ledger.selected, ledger.table, signal));
+    const [last] = (await select(client, 'max(id)', 'quorlite_migrations', signal)).rows;
+    const { rows, columns } = await select(client, ledger.selected, ledger.table, signal);
+    const file = ledger.next(rows, columns);
     if (file === undefined) return { applied };
     const { name } = file;
     if (applied.includes(name))
@@ -77,7 +84,7 @@ export async function applyPending<F extends MigrationFile>(
     } catch (error) {
       if (!isClientError(error)) throw error;
       if (error.code !== 'MIGRATION_MISMATCH' || migration.id <= taken) {
-        const statement = (error.statement ?? 0) - PREFIXED;
+        const statement = (error.statement ?? 0) - PREFIXED - (file.upgrade?.length ?? 0);
         throw amendError(error, { statement: statement < 0 ? undefined : statement });
       }
       taken = migration.id;
@@ -89,14 +96,18 @@ export async function applyPending<F extends MigrationFile>(
  * With deferred foreign keys, DROP TABLE deletes no rows of other tables. They are always deferred,
  * because libSQL migrates without foreign keys and files written for it may lack the PRAGMA.
  */
-async function scriptOf<F extends MigrationFile>(ledger: Ledger<F>, file: F): Promise<string> {
+async function scriptOf<F extends MigrationFile>(
+  ledger: Ledger<F>,
+  file: Pending<F>,
+): Promise<string> {
   const table = quotedName(ledger.table);
   const { from, to, problem } = upSectionOf(file.sql);
   if (problem !== null) throw sectionError(`"${file.name}"`, problem);
   const up = file.sql.slice(from, to);
+  const upgrade = (file.upgrade ?? []).map((statement) => `${statement};\n`).join('');
   return `PRAGMA defer_foreign_keys = ON;
 CREATE TABLE IF NOT EXISTS ${table} (${ledger.definition});
-INSERT INTO ${table} ${ledger.rowOf(file, await sha256Of(file.sql))};
+${upgrade}INSERT INTO ${table} ${ledger.rowOf(file, await sha256Of(file.sql))};
 ${ledger.statementsOf?.(up) ?? up}`;
 }
 
@@ -106,18 +117,20 @@ export async function sha256Of(sql: string): Promise<string> {
   return hexOf(new Uint8Array(digest));
 }
 
-/** Returns no rows if the table does not exist. */
-async function rowsOf(
+/** Returns no rows and no columns if the table does not exist. */
+async function select(
   client: AnyClient,
   selected: string,
   table: string,
   signal: AbortSignal | undefined,
-): Promise<SqlValue[][]> {
+): Promise<{ rows: SqlValue[][]; columns: string[] }> {
   try {
-    return (await client.queryRaw(`SELECT ${selected} FROM ${quotedName(table)}`, [], { signal }))
-      .rows;
+    const sql = `SELECT ${selected} FROM ${quotedName(table)}`;
+    const { rows, columns } = await client.queryRaw(sql, [], { signal });
+    return { rows, columns: columns.map(({ name }) => name) };
   } catch (error) {
-    if (isClientError(error) && error.message.startsWith('no such table')) return [];
+    if (isClientError(error) && error.message.startsWith('no such table'))
+      return { rows: [], columns: [] };
     throw error;
   }
 }

@@ -1,7 +1,8 @@
-/** `quorlite/drizzle`: a driver and a migrator for Drizzle ORM. */
+/** `quorlite/drizzle`: a driver and a migrator for Drizzle ORM 0.45. */
 
 export { type DrizzleOptions, drizzle, QuorliteDatabase } from '../adapters/drizzle/database.ts';
 export { type DrizzleMigrations, migrate } from '../adapters/drizzle/migrator.ts';
-export type { QuorliteTransaction, TransactionConfig } from '../adapters/drizzle/session.ts';
+export type { QuorliteTransaction } from '../adapters/drizzle/session.ts';
+export type { TransactionConfig } from '../adapters/drizzle/transactions.ts';
 export type { Migrated } from '../adapters/migrations.ts';
 export { SqliteError } from '../adapters/sqlite-error.ts';

@@ -22,7 +22,7 @@ export const MODULES = join(import.meta.dirname, 'node_modules');
  */
 const OFFLINE = { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CI: '1' };
 
-class Project {
+export class Project {
   cluster!: ProcessCluster;
   client!: Client;
   folder = '';

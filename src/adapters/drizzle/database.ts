@@ -1,15 +1,12 @@
-/** The Drizzle database and its options. */
-import {
-  createTableRelationsHelpers,
-  DefaultLogger,
-  type DrizzleConfig,
-  type ExtractTablesWithRelations,
-  entityKind,
-  extractTablesRelationalConfig,
-  type RelationalSchemaConfig,
+/** The database of Drizzle 0.45, and its options. */
+import type {
+  DrizzleConfig,
+  ExtractTablesWithRelations,
+  RelationalSchemaConfig,
 } from 'drizzle-orm';
+import * as orm from 'drizzle-orm';
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
-import { BaseSQLiteDatabase } from 'drizzle-orm/sqlite-core';
+import * as core from 'drizzle-orm/sqlite-core';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import {
   type AdapterOptions,
@@ -18,13 +15,8 @@ import {
   checkAdapterOptions,
 } from '../connection.ts';
 import { Dialect } from './dialect.ts';
-import {
-  type QuorliteTransaction,
-  type Schema,
-  Session,
-  type SessionParts,
-  type TransactionConfig,
-} from './session.ts';
+import { type QuorliteTransaction, type Schema, Session, type SessionParts } from './session.ts';
+import type { TransactionConfig } from './transactions.ts';
 
 const OPTIONS = ['schema', 'logger', 'casing', 'cache', 'transactionMode'];
 
@@ -40,9 +32,9 @@ export interface DrizzleOptions<S extends Schema = Record<string, never>>
 export class QuorliteDatabase<
   S extends Schema = Record<string, never>,
   C extends AnyClient = Client,
-> extends BaseSQLiteDatabase<'async', ExecuteResult, S> {
+> extends core.BaseSQLiteDatabase<'async', ExecuteResult, S> {
   static {
-    Object.assign(QuorliteDatabase, { [entityKind]: 'QuorliteDatabase' });
+    Object.assign(QuorliteDatabase, { [orm.entityKind]: 'QuorliteDatabase' });
   }
   /** The underlying client, for locks, caches, live queries and `close`. */
   readonly $client: C;
@@ -95,7 +87,7 @@ export function drizzle<S extends Schema = Record<string, never>, C extends AnyC
     connection: new Connection(client, options),
     dialect: new Dialect(casing && { casing }),
     schema: schema && relationsOf(schema),
-    logger: logger === true ? new DefaultLogger() : logger || undefined,
+    logger: logger === true ? new orm.DefaultLogger() : logger || undefined,
     cache,
   });
 }
@@ -103,9 +95,8 @@ export function drizzle<S extends Schema = Record<string, never>, C extends AnyC
 function relationsOf<S extends Schema>(
   fullSchema: S,
 ): RelationalSchemaConfig<ExtractTablesWithRelations<S>> {
-  const { tables, tableNamesMap } = extractTablesRelationalConfig<ExtractTablesWithRelations<S>>(
-    fullSchema,
-    createTableRelationsHelpers,
-  );
+  const { tables, tableNamesMap } = orm.extractTablesRelationalConfig<
+    ExtractTablesWithRelations<S>
+  >(fullSchema, orm.createTableRelationsHelpers);
   return { fullSchema, schema: tables, tableNamesMap };
 }

@@ -15,13 +15,16 @@ import {
   StringChunk,
   Table,
 } from 'drizzle-orm';
+import * as core from 'drizzle-orm/sqlite-core';
 import {
   type SelectedFieldsOrdered,
-  SQLiteAsyncDialect,
   SQLiteColumn,
   type SQLiteInsertConfig,
   type SQLiteSelectConfig,
 } from 'drizzle-orm/sqlite-core';
+import { requireDrizzleExport } from './version.ts';
+
+requireDrizzleExport(core.SQLiteAsyncDialect, 'quorlite/drizzle');
 
 /** Members of drizzle's dialect that its types leave out. */
 interface Clauses {
@@ -48,7 +51,7 @@ const NULL = new StringChunk('null');
 /**
  * Produces the same SQL and parameters as the base class, to which it delegates uncommon chunks.
  */
-export class Dialect extends SQLiteAsyncDialect {
+export class Dialect extends core.SQLiteAsyncDialect {
   readonly #names = new WeakMap<Column | Table, string>();
   /** The SQL of each column in a single-table SELECT. */
   readonly #selected = new WeakMap<Column, string>();

@@ -1,22 +1,17 @@
 /**
  * Applies the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
- * own migrators do.
+ * own migrators do. The format of the files, not the installed drizzle-orm, selects the table's layout.
  */
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions } from '../../client/contract.ts';
-import { readText } from '../../runtime/local-files.ts';
+import { listFolder, readText } from '../../runtime/local-files.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { quotedName } from '../../wire/sql-names.ts';
 import type { AnyClient } from '../connection.ts';
-import {
-  applyPending,
-  type Ledger,
-  type Migrated,
-  type MigrationFile,
-  sha256Of,
-} from '../migrations.ts';
+import { applyPending, type Ledger, type Migrated, sha256Of } from '../migrations.ts';
+import { type DrizzleFile, namedLedger, timeInName, wholeSecond } from './named-migrations.ts';
 
-/** The contents of drizzle-kit's `meta/_journal.json`. */
+/** The contents of `meta/_journal.json`, which drizzle-kit wrote before 1.0. */
 interface Journal {
   /** The migrations in order, each with its number, creation time and file name. */
   readonly entries: readonly {
@@ -32,7 +27,7 @@ interface Journal {
  */
 export type DrizzleMigrations = CallOptions & { readonly migrationsTable?: string | undefined } & (
     | { readonly migrationsFolder: string }
-    | { readonly journal: Journal; readonly migrations: { readonly [key: string]: string } }
+    | { readonly journal?: Journal; readonly migrations: { readonly [key: string]: string } }
   );
 
 const OPTIONS = [
@@ -46,11 +41,19 @@ const OPTIONS = [
 ];
 /** Ends a statement, even without a semicolon. */
 const BREAKPOINT = '--> statement-breakpoint';
+const JOURNAL = 'meta/_journal.json';
+const NAMED_FILE = /^([^/]+)\/migration\.sql$/;
+
+/** The files in order. `hasJournal` is false for the format of drizzle-kit 1.0. */
+interface Listing {
+  readonly hasJournal: boolean;
+  readonly files: readonly Omit<DrizzleFile, 'hash'>[];
+}
 
 /**
  * Applies the pending drizzle-kit migrations and records them in `migrationsTable` (default
  * `__drizzle_migrations`). Rebuilding a table keeps the rows that reference it. Rejects with
- * `MIGRATION_MISMATCH` if a merge has put a pending file before a newer one that is applied.
+ * `MIGRATION_MISMATCH` if a merge has put a pending file of a journal before a newer one that is applied.
  *
  * @example
  * await migrate(db, { migrationsFolder: './drizzle' });
@@ -62,39 +65,58 @@ export async function migrate(
   if (db?.$client === undefined)
     throw badRequest('migrate expects a database returned by drizzle(client)');
   checkOptions('migrate', source, OPTIONS);
+  const listing = listingOf(source);
   const files = await Promise.all(
-    filesOf(source).map(async (file) => ({ ...file, hash: await sha256Of(file.sql) })),
+    listing.files.map(async (file) => ({ ...file, hash: await sha256Of(file.sql) })),
   );
   const table = source.migrationsTable ?? '__drizzle_migrations';
-  const ledger: Ledger<JournalFile> = {
-    table,
-    definition: 'id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric',
-    selected: 'created_at, hash',
-    next(rows) {
-      const recorded = rows.map(([when, hash]) => ({ when: Number(when), hash: String(hash) }));
-      return nextFile(files, recorded, table);
-    },
-    rowOf: ({ when, hash }) => `(hash, created_at) VALUES ('${hash}', ${when})`,
-    statementsOf: (sql) => sql.replaceAll(BREAKPOINT, '\n;'),
-  };
-  return applyPending(db.$client, ledger, source);
+  const ledger = listing.hasJournal ? journalLedger(table, files) : namedLedger(table, files);
+  const statementsOf = (sql: string): string => sql.replaceAll(BREAKPOINT, '\n;');
+  return applyPending(db.$client, { ...ledger, statementsOf }, source);
 }
 
-function filesOf(source: DrizzleMigrations): Omit<JournalFile, 'hash'>[] {
-  const isFolder = source && 'migrationsFolder' in source;
-  const journal = isFolder
-    ? readJournal(`${source.migrationsFolder}/meta/_journal.json`)
-    : source?.journal;
+function listingOf(source: DrizzleMigrations): Listing {
+  if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);
+  const migrations = source?.migrations;
+  if (source?.journal !== undefined || typeof migrations !== 'object' || migrations === null)
+    return journalFiles(source?.journal, (idx) => migrations?.[`m${String(idx).padStart(4, '0')}`]);
+  return namedFiles(Object.keys(migrations), (name) => migrations[name]);
+}
+
+function readFolder(folder: string): Listing {
+  const paths = listFolder(folder);
+  const names = paths.flatMap((path) => NAMED_FILE.exec(path)?.[1] ?? []);
+  if (names.length === 0) {
+    const journal = readJournal(`${folder}/${JOURNAL}`);
+    return journalFiles(journal, (_, tag) => readText(`${folder}/${tag}.sql`));
+  }
+  if (paths.includes(JOURNAL))
+    throw badRequest(`${folder} has both ${JOURNAL} and NAME/migration.sql: run "drizzle-kit up"`);
+  return namedFiles(names, (name) => readText(`${folder}/${name}/migration.sql`));
+}
+
+function namedFiles(names: string[], read: (name: string) => unknown): Listing {
+  const files = names.sort().map((name) => {
+    const when = timeInName(name);
+    const sql = read(name);
+    if (typeof sql !== 'string') throw badRequest(`migration "${name}" must be a string of SQL`);
+    return { name, sql, when };
+  });
+  return { hasJournal: false, files };
+}
+
+function journalFiles(
+  journal: Journal | undefined,
+  read: (idx: number, tag: string) => unknown,
+): Listing {
   if (!Array.isArray(journal?.entries)) {
     throw badRequest(
-      'migrate needs { migrationsFolder } or { journal, migrations } as generated by drizzle-kit',
+      'migrate needs { migrationsFolder }, or the default export of the migrations.js that drizzle-kit generates',
     );
   }
   const times = new Set<number>();
-  return journal.entries.map(({ idx, when, tag: name }) => {
-    const sql = isFolder
-      ? readText(`${source.migrationsFolder}/${name}.sql`)
-      : source.migrations?.[`m${String(idx).padStart(4, '0')}`];
+  const files = journal.entries.map(({ idx, when, tag: name }) => {
+    const sql = read(idx, name);
     if (typeof sql !== 'string')
       throw badRequest(`migration "${name}" is in the journal, but its SQL is missing`);
     if (!Number.isSafeInteger(when) || times.has(when))
@@ -102,6 +124,7 @@ function filesOf(source: DrizzleMigrations): Omit<JournalFile, 'hash'>[] {
     times.add(when);
     return { name, sql, when };
   });
+  return { hasJournal: true, files };
 }
 
 function readJournal(path: string): Journal {
@@ -113,6 +136,20 @@ function readJournal(path: string): Journal {
   }
 }
 
+/** The table of Drizzle before 1.0. */
+function journalLedger(table: string, files: readonly DrizzleFile[]): Ledger<DrizzleFile> {
+  return {
+    table,
+    definition: 'id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric',
+    selected: 'created_at, hash',
+    next(rows) {
+      const recorded = rows.map(([when, hash]) => ({ when: Number(when), hash: String(hash) }));
+      return nextFile(files, recorded, table);
+    },
+    rowOf: ({ when, hash }) => `(hash, created_at) VALUES ('${hash}', ${when})`,
+  };
+}
+
 /** A row of the migrations table. */
 interface Recorded {
   /** The file's creation time in the journal, in milliseconds. */
@@ -121,25 +158,22 @@ interface Recorded {
   readonly hash: string;
 }
 
-/** An entry of the journal. */
-interface JournalFile extends MigrationFile, Recorded {}
-
 /**
  * The first file without a row. Throws `MIGRATION_MISMATCH` if such a file is out of order: Drizzle's own migrators skip
  * it, so its changes may have been made by hand since.
  */
 function nextFile(
-  files: readonly JournalFile[],
+  files: readonly DrizzleFile[],
   rows: readonly Recorded[],
   table: string,
-): JournalFile | undefined {
+): DrizzleFile | undefined {
   const recorded = matchRows(files, rows);
   const newest = rows.reduce((most, { when }) => Math.max(most, when), -Infinity);
   const first = recorded.findIndex(Boolean);
   const last = recorded.findLastIndex(Boolean);
   // A row that was inserted by hand is a baseline: it covers all older files before its own.
   const baseline = first >= 0 && recorded[first]!.hash !== files[first]!.hash ? files[first] : null;
-  let next: JournalFile | undefined;
+  let next: DrizzleFile | undefined;
   for (const [i, file] of files.entries()) {
     if (recorded[i] || (baseline && i < first && file.when < baseline.when)) continue;
     if (file.when <= newest && (last < 0 || i < last)) throw outOfOrder(file, files[last], table);
@@ -148,9 +182,12 @@ function nextFile(
   return next;
 }
 
-/** The row of each file: the one with its time, or one with its hash if a time in the future was corrected. */
+/**
+ * The row of each file: the one with its time, or one with its hash if a time in the future was corrected or Drizzle 1.0
+ * wrote the row.
+ */
 function matchRows(
-  files: readonly JournalFile[],
+  files: readonly DrizzleFile[],
   rows: readonly Recorded[],
 ): (Recorded | undefined)[] {
   const byTime = new Map(rows.map((row) => [row.when, row]));
@@ -158,14 +195,16 @@ function matchRows(
   const others = rows.filter(({ when }) => !times.has(when));
   return files.map(({ when, hash }) => {
     if (byTime.has(when)) return byTime.get(when);
-    const at = others.findIndex((row) => row.hash === hash && row.when > when);
+    const at = others.findIndex(
+      (row) => row.hash === hash && (row.when > when || row.when === wholeSecond(when)),
+    );
     return at < 0 ? undefined : others.splice(at, 1)[0];
   });
 }
 
 function outOfOrder(
-  { name, hash, when }: JournalFile,
-  later: JournalFile | undefined,
+  { name, hash, when }: DrizzleFile,
+  later: DrizzleFile | undefined,
   table: string,
 ): QuorliteError {
   const other = later ? `"${later.name}"` : 'a newer one that is not in the journal';

@@ -1,46 +1,32 @@
-/** Drizzle's batches and transactions, including savepoints and retries. */
+/** The batches and transactions of Drizzle 0.45. */
 import type { ExtractTablesWithRelations, RelationalSchemaConfig } from 'drizzle-orm';
 import type { BatchItem } from 'drizzle-orm/batch';
-import { type SQLiteAsyncDialect, SQLiteSession, SQLiteTransaction } from 'drizzle-orm/sqlite-core';
-import { checkOptions } from '../../client/call-options.ts';
+import * as core from 'drizzle-orm/sqlite-core';
 import type { ExecuteResult } from '../../client/contract.ts';
-import { ATTEMPTS } from '../../client/interactive/retries.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
-import { badRequest } from '../../wire/error.ts';
-import type { TransactionMode } from '../../wire/transaction-steps.ts';
-import type { ArrayResult, Connection, OpenTransaction, Runner } from '../connection.ts';
-import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
+import type { ArrayResult, Connection, Runner } from '../connection.ts';
+import { throwAsSqlite } from '../sqlite-error.ts';
 import { type Observers, Prepared, type QueryParts, withObjects } from './prepared.ts';
+import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
+import { requireDrizzleExport } from './version.ts';
+
+requireDrizzleExport(core.SQLiteTransaction, 'quorlite/drizzle');
 
 /** A Drizzle schema: tables and relations by name. */
 export type Schema = Record<string, unknown>;
 
-/** Options of `db.transaction`. */
-export interface TransactionConfig {
-  /**
-   * The transaction mode. `exclusive` is the same as `immediate`. Default: the adapter's
-   * `transactionMode`.
-   */
-  readonly behavior?: TransactionMode | 'exclusive';
-  /**
-   * How many times to run the callback again after a conflict or a leader change, if nothing was
-   * applied. Default: 3 for a concurrent transaction, whose third attempt takes the write lock, and otherwise 0.
-   */
-  readonly retries?: number;
-}
-
 /** State that a database shares with its transactions. */
 export interface SessionParts<S extends Schema> extends Observers {
   readonly connection: Connection;
-  readonly dialect: SQLiteAsyncDialect;
+  readonly dialect: core.SQLiteAsyncDialect;
   readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<S>> | undefined;
 }
 
 /** The callback of a Drizzle transaction. */
 type Body<S extends Schema, T> = (tx: QuorliteTransaction<S>) => Promise<T>;
 
-export class Session<S extends Schema> extends SQLiteSession<
+export class Session<S extends Schema> extends core.SQLiteSession<
   'async',
   ExecuteResult,
   S,
@@ -73,43 +59,15 @@ export class Session<S extends Schema> extends SQLiteSession<
   }
 
   async transaction<T>(body: Body<S, T>, config: TransactionConfig = {}): Promise<T> {
-    checkOptions('transaction', config, ['behavior', 'retries']);
-    const { behavior = this.#parts.connection.options.transactionMode } = config;
-    const { retries = behavior === 'concurrent' ? ATTEMPTS.total - 1 : 0 } = config;
-    if (!Number.isInteger(retries) || retries < 0)
-      throw badRequest('retries must be a non-negative integer');
-    let mode = behavior === 'exclusive' ? 'immediate' : behavior;
-    for (let left = retries; ; left--) {
-      try {
-        return await this.#attempt(body, mode, retries - left >= ATTEMPTS.withoutLock);
-      } catch (error) {
-        const failure = [error, (error as Error | null)?.cause].find(
-          (one) => one instanceof SqliteError,
-        );
-        if (left === 0 || !failure?.retryable || failure.outcome !== 'not-applied') throw error;
-        // The transaction is now known to write. With the write lock it cannot conflict again.
-        if (failure.cause.code === 'CONFLICT' && mode === 'deferred') mode = 'immediate';
-      }
-    }
-  }
-
-  async #attempt<T>(
-    body: Body<S, T>,
-    mode: TransactionMode | undefined,
-    locks: boolean,
-  ): Promise<T> {
     const { connection, cache } = this.#parts;
-    const open = await connection.begin(mode, { locks }).catch(throwAsSqlite);
     // Uncommitted data must not enter the cache, and cached results stay valid until the commit.
     const written = cache && new Set<string>();
+    const parts = { ...this.#parts, cache: undefined, written };
     try {
-      const result = await body(
-        new QuorliteTransaction({ ...this.#parts, cache: undefined, written }, open, 0),
+      return await runTransaction(connection, config, (scope) =>
+        body(new QuorliteTransaction(parts, scope)),
       );
-      await open.tx.commit().catch(throwAsSqlite);
-      return result;
     } finally {
-      await open.tx.rollback();
       if (written?.size) await cache?.onMutate({ tables: [...written] });
     }
   }
@@ -135,42 +93,22 @@ export class Session<S extends Schema> extends SQLiteSession<
 /** The `tx` argument of the callback of Drizzle's `db.transaction`. */
 export class QuorliteTransaction<
   S extends Schema = Record<string, never>,
-> extends SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
+> extends core.SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
   private readonly parts: SessionParts<S>;
-  private readonly open: OpenTransaction;
-  /**
-   * The number of running nested transactions, and whether they overlapped. If so, a savepoint also
-   * covers writes of the others.
-   */
-  private running = 0;
-  private overlapped = false;
+  private readonly scope: TransactionScope;
 
   /** @internal */
-  constructor(parts: SessionParts<S>, open: OpenTransaction, depth: number) {
-    super('async', parts.dialect, new Session(parts, open), parts.schema, depth);
+  constructor(parts: SessionParts<S>, scope: TransactionScope) {
+    super('async', parts.dialect, new Session(parts, scope.open), parts.schema, scope.depth);
     this.parts = parts;
-    this.open = open;
+    this.scope = scope;
   }
 
   /**
    * Runs `body` in a savepoint. If nested transactions overlap and one fails, the whole transaction
    * is rolled back.
    */
-  override async transaction<T>(body: Body<S, T>): Promise<T> {
-    const { parts, open, nestedIndex } = this;
-    const name = `sp${nestedIndex}`;
-    this.overlapped = this.running++ > 0;
-    await open.tx.savepoint(name).catch(throwAsSqlite);
-    try {
-      return await body(new QuorliteTransaction(parts, open, nestedIndex + 1));
-    } catch (error) {
-      // If the savepoint cannot be rolled back in isolation, nothing may be committed.
-      if (this.overlapped) await open.tx.rollback();
-      else await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
-      throw error;
-    } finally {
-      this.running--;
-      if (open.tx.isOpen) await open.tx.release(name).catch(throwAsSqlite);
-    }
+  override transaction<T>(body: Body<S, T>): Promise<T> {
+    return this.scope.nested((scope) => body(new QuorliteTransaction(this.parts, scope)));
   }
 }
