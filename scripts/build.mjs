@@ -4,7 +4,15 @@
  * `--no-check` only strips types, for tests.
  */
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -49,6 +57,11 @@ const begin = new Date();
 const compiled = spawnSync(process.execPath, [tsc, ...flags], { cwd: root, stdio: 'inherit' });
 if (compiled.status !== 0) process.exit(compiled.status ?? 1);
 
+// This repository installs Drizzle 1.0 under an alias. Users install it under its own name.
+for (const extension of check ? ['js', 'd.ts'] : ['js']) {
+  const path = join(dist, 'src', 'adapters', 'drizzle', `v1.${extension}`);
+  writeFileSync(path, readFileSync(path, 'utf8').replaceAll("'drizzle-orm-1", "'drizzle-orm"));
+}
 shareEngineFiles(dist);
 await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));

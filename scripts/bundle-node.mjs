@@ -23,6 +23,7 @@ const ENTRIES = {
   'client-http': 'src/exports/client-http.ts',
   'client-sql': 'src/exports/client-sql.ts',
   drizzle: 'src/exports/drizzle.ts',
+  'drizzle-v1': 'src/exports/drizzle-v1.ts',
   kysely: 'src/exports/kysely.ts',
   prisma: 'src/exports/prisma.ts',
   d1: 'src/exports/d1.ts',
@@ -139,6 +140,7 @@ export async function bundleForNode(folder) {
     platform: 'node',
     target: 'node20',
     packages: 'external',
+    alias: { 'drizzle-orm-1': 'drizzle-orm' },
     logLevel: 'error',
     plugins: [EMBEDDED, MODULE_URLS],
   });

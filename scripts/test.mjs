@@ -44,6 +44,7 @@ const TIERS = {
     packages: [
       'test/runtimes',
       'test/orms',
+      'test/orms/drizzle-1',
       'test/protocols',
       'test/tools',
       'test/bindings',

@@ -53,6 +53,12 @@ export const PAGES = [
     entries: ['./drizzle'],
   },
   {
+    name: 'drizzle-v1',
+    title: 'Drizzle 1.0 driver API',
+    summary: 'The driver for Drizzle ORM 1.0.',
+    entries: ['./drizzle/v1'],
+  },
+  {
     name: 'kysely',
     title: 'Kysely dialect API',
     summary: 'The Kysely dialect.',
