@@ -47,6 +47,7 @@ const TIERS = {
       'test/orms/drizzle-1',
       'test/protocols',
       'test/tools',
+      'test/sqlite3',
       'test/bindings',
       'test/bindings/oldest',
       'scripts/api-docs',

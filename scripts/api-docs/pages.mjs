@@ -95,6 +95,12 @@ export const PAGES = [
     entries: ['./vue'],
   },
   {
+    name: 'sqlite3',
+    title: 'sqlite3 driver API',
+    summary: 'The API of the `sqlite3` package over a client, for knex, Sequelize and TypeORM.',
+    entries: ['./sqlite3'],
+  },
+  {
     name: 'sqljs',
     title: 'sql.js engine API',
     summary: 'The alternative SQL engine.',

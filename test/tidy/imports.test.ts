@@ -183,8 +183,20 @@ const SEES: { readonly [room: string]: readonly string[] } = {
 };
 
 /** Files of other layers that adapters may use. They pull in no node code. */
-const LENT =
-  /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/(local-files|buffers))\.ts$/;
+const LENT = new Set(
+  [
+    'api/hrana/sql/arguments',
+    'api/hrana/sql/kind',
+    'api/rebuild-detection',
+    'export/text/literals',
+    'runtime/buffers',
+    'runtime/local-files',
+    'state-machine/pragmas',
+    'state-machine/rebuilds',
+    'state-machine/sql-text',
+    'state-machine/temp-statements',
+  ].map((name) => `src/${name}.ts`),
+);
 
 function layerOf(path: string): string {
   const name = /^src\/modules\/(?:[\w-]+\/)?([\w-]+)\.ts$/.exec(path)?.[1];
@@ -208,7 +220,7 @@ describe('imports point one way', () => {
       for (const { specifier, typeOnly, line } of importsOf(readSource(path))) {
         if (!specifier.startsWith('.')) continue;
         const file = posix.normalize(posix.join(posix.dirname(path), specifier));
-        if (room === 'adapters' && LENT.test(file)) continue;
+        if (room === 'adapters' && LENT.has(file)) continue;
         const target = layerOf(file);
         const used = target === room || USES[room]?.includes(target);
         const seen = typeOnly && SEES[room]?.includes(target);

@@ -1,0 +1,233 @@
+/** `Statement` of the `sqlite3` package. It holds SQL, bindings and a cursor; nothing is allocated on the cluster. */
+import type { Row } from '../../client/contract.ts';
+import { type Calls, type Request, splitCallback } from './calls.ts';
+import type { Database } from './database.ts';
+import { Emitter, type Listener } from './emitter.ts';
+import { driverError, type Sqlite3Error } from './errors.ts';
+import type { Call } from './scheduler.ts';
+import { isIndependent, type Session } from './session.ts';
+import { type Bindings, bindingsOf, bindTo } from './values.ts';
+
+/** A callback. After an error, it gets no result. */
+export type Callback<This, Result extends unknown[] = []> = (
+  this: This,
+  error: Sqlite3Error | null,
+  ...result: Result
+) => void;
+
+/** A value that can be bound. */
+export type Value =
+  | string
+  | number
+  | bigint
+  | boolean
+  | null
+  | undefined
+  | Date
+  | RegExp
+  | ArrayBufferView;
+
+/** Parameter values: separate arguments, one array, or one object whose keys include the prefix, such as `$id`. */
+export type Values = Value[] | [readonly unknown[] | { readonly [name: string]: unknown }];
+
+/** The arguments of a method: parameter values, then optionally a callback. */
+export type Args<Result extends unknown[] = []> =
+  | Values
+  | [...Values, Callback<Statement, Result> | undefined];
+
+/** The last arguments of `each`: a callback for each row, then optionally one for the number of rows. */
+export type EachArgs<T> = [
+  onRow: Callback<Statement, [row: T]>,
+  onComplete?: Callback<Statement, [count: number]>,
+];
+
+/** How a statement is used: by `prepare`, or for one call of the database, which may overlap with others. */
+export type Use = 'prepared' | 'once' | 'parallel';
+
+/** A prepared statement, returned by {@link Database.prepare}. Its calls run in order. */
+export class Statement extends Emitter {
+  /** The SQL of the statement. */
+  readonly sql: string;
+  /** After `run`, the last rowid that the connection inserted. */
+  declare lastID: number;
+  /** After `run`, the number of rows that the connection's last write changed. */
+  declare changes: number;
+  readonly #calls: Calls;
+  readonly #use: Use;
+  #bindings: Bindings = [];
+  /** The rows that `get` has not returned yet, last first. Null if `get` must run the statement. */
+  #cursor: Row[] | null = null;
+  #state: 'open' | 'finalized' | 'invalid' = 'open';
+  #lastCall: Call | null = null;
+
+  static {
+    // Sequelize tests this name, which a bundler may change.
+    Object.defineProperty(Statement, 'name', { value: 'Statement' });
+  }
+
+  /** @internal Use `Database.prepare`. `onPrepared` gets the result of compiling the statement and binding `values`. */
+  constructor(calls: Calls, sql: string, use: Use, values: unknown[] = [], onPrepared?: Listener) {
+    super();
+    if (typeof sql !== 'string') throw new TypeError('SQL query expected');
+    this.sql = sql;
+    this.#calls = calls;
+    this.#use = use;
+    if (use !== 'prepared') return;
+    this.#bindings = bindingsOf(values);
+    this.#lastCall = calls.add({
+      ...this.#placeOfDatabaseCall(),
+      target: this,
+      callback: onPrepared,
+      work: async (session) => {
+        // Without a callback, the first execution reports the error, which saves a round trip.
+        if (!onPrepared) return null;
+        await session.compile(sql).catch((error) => {
+          this.#state = 'invalid';
+          throw error;
+        });
+        bindTo(sql, this.#bindings);
+        return [null];
+      },
+    });
+  }
+
+  /** Replaces all bindings, and resets the cursor. */
+  bind(...args: Args): this {
+    return this.#add(args, false, () => {
+      bindTo(this.sql, this.#bindings);
+      return [null];
+    });
+  }
+
+  /** Resets the cursor of `get`, and keeps the bindings. */
+  reset(callback?: Callback<Statement>): this {
+    return this.#add(callback ? [callback] : [], false, () => {
+      this.#cursor = null;
+      return [null];
+    });
+  }
+
+  /** Runs the statement. In the callback, `this.lastID` and `this.changes` are set. Without values, the last bindings apply. */
+  run(...args: Args): this {
+    return this.#add(args, true, async (session) => {
+      const { rows, lastID, changes } = await session.execute(this.sql, this.#bindings);
+      this.#cursor = rows.slice(1).reverse();
+      this.lastID = lastID;
+      this.changes = changes;
+      return [null];
+    });
+  }
+
+  /** Returns the first row, or `undefined`. Without values, each further call returns the next row. */
+  get<T = Row>(...args: Args<[row: T | undefined]>): this {
+    return this.#add(args, true, async (session) => {
+      this.#cursor ??= (await this.#rows(session, this.#use !== 'prepared')).reverse();
+      const row = this.#cursor.pop();
+      return row === undefined ? [null] : [null, row];
+    });
+  }
+
+  /** Returns all rows. */
+  all<T = Row>(...args: Args<[rows: T[]]>): this {
+    return this.#add(args, true, async (session) => [null, await this.#allRows(session)]);
+  }
+
+  /** Returns an object keyed by the first column. Its values are the second column, or the rows if they have more columns. */
+  map<T = unknown>(...args: Args<[map: Record<string, T>]>): this {
+    return this.#add(args, true, async (session) => {
+      const entries = (await this.#allRows(session)).map((row) => {
+        const values = Object.values(row);
+        return [values[0], values.length > 2 ? row : values[1]];
+      });
+      return [null, Object.fromEntries(entries)];
+    });
+  }
+
+  /** Calls the first callback for each row, and then the second with the number of rows. An error goes to the first. */
+  each<T = Row>(...args: EachArgs<T>): this;
+  /** The same with one value, an array of values or an object of values. */
+  each<T = Row>(values: Values[0], ...args: EachArgs<T>): this;
+  /** The same with values as separate arguments. */
+  each(...args: unknown[]): this;
+  each(...given: unknown[]): this {
+    const [before, last] = splitCallback(given);
+    const [args, onComplete] = splitCallback(before)[1] ? [before, last] : [given, undefined];
+    const onRow = splitCallback(args)[1];
+    const calls = this.#calls;
+    let count = 0;
+    const complete = (request: Request): null => {
+      calls.notify(request, () => onComplete?.call(this, null, count));
+      return null;
+    };
+    const work = async (session: Session, request: Request): Promise<null> => {
+      await session.rows(this.sql, this.#bindings, (row) => {
+        count++;
+        calls.notify(request, () => onRow?.call(this, null, row));
+      });
+      this.#cursor = [];
+      return complete(request);
+    };
+    return this.#add(args, true, work, complete);
+  }
+
+  /** Ends the use of the statement. Later calls fail with `SQLITE_MISUSE`. */
+  finalize(callback?: (this: Statement, error?: Sqlite3Error) => void): Database {
+    this.#add(callback ? [callback] : [], false, () => {
+      this.#state = 'finalized';
+      this.#cursor = null;
+      return [];
+    });
+    return this.#calls.database as Database;
+  }
+
+  async #allRows(session: Session): Promise<Row[]> {
+    const rows = await this.#rows(session, false);
+    this.#cursor = [];
+    return rows;
+  }
+
+  async #rows(session: Session, onlyFirst: boolean): Promise<Row[]> {
+    const rows: Row[] = [];
+    await session.rows(this.sql, this.#bindings, (row) => rows.push(row) > 0 && !onlyFirst);
+    return rows;
+  }
+
+  #add(
+    args: readonly unknown[],
+    executes: boolean,
+    work: (session: Session, request: Request) => ReturnType<Request['work']>,
+    onFailure?: (request: Request) => void,
+  ): this {
+    const [values, callback] = splitCallback(args);
+    // Programs pass an optional callback on even if it is undefined.
+    if (!callback && values.length > 1 && values.at(-1) === undefined) values.pop();
+    const bindings = bindingsOf(values);
+    const calls = this.#calls;
+    const request: Request = {
+      ...(this.#use === 'prepared'
+        ? { overtakes: calls.current !== null && !this.#lastCall?.isHeld }
+        : this.#placeOfDatabaseCall()),
+      ...(executes && { sql: this.sql }),
+      target: this,
+      callback,
+      onFailure: () => onFailure?.(request),
+      work: (session) => {
+        // The callback of `prepare` got the error.
+        if (this.#state === 'invalid' && !callback) return null;
+        if (this.#state !== 'open')
+          throw driverError('SQLITE_MISUSE', 'Statement is already finalized');
+        if (bindings.length > 0) [this.#bindings, this.#cursor] = [bindings, null];
+        return work(session, request);
+      },
+    };
+    this.#lastCall = calls.add(request);
+    return this;
+  }
+
+  #placeOfDatabaseCall(): Pick<Request, 'isExclusive' | 'overlaps' | 'overtakes'> {
+    const { isSerialized, current } = this.#calls;
+    if (this.#use === 'parallel' && isIndependent(this.sql)) return { overlaps: true };
+    const overtakes = !isSerialized && current !== null && !current.isExclusive;
+    return { isExclusive: isSerialized, overtakes };
+  }
+}
