@@ -1,57 +1,44 @@
 import { Hono } from 'hono';
-import { bearerAuth } from 'hono/bearer-auth';
-import { connect, forwardToDatabase, QuorliteNode } from 'quorlite/worker';
+import { basicAuth } from 'hono/basic-auth';
+import { forwardToDatabase, issueToken, QuorliteNode } from 'quorlite/worker';
 
-// Each tenant's database is one Durable Object of this class.
+// Each user's database is one Durable Object of this class.
 export class Tenant extends QuorliteNode {
   // Append to this list and deploy. Each database applies what it lacks when it next starts.
   migrations = [
-    { id: 1, name: 'notes', sql: 'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL)' },
+    { id: 1, name: 'notes', sql: 'CREATE TABLE notes (id TEXT PRIMARY KEY, text TEXT NOT NULL)' },
   ];
 }
 
+// Replace this with your own sign-in. USERS is a list such as `ann:password,bob:password`.
+const signIn = basicAuth({
+  verifyUser(user, password, c) {
+    c.set('user', user);
+    const given = new TextEncoder().encode(`${user}:${password}`);
+    return (c.env.USERS ?? '')
+      .split(',')
+      .map((entry) => new TextEncoder().encode(entry))
+      .some((entry) => entry.length === given.length && crypto.subtle.timingSafeEqual(entry, given));
+  },
+});
+
 const app = new Hono();
 
-// Web pages reach their database here. The database checks their token.
-app.all('/db/:tenant{[\\w-]+}/*', (c) => {
-  const name = c.req.param('tenant');
+// The token works only in this user's database. It reads all of it and changes rows, but not the schema.
+app.post('/token', signIn, async (c) => {
+  const token = await issueToken(c.env.QUORLITE, c.get('user'), {
+    secret: c.env.QUORLITE_SECRET_API,
+    rights: ['observe', 'edit'],
+    limits: { timeMs: 2000, writesPerSecond: 100 },
+    ttlMs: 15 * 60_000,
+  });
+  return c.text(token);
+});
+
+// Devices reach their database here. The database checks their token.
+app.all('/db/:user{[\\w-]+}/*', (c) => {
+  const name = c.req.param('user');
   return forwardToDatabase(c.env.QUORLITE, name, c.req.raw, { basePath: `/db/${name}` });
-});
-
-// One token opens every tenant. In your app, derive the tenant from the signed-in user instead.
-app.use('/tenants/*', (c, next) => {
-  if (!c.env.APP_TOKEN) return c.json({ error: 'set the secret APP_TOKEN' }, 500);
-  return bearerAuth({ token: c.env.APP_TOKEN })(c, next);
-});
-
-// A client belongs to the request that created it.
-app.use('/tenants/:tenant/*', async (c, next) => {
-  const db = connect(c.env.QUORLITE, { name: c.req.param('tenant'), token: c.env.QUORLITE_SECRET_API });
-  try {
-    c.set('db', db);
-    await next();
-  } finally {
-    c.executionCtx.waitUntil(db.close());
-  }
-});
-
-// The token is valid only in this tenant's database, and can read all of it.
-app.post('/tenants/:tenant/session', async (c) => {
-  const options = { rights: ['observe'], ttlMs: 8 * 3_600_000 };
-  const { token } = await c.get('db').tokens.create(`web-${crypto.randomUUID()}`, options);
-  return c.json({ token });
-});
-
-app.get('/tenants/:tenant/notes', async (c) => {
-  return c.json(await c.get('db').query('SELECT id, text FROM notes ORDER BY id'));
-});
-
-app.post('/tenants/:tenant/notes', async (c) => {
-  const body = await c.req.json().catch(() => null);
-  if (typeof body?.text !== 'string') return c.json({ error: 'text must be a string' }, 400);
-  const sql = 'INSERT INTO notes (text) VALUES (?) RETURNING id, text';
-  const { rows } = await c.get('db').execute(sql, [body.text]);
-  return c.json(rows[0], 201);
 });
 
 export default app;

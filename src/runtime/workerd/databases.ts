@@ -1,9 +1,11 @@
 /** Standalone databases: one Durable Object per name. */
 
 import { type Problem, refusalOf } from '../../api/problem.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { type Grant, readGrant } from '../../wire/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
+import { signToken } from './issued-tokens.ts';
 import { callObject } from './platform-errors.ts';
 
 /** Throws `BAD_REQUEST` for an invalid name, or one that is reserved for cluster nodes. */
@@ -71,15 +73,65 @@ export async function deleteDatabase(
 ): Promise<void> {
   const given = options.token;
   const token = typeof given === 'function' ? await given({ refused: false }) : given;
-  const response = await callObject(
-    databaseOf(namespace, name),
-    `http://localhost${nodePath(STANDALONE)}`,
-    {
-      method: 'DELETE',
-      headers: token === undefined ? {} : { authorization: bearerHeader(token) },
-    },
-  );
+  await callDatabase(databaseOf(namespace, name), 'DELETE', '', token);
+}
+
+/** Options of `issueToken`: the token's permissions, and the following. */
+export interface IssueTokenOptions extends Grant {
+  /** The database's API secret, usually `env.QUORLITE_SECRET_API`. */
+  readonly secret: string;
+  /** The token's subject. It identifies the user across renewals, and in the audit log. Default: the database's name. */
+  readonly user?: string | undefined;
+  /** The token's lifetime in milliseconds. It cannot be revoked earlier. Default: 15 minutes. */
+  readonly ttlMs?: number | undefined;
+}
+
+const DEFAULT_TTL_MS = 900_000;
+
+/**
+ * Returns a short-lived JWT that only the standalone database with this name accepts, and creates that database if it
+ * does not exist. The token is not stored, and cannot have the `admin` right.
+ *
+ * **A token with the `observe` right can read the whole database.**
+ *
+ * Rejects with `BAD_REQUEST` for invalid options, or with `UNAUTHENTICATED` if the database refuses the token.
+ *
+ * @example
+ * const token = await issueToken(env.QUORLITE, user.id, { secret: env.QUORLITE_SECRET_API, rights: ['observe', 'edit'] });
+ */
+export async function issueToken(
+  namespace: ObjectNamespace,
+  name: string,
+  options: IssueTokenOptions,
+): Promise<string> {
+  const database = databaseOf(namespace, name);
+  const { secret, user = name, ttlMs = DEFAULT_TTL_MS, ...grant } = { ...options };
+  if (typeof secret !== 'string' || secret === '')
+    throw badRequest("secret must be the database's API secret: set QUORLITE_SECRET_API");
+  if (!Number.isSafeInteger(ttlMs) || ttlMs < 1000)
+    throw badRequest('ttlMs must be an integer of at least 1000');
+  if (readGrant(grant).rights.includes('admin'))
+    throw badRequest('an issued token cannot have the admin right');
+  const iat = Date.now() / 1000;
+  const claims = { sub: user, iat, exp: iat + ttlMs / 1000, quorlite: grant };
+  const token = await signToken(secret, String(namespace.idFromName(name)), claims);
+  await callDatabase(database, 'GET', '/v1/whoami', token);
+  return token;
+}
+
+/** Throws the database's error. */
+async function callDatabase(
+  database: Fetcher,
+  method: string,
+  path: string,
+  token: string | undefined,
+): Promise<void> {
+  const response = await callObject(database, `http://localhost${nodePath(STANDALONE)}${path}`, {
+    method,
+    headers: token === undefined ? {} : { authorization: bearerHeader(token) },
+  });
+  const body = await response.text();
   if (response.ok) return;
-  const { code, detail, outcome } = (await response.json()) as Problem;
+  const { code, detail, outcome } = JSON.parse(body) as Problem;
   throw new QuorliteError(code, detail, { outcome });
 }

@@ -17,6 +17,7 @@ import {
   type WorkerEnvironment,
 } from './contract.ts';
 import { EXISTING_ONLY } from './databases.ts';
+import { withIssuedTokens } from './issued-tokens.ts';
 import { migrateAtStart } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
@@ -194,8 +195,10 @@ export class QuorliteNode {
 
   /** Opens this object's node. `QuorliteObserver` overrides it. */
   protected openNode(id: number): ObjectNode {
+    const resolved = resolveObjectConfig(this.configure(id), id);
+    const own = id === STANDALONE ? this.ctx.id : undefined;
     return openObjectNode({
-      resolved: resolveObjectConfig(this.configure(id), id),
+      resolved: own ? withIssuedTokens(resolved, String(own)) : resolved,
       storage: this.ctx.storage,
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
       ownsAlarm: true,

@@ -1,0 +1,75 @@
+/**
+ * JWTs that a Worker signs for one standalone database. The key is derived from the API secret and
+ * the object's ID, so the database needs no configuration and no other database accepts them.
+ */
+import type { JwtClaims, ResolvedJwt } from '../../config/jwt-config.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { PROOF_ITERATIONS } from '../../wire/token-limits.ts';
+
+/** `{"alg":"HS256","kid":"quorlite"}`, which distinguishes them from the JWTs of a provider. */
+const HEADER = 'eyJhbGciOiJIUzI1NiIsImtpZCI6InF1b3JsaXRlIn0';
+const CLAIM = 'quorlite';
+const encoder = new TextEncoder();
+
+export async function signToken(secret: string, objectId: string, claims: JwtClaims): Promise<string> {
+  const signed = `${HEADER}.${toBase64Url(encoder.encode(JSON.stringify(claims)))}`;
+  const key = await keyOf(secret, objectId);
+  const signature = await crypto.subtle.sign('HMAC', key, encoder.encode(signed));
+  return `${signed}.${toBase64Url(new Uint8Array(signature))}`;
+}
+
+/** Makes a database accept its issued tokens, beside the JWTs of a configured provider. */
+export function withIssuedTokens(resolved: ResolvedConfig, objectId: string): ResolvedConfig {
+  const { secretApi, secretApiAlternate, jwt: provider } = resolved;
+  if (secretApi === null) return resolved;
+  const secrets = [secretApi, secretApiAlternate].filter((secret) => secret !== null);
+  const jwt: ResolvedJwt = {
+    jwksUrl: '',
+    issuer: '',
+    audience: objectId,
+    claim: CLAIM,
+    rights: ['write', 'observe'],
+    ...provider,
+    async verify(token, logger) {
+      if (provider && !token.startsWith(`${HEADER}.`)) return provider.verify(token, logger);
+      const claims = await verified(token, secrets, objectId);
+      return { ...claims, [jwt.claim]: claims[CLAIM] };
+    },
+  };
+  return { ...resolved, jwt };
+}
+
+/** The gate checks the expiry. */
+async function verified(token: string, secrets: readonly string[], objectId: string): Promise<JwtClaims> {
+  const [header, payload = '', signature = ''] = token.split('.');
+  const signed = encoder.encode(`${header}.${payload}`);
+  for (const secret of secrets) {
+    const key = await keyOf(secret, objectId);
+    if (await crypto.subtle.verify('HMAC', key, fromBase64Url(signature), signed))
+      return JSON.parse(new TextDecoder().decode(fromBase64Url(payload)));
+  }
+  throw new QuorliteError('UNAUTHENTICATED', 'it was not issued for this database with its secret');
+}
+
+/** The key is stretched, because a token allows offline guessing of the secret. */
+async function keyOf(secret: string, objectId: string): Promise<CryptoKey> {
+  const { subtle } = crypto;
+  const salt = encoder.encode(`Quorlite issued tokens ${objectId}`);
+  return subtle.deriveKey(
+    { name: 'PBKDF2', hash: 'SHA-256', salt, iterations: PROOF_ITERATIONS },
+    await subtle.importKey('raw', encoder.encode(secret), 'PBKDF2', false, ['deriveKey']),
+    { name: 'HMAC', hash: 'SHA-256', length: 256 },
+    false,
+    ['sign', 'verify'],
+  );
+}
+
+function toBase64Url(bytes: Uint8Array): string {
+  return encodeBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}
+
+function fromBase64Url(text: string): Uint8Array<ArrayBuffer> {
+  return new Uint8Array(decodeBase64(text.replaceAll('-', '+').replaceAll('_', '/')) ?? []);
+}
