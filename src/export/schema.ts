@@ -4,7 +4,7 @@ import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
-import { isVectorIndex, placeholderOf, withoutPlaceholder } from '../wire/vector-index.ts';
+import { definitionIn, isVectorIndex, placeholderOf } from '../wire/vector-index.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
 
@@ -63,7 +63,7 @@ export function withPlaceholders(objects: readonly SchemaObject[]): SchemaObject
   const outdated = new Set(indexes.map(({ name }) => `${name}_definition`));
   // A dump that was run as a script, not imported, has left its placeholders behind.
   const kept = objects.filter(
-    ({ name, sql }) => !outdated.has(name) || withoutPlaceholder(sql ?? '') === sql,
+    ({ name, sql }) => !outdated.has(name) || definitionIn(sql ?? '') === null,
   );
   const taken = new Set(kept.map(({ name }) => foldCase(name)));
   return kept.map((object) => {

@@ -14,6 +14,7 @@ import { misplacedOption } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
 import { openSqlite } from './sqlite/source.ts';
+import { withVectorIndexes } from './vector-indexes.ts';
 import { openXlsx } from './xlsx/source.ts';
 
 export interface OpenInput extends Source<Part> {
@@ -118,7 +119,7 @@ function readingOf(
   let first: number | undefined;
   async function* parts(): AsyncGenerator<Part> {
     let checksum = 0;
-    for await (const given of source.parts()) {
+    for await (const given of withVectorIndexes(source.parts())) {
       for (const part of given.kind === 'rows' ? blocksOf(given) : [given]) {
         const bytes = part.kind === 'block' ? part.bytes : new TextEncoder().encode(part.sql);
         checksum = crc32c(bytes, 0, bytes.length, checksum);

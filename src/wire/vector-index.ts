@@ -10,7 +10,6 @@ import { Tokens } from './sql-tokenizer.ts';
 
 const FUNCTION = 'libsql_vector_idx';
 const COLUMN = 'create_vector_index';
-const LIBSQL_METADATA = 'libsql_vector_meta_shadow';
 
 /** Selects the name, table and SQL of every index for which `isVectorIndex` may hold. */
 export const VECTOR_INDEXES = `SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'index' AND instr(lower(sql), '${FUNCTION}')`;
@@ -32,24 +31,15 @@ export function placeholderOf(view: string, definition: string): string {
   return `CREATE VIEW ${quotedName(view)} AS SELECT ${literal} AS ${COLUMN}`;
 }
 
-/** Returns the index's definition for a placeholder, and any other statement unchanged. */
-export function withoutPlaceholder(sql: string): string {
-  if (!sql.includes(COLUMN)) return sql;
+/** The definition of the index that a placeholder stands for. Null for any other statement. */
+export function definitionIn(sql: string): string | null {
+  if (!sql.includes(COLUMN)) return null;
   const tokens = new Tokens(sql);
-  if (!tokens.take('CREATE', 'VIEW')) return sql;
+  if (!tokens.take('CREATE', 'VIEW')) return null;
   tokens.take('IF', 'NOT', 'EXISTS');
   tokens.next();
-  if (!tokens.take('AS', 'SELECT') || tokens.kind !== 'string') return sql;
+  if (!tokens.take('AS', 'SELECT') || tokens.kind !== 'string') return null;
   const definition = tokens.name();
   const isWhole = tokens.take('AS') && tokens.next() === COLUMN && /^;?$/.test(tokens.token);
-  return isWhole && isVectorIndex(definition) ? definition : sql;
-}
-
-/** The folded names of the tables in which libSQL stores the vector indexes of a schema. */
-export function libsqlShadowTables(
-  schema: readonly { readonly name: string; readonly sql: string | null }[],
-): string[] {
-  if (!schema.some(({ name }) => foldCase(name) === LIBSQL_METADATA)) return [];
-  const indexes = schema.filter(({ sql }) => isVectorIndex(sql ?? ''));
-  return [LIBSQL_METADATA, ...indexes.map(({ name }) => `${foldCase(name)}_shadow`)];
+  return isWhole && isVectorIndex(definition) ? definition : null;
 }

@@ -1,7 +1,7 @@
 /**
  * Decides whether `quorlite sql` runs a script as an import. It does so for dumps that are too
- * large for one transaction or that write to SQLite's internal tables. Everything else, including a
- * dump that cannot be imported, runs statement by statement.
+ * large for one transaction, that write to SQLite's internal tables, or that have vector indexes to
+ * rebuild. Everything else, including a dump that cannot be imported, runs statement by statement.
  */
 import { once } from 'node:events';
 import { fstatSync, read, statSync } from 'node:fs';
@@ -12,11 +12,13 @@ import { isSystem, Survey } from '../../import/plan/survey.ts';
 import { shadowOwners } from '../../import/plan/virtual-tables.ts';
 import { piecesOf } from '../../import/source.ts';
 import { openSql } from '../../import/sql/source.ts';
+import { LIBSQL_METADATA } from '../../import/vector-indexes.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey } from '../../wire/import-steps.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
+import { definitionIn } from '../../wire/vector-index.ts';
 import { ExitCode } from '../command.ts';
 import { runDotCommand } from '../shell/dot-commands.ts';
 import type { Shell } from '../shell/runner.ts';
@@ -94,6 +96,8 @@ async function needsImport(file: ImportFile, largeBytes: number): Promise<boolea
     file.size > largeBytes ||
     survey.pragmas.has('writable_schema') ||
     tables.some(isBeyondShell) ||
+    survey.objects.has(objectKey('table', LIBSQL_METADATA)) ||
+    [...survey.objects.values()].some(({ sql }) => definitionIn(sql) !== null) ||
     [...shadowOwners(survey.objects.values()).keys()].some((shadow) =>
       survey.objects.has(objectKey('table', shadow)),
     )

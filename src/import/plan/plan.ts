@@ -8,7 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { foldCase } from '../../wire/sql-names.ts';
-import { libsqlShadowTables } from '../../wire/vector-index.ts';
+import { libsqlShadowTables } from '../vector-indexes.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { hasKeyAction } from './foreign-keys.ts';

@@ -5,7 +5,6 @@ import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
 import { findEndOfStatement } from '../../wire/sql-statements.ts';
 import { firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
-import { withoutPlaceholder } from '../../wire/vector-index.ts';
 import { BlockBuilder, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf, type Source } from '../source.ts';
@@ -138,8 +137,7 @@ class Script {
       this.#held = { rows, statement: { kind: 'statement', sql, line }, following: [] };
       return;
     }
-    const text = withoutPlaceholder(withoutSchemaRow(sql));
-    const statement = { kind: 'statement', sql: text, line } as const;
+    const statement = { kind: 'statement', sql: withoutSchemaRow(sql), line } as const;
     if (this.#held === null) return yield statement;
     this.#held.following.push(statement);
     if (READS_CHANGES.test(sql)) yield* this.#release([this.#held.statement]);

@@ -14,11 +14,10 @@ import {
   TAG_TEXT,
   writeValue,
 } from '../../wire/value.ts';
-import { libsqlShadowTables, withoutPlaceholder } from '../../wire/vector-index.ts';
 import { BlockBuilder, type Part, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import type { Source } from '../source.ts';
-import { classifyStatement } from '../sql/statements.ts';
+import { libsqlShadowTables } from '../vector-indexes.ts';
 import { Btrees, type Cell } from './btree.ts';
 import { damaged, Pages } from './pages.ts';
 import { Varints } from './varints.ts';
@@ -67,32 +66,15 @@ async function* partsOf(pages: Pages, skip: readonly string[]): AsyncGenerator<P
       line: 0,
     };
   }
-  const objects = schema.map(([, name, , , sql]) => ({
-    name: name as string,
-    sql: sql as string | null,
-  }));
-  for (const sql of definitionsOf(objects)) yield { kind: 'statement', sql, line: 0 };
+  for (const [, , , , sql] of schema)
+    if (sql !== null) yield { kind: 'statement', sql: sql as string, line: 0 };
+  const objects = schema.map(([, name, , , sql]) => ({ name: `${name}`, sql: `${sql}` }));
   // The plan skips libSQL's shadow tables, which are often most of the file.
   const unread = [...skip, ...libsqlShadowTables(objects)];
   for (const [type, name, , root] of schema as [string, string, string, number][]) {
     if (type === 'table' && root > 0 && !unread.includes(foldCase(name)))
       yield* rowsOf(pages, name, trees.rows(name, root));
   }
-}
-
-/** Since an export, the table of a placeholder may have been rebuilt after it, or dropped. */
-function definitionsOf(objects: readonly { name: string; sql: string | null }[]): string[] {
-  const names = new Set(objects.map(({ name }) => foldCase(name)));
-  const plain: string[] = [];
-  const restored: string[] = [];
-  for (const { sql } of objects) {
-    if (sql === null) continue;
-    const index = withoutPlaceholder(sql);
-    const created = index === sql ? null : classifyStatement(index);
-    if (created?.verb === 'create' && names.has(foldCase(created.table))) restored.push(index);
-    else plain.push(sql);
-  }
-  return [...plain, ...restored];
 }
 
 /** The file is untrusted: any SQL in its schema other than a definition must never run. */
