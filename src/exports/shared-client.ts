@@ -119,5 +119,6 @@ export type { Grant, Right, TokenLimits } from '../wire/grant.ts';
 export type { ListOptions } from '../wire/module-operation.ts';
 export type { Guard, Migration, Statement } from '../wire/operation.ts';
 export type { Column } from '../wire/result.ts';
+export type { TokenFunction } from '../wire/token-format.ts';
 export type { Params, Real, Ref, SqlInput, SqlValue } from '../wire/value.ts';
 export { toVector } from '../wire/vector-value.ts';

@@ -10,6 +10,7 @@ import {
 import { backoff, type RemoteLimits } from '../client/remote/limits.ts';
 import { isTokenTrouble } from '../client/remote/retry-policy.ts';
 import { type ClientRuntime, randomFraction } from '../client/remote/runtime.ts';
+import { TokenSource } from '../client/remote/token-source.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -172,6 +173,8 @@ export class Feeders implements ConnectionEvents {
 
   /** Cancels all backoffs and retries immediately. */
   wake(): void {
+    const { credentials } = this.#options;
+    if (credentials instanceof TokenSource) credentials.wake();
     for (const feeder of this.#feeders.values()) feeder.blockedUntil = 0;
     if (this.#timer !== null) this.#options.runtime.timers.cancel(this.#timer);
     this.#timer = null;

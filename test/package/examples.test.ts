@@ -116,44 +116,47 @@ test('worker-per-tenant', { timeout }, async () => {
   await example.shell(commands.slice(0, -1).join('\n'));
   await example.start(commands.at(-1)!).listening();
   await example.check(example.blocks[1]!);
-  expect((await fetch(`${example.url(3000)}/tenants/acme/notes`)).status).toBe(401);
+  for (const login of ['ann:local-bob', 'nobody:', ':']) {
+    const init = { method: 'POST', headers: { authorization: `Basic ${btoa(login)}` } };
+    expect((await fetch(`${example.url(3000)}/token`, init)).status).toBe(401);
+  }
   if (NO_CHROMIUM === null) await followTenants(example.url(3000));
 });
 
-/** Two tenants sign in on one device. Each sees only its own notes, and a token opens only its own database. */
+/** One user has two devices, and shares one of them with another user. Each sees only their own notes. */
 async function followTenants(url: string): Promise<void> {
   const browser = await launchChromium();
   try {
-    const profile = await browser.newContext();
+    const [laptop, phone] = [await browser.newContext(), await browser.newContext()];
     const shows = (page: BrowserPage, text: string) =>
       page.waitForFunction(`document.querySelector('#notes').textContent === '${text}'`);
-    async function signIn(tenant: string): Promise<BrowserPage> {
-      const page = await profile.newPage();
+    async function signIn(device: typeof laptop, user: string): Promise<BrowserPage> {
+      const page = await device.newPage();
       await page.goto(url);
-      await page.locator('[name=tenant]').fill(tenant);
-      await page.locator('[name=secret]').fill('local-token');
+      await page.locator('[name=user]').fill(user);
+      await page.locator('[name=password]').fill(`local-${user}`);
       await page.locator('#sign-in button').click();
       return page;
     }
-    const acme = await signIn('acme');
-    await shows(acme, 'Hello');
-    const globex = await signIn('globex');
-    for (const page of [acme, globex]) {
+    const ann = await signIn(laptop, 'ann');
+    await shows(ann, 'Hello');
+    const [annsPhone, bob] = [await signIn(phone, 'ann'), await signIn(laptop, 'bob')];
+    for (const page of [annsPhone, bob]) {
       await page.locator('[name=text]').fill('<b>');
       await page.locator('#add button').click();
     }
-    await shows(acme, 'Hello<b>');
-    await shows(globex, '<b>');
+    for (const page of [ann, annsPhone]) await shows(page, 'Hello<b>');
+    await shows(bob, '<b>');
 
-    const refusal = await globex.evaluate(`(async () => {
+    const refusal = await bob.evaluate(`(async () => {
       const { memory, startNode } = await import('/quorlite/quorlite.js');
-      const headers = { authorization: 'Bearer local-token' };
-      const { token } = await (await fetch('/tenants/globex/session', { method: 'POST', headers })).json();
-      const { client } = await startNode({ observe: ['${url}/db/acme'], token, storage: memory('other') });
+      const headers = { authorization: 'Basic ' + btoa('bob:local-bob') };
+      const token = await (await fetch('/token', { method: 'POST', headers })).text();
+      const { client } = await startNode({ observe: ['${url}/db/ann'], token, storage: memory('other') });
       const errorOf = (options) => client.query('SELECT * FROM notes', [], options).catch((error) => error.message);
       return [await errorOf({}), await errorOf({ consistency: 'stale', timeoutMs: 1000 })];
     })()`);
-    expect(refusal).toEqual([expect.stringMatching(/token/), expect.stringMatching(/no data yet/)]);
+    expect(refusal).toEqual([expect.stringMatching(/JWT/), expect.stringMatching(/no data yet/)]);
   } finally {
     await browser.close();
   }

@@ -7,7 +7,7 @@ import type { Run } from './single-file.ts';
 
 const WRANGLER = join(ROOT, 'test', 'runtimes', 'node_modules', '.bin', 'wrangler');
 
-const PROGRAM = `import { connect, createWorker, deleteDatabase } from 'quorlite/worker';
+const PROGRAM = `import { connect, createWorker, deleteDatabase, issueToken } from 'quorlite/worker';
 
 export { QuorliteNode } from 'quorlite/worker';
 
@@ -18,7 +18,8 @@ export default {
     const { pathname } = new URL(request.url);
     if (pathname.startsWith('/v1/')) return nodes.fetch(request, env, ctx);
     if (request.method === 'DELETE') await deleteDatabase(env.QUORLITE, pathname);
-    const db = connect(env.QUORLITE, { name: pathname });
+    const token = () => issueToken(env.QUORLITE, pathname, { secret: 's', rights: ['edit'] });
+    const db = connect(env.QUORLITE, { name: pathname, token });
     const other = connect(env.QUORLITE.getByName(pathname));
     ctx.waitUntil(Promise.all([db.close(), other.close()]));
     return Response.json(await db.query<{ n: number }>('SELECT 1 AS n'));

@@ -200,6 +200,24 @@ describe.skipIf(NO_CHROMIUM !== null)(
         await agree(second);
       });
 
+      test('calls the token function of the tab that runs it, also after a takeover', async () => {
+        // The first call throws, and the second returns a wrong token.
+        const config = `token: async ({ refused }) => {
+          (globalThis.calls ??= []).push(refused);
+          if (calls.length === 1) throw new Error('offline');
+          return refused ? ${JSON.stringify(TOKEN)} : 'a wrong token';
+        }`;
+        const [host, guest] = [await openTab(), await openTab()];
+        expect([await observe(host, config), await observe(guest, config)]).toEqual([true, false]);
+        await write(guest, 'with the token of the host');
+        expect(await host.evaluate('calls')).toEqual([false, false, true]);
+        expect(await guest.evaluate('globalThis.calls')).toBeUndefined();
+        await host.close();
+        await write(guest, 'with its own token');
+        expect(await guest.evaluate('calls')).toEqual([false, false, true]);
+        await agree(guest);
+      });
+
       test('notifies every tab of changes to the tables that it subscribed to', async () => {
         const tabs = [await openTab(), await openTab()];
         for (const tab of tabs) await observe(tab);

@@ -1,13 +1,16 @@
 /** The Worker of the multi-tenant guide on workerd: tokens, observers, migrations and the identity of objects. */
+import { randomUUID } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
+import type { TokenFunction } from '../../src/wire/token-format.ts';
 import { samples, writeFiles } from '../frameworks/samples.ts';
 import {
   bundleWorker,
@@ -24,6 +27,7 @@ const GUIDE = samples(
 
 /** Adds routes to the guide's Worker. `/raw/NAME/PATH` sends a request to an object as is. */
 const ENTRY = `
+  import { connect, issueToken } from 'quorlite/worker';
   import worker from './index.js';
   import { migrateAll } from './migrate-all.js';
   export { Tenant } from './index.js';
@@ -33,6 +37,15 @@ const ENTRY = `
       const [, route, name, ...path] = url.pathname.split('/');
       if (route === 'livez') return new Response('ok');
       if (route === 'migrate') return Response.json(await migrateAll(env, name.split(',')));
+      if (route === 'issue') {
+        const options = { secret: env.QUORLITE_SECRET_API, ...(await request.json()) };
+        const db = connect(env.QUORLITE, { name, token: () => issueToken(env.QUORLITE, name, options) });
+        const code = await issueToken(env.QUORLITE, name, options)
+          .then(() => db.execute('DELETE FROM notes'))
+          .then(() => 'OK', (error) => error.code);
+        await db.close();
+        return Response.json({ code });
+      }
       if (route !== 'raw') return worker.fetch(request, env, ctx);
       url.pathname = path.join('/');
       return env.QUORLITE.getByName(name).fetch(new Request(url, request));
@@ -56,7 +69,11 @@ describe.skipIf(MISSING_WORKERD)(
       writeFiles(folder, {
         ...GUIDE,
         'migrations.js': GUIDE['migrations.js'] + pushes.join('\n'),
-        'auth.js': "export const tenantOf = (request) => request.headers.get('x-tenant');",
+        'index.js': GUIDE['index.js']!.replace(
+          '15 * 60_000',
+          "Number(request.headers.get('x-ttl'))",
+        ),
+        'auth.js': "export const userOf = (request) => request.headers.get('x-tenant');",
         'entry.js': ENTRY,
       });
       return { entry: join(folder, 'entry.js'), className: 'Tenant' };
@@ -88,10 +105,9 @@ describe.skipIf(MISSING_WORKERD)(
       rmSync(scratch, { recursive: true, force: true });
     });
 
-    async function signIn(tenant: string): Promise<string> {
-      const init = { method: 'POST', headers: { 'x-tenant': tenant } };
-      return ((await (await fetch(`${worker.url}/session`, init)).json()) as { token: string })
-        .token;
+    async function signIn(tenant: string, ttlMs = 900_000): Promise<string> {
+      const init = { method: 'POST', headers: { 'x-tenant': tenant, 'x-ttl': String(ttlMs) } };
+      return (await fetch(`${worker.url}/token`, init)).text();
     }
 
     function client(tenant: string, token: string = SECRET): Client {
@@ -100,7 +116,7 @@ describe.skipIf(MISSING_WORKERD)(
       return db;
     }
 
-    async function observer(tenant: string, token: string): Promise<Client> {
+    async function observer(tenant: string, token: string | TokenFunction): Promise<Client> {
       const observe = [`${worker.url}/db/${tenant}`];
       const node = await startNode({ observe, token, storage: 'memory', log: 'silent' });
       undo.push(() => node.shutdown());
@@ -124,7 +140,7 @@ describe.skipIf(MISSING_WORKERD)(
       await client('ann').execute("INSERT INTO notes (text) VALUES ('of ann')");
       expect((await live.next()).value).toEqual([{ text: 'of ann' }]);
       await live.return();
-      await expect(own.execute('DELETE FROM notes')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+      await expect(own.execute('DROP TABLE notes')).rejects.toMatchObject({ code: 'FORBIDDEN' });
 
       const other = await observer('bob', token);
       for (const db of [client('bob', token), connectSql(`${worker.url}/db/bob`, { token })])
@@ -141,6 +157,70 @@ describe.skipIf(MISSING_WORKERD)(
       });
       await expect(local).rejects.toMatchObject({ code: 'NOT_READY' });
       expect((await worker.get('/db/bob/v1/cluster')).status).toBe(401);
+    });
+
+    test("two devices of a user converge while their tokens are renewed, and see no other user's rows", async () => {
+      async function device(user: string) {
+        const tokens: string[] = [];
+        const db = await observer(user, async () => {
+          tokens.push(await signIn(user, 3_000));
+          return tokens.at(-1)!;
+        });
+        await db.ready({ timeoutMs: 30_000 });
+        const live = db.live<{ text: string }>('SELECT text FROM notes', [], {
+          consistency: 'session',
+        });
+        await live.next();
+        return { user, db, tokens, live };
+      }
+      const devices = await Promise.all(['dora', 'dora', 'emil'].map(device));
+      const statusOf = async (user: string, token: string) =>
+        (await worker.get(`/db/${user}/v1/whoami`, token)).status;
+      let rounds = 0;
+      // Until every device has outlived two of its tokens.
+      for (const { user, tokens } of devices) {
+        while (tokens.length < 3 || (await statusOf(user, tokens[1]!)) === 200) {
+          const insert = 'INSERT INTO notes (id, text) VALUES (?, ?)';
+          await Promise.all(devices.map((one) => one.db.execute(insert, [randomUUID(), one.user])));
+          rounds++;
+          await sleep(100);
+        }
+      }
+      for (const { user, live } of devices) {
+        const expected = Array(user === 'dora' ? 2 * rounds : rounds).fill({ text: user });
+        let rows: readonly object[] = [];
+        while (rows.length < expected.length) rows = (await live.next()).value!;
+        await live.return();
+        expect(rows).toEqual(expected);
+        expect(await client(user).query('SELECT text FROM notes')).toEqual(expected);
+      }
+      const token = await signIn('emil');
+      expect([await statusOf('emil', token), await statusOf('dora', token)]).toEqual([200, 401]);
+    });
+
+    test('a token is issued only with valid options and the right secret, and cannot be altered', async () => {
+      const issue = (options: object) =>
+        worker.post('/issue/finn', { rights: ['edit'], ...options });
+      const options = [
+        {},
+        { rights: ['read'] },
+        { rights: ['admin'] },
+        { ttl: 1 },
+        { ttlMs: 0 },
+        { secret: '' },
+        { secret: 'wrong' },
+      ];
+      const results = await Promise.all(options.map(issue));
+      expect(results.map((result) => result['code'])).toEqual([
+        'OK',
+        'FORBIDDEN',
+        ...Array(4).fill('BAD_REQUEST'),
+        'UNAUTHENTICATED',
+      ]);
+      const [header, payload, signature] = (await signIn('finn')).split('.');
+      const wider = Buffer.from(payload!, 'base64url').toString().replace('"edit"', '"write"');
+      const altered = [header, Buffer.from(wider).toString('base64url'), signature].join('.');
+      expect((await worker.get('/db/finn/v1/whoami', altered)).status).toBe(401);
     });
 
     test('forwarding creates no database, and does not reach the cluster', async () => {
@@ -214,7 +294,7 @@ describe.skipIf(MISSING_WORKERD)(
       expect(worker.output).toContain('SQL_CONSTRAINT');
       const failures = await (await worker.get('/migrate/asleep,duplicates')).json();
       expect(failures).toMatchObject([{ name: 'duplicates', code: 'SQL_CONSTRAINT' }]);
-      await client('duplicates').execute('DELETE FROM notes WHERE id = 2');
+      await client('duplicates').execute('DELETE FROM notes WHERE rowid = 2');
       const migrationEntries = async () =>
         (await (await worker.get('/db/later/v1/log', SECRET)).text()).match(/"migrate"/g)?.length;
       expect(await migrationEntries()).toBe(1);

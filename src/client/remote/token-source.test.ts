@@ -98,6 +98,15 @@ test('tokens that are always refused are requested with backoff', async () => {
   expect(calls.mock.calls.length).toBeLessThan(35);
 });
 
+test('waking cancels the backoff', async () => {
+  const { source, calls, next } = sourceOf(() => Promise.reject(new Error('offline')));
+  const issued = next(60_000);
+  await vi.advanceTimersByTimeAsync(30_000);
+  calls.mockResolvedValue('online');
+  source.wake();
+  expect((await issued).token).toBe('online');
+});
+
 test('the result of a slow function is used although its call has timed out', async () => {
   const { next } = sourceOf(() => new Promise((resolve) => setTimeout(resolve, 8_000, 'slow')));
   const issued = next();

@@ -135,6 +135,12 @@ export class TokenSource {
     };
   }
 
+  /** Cancels the backoff, because the network is back. */
+  wake(): void {
+    this.#blockedUntil = Math.min(this.#blockedUntil, this.#now);
+    this.#schedule();
+  }
+
   /**
    * If a node's error refuses `issued`, discards that token unless it is already replaced, and
    * returns the error as retryable. Other errors are returned unchanged.

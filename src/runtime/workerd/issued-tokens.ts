@@ -13,7 +13,11 @@ const HEADER = 'eyJhbGciOiJIUzI1NiIsImtpZCI6InF1b3JsaXRlIn0';
 const CLAIM = 'quorlite';
 const encoder = new TextEncoder();
 
-export async function signToken(secret: string, objectId: string, claims: JwtClaims): Promise<string> {
+export async function signToken(
+  secret: string,
+  objectId: string,
+  claims: JwtClaims,
+): Promise<string> {
   const signed = `${HEADER}.${toBase64Url(encoder.encode(JSON.stringify(claims)))}`;
   const key = await keyOf(secret, objectId);
   const signature = await crypto.subtle.sign('HMAC', key, encoder.encode(signed));
@@ -42,7 +46,11 @@ export function withIssuedTokens(resolved: ResolvedConfig, objectId: string): Re
 }
 
 /** The gate checks the expiry. */
-async function verified(token: string, secrets: readonly string[], objectId: string): Promise<JwtClaims> {
+async function verified(
+  token: string,
+  secrets: readonly string[],
+  objectId: string,
+): Promise<JwtClaims> {
   const [header, payload = '', signature = ''] = token.split('.');
   const signed = encoder.encode(`${header}.${payload}`);
   for (const secret of secrets) {

@@ -31,8 +31,8 @@ export const TOKENS: readonly Mutant[] = [
   {
     name: 'a write goes into the log without its tables',
     file: 'src/api/access/guard/guard.ts',
-    find: "holder.id + (this.readScope ?? '')",
-    put: 'holder.id',
+    find: 'storedId + writtenTablesOf(holder.grant)',
+    put: 'storedId',
     runs: withTokens(),
   },
   {

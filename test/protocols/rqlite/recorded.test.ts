@@ -77,6 +77,19 @@ function clientOf(servers: Server[], options?: RqliteOptions): Client {
   return db;
 }
 
+test("a token function renews a refused password, but another user's login is never sent", async () => {
+  const server = await serve(status(401), WRITTEN, status(401));
+  const logins = ['ann:old', 'ann:new'];
+  const db = clientOf([server], { token: async () => logins.shift() ?? 'bob:other' });
+  await db.execute(INSERT);
+  await expect(db.execute(INSERT)).rejects.toMatchObject({
+    code: 'FORBIDDEN',
+    outcome: 'not-applied',
+  });
+  const sent = server.asked.map(({ authorization }) => atob(authorization!.slice('Basic '.length)));
+  expect(sent).toEqual(['ann:old', 'ann:new', 'ann:new']);
+});
+
 test('requests have the expected path, body and consistency level', async () => {
   const server = await serve(WRITTEN, ROWS);
   const db = clientOf([server]);
