@@ -27,6 +27,7 @@ const ENTRIES = {
   kysely: 'src/exports/kysely.ts',
   prisma: 'src/exports/prisma.ts',
   d1: 'src/exports/d1.ts',
+  sqlite3: 'src/exports/sqlite3.ts',
   sqljs: 'src/exports/sqljs.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
