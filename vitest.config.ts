@@ -28,7 +28,7 @@ const TIERS = {
   compat: tests('test/{bindings,deploy,orms,package,protocols,sqlite3,tools,upgrade}/'),
   runtimes: tests('test/runtimes/'),
   integration: tests(`
-    test/!(docs|faults|scenarios|sim|tidy|unit)/
+    test/!(docs|faults|offline|scenarios|sim|tidy|unit)/
     test/docs/{clustering,production,snippets}
     test/faults/!(kill)
     src/runtime/node/{mounted,pages}

@@ -50,6 +50,8 @@ export interface EngineCapabilities {
 export interface EngineHost {
   /** The current time for SQL, in milliseconds since 1970. */
   wallMs(): number;
+  /** The time in generated ids such as `uuid7()`. Default: `wallMs`. */
+  idMs?(): number;
   /** Fills `out` with random bytes (seeds SQLite's own generator). */
   random(out: Uint8Array): void;
   /** Monotonic milliseconds for read deadlines; never consulted by the writer. */

@@ -88,7 +88,8 @@ function operationJson(operation: DecodedOperation, values: boolean): string {
       return sqlJson(operation.sql) + paramsJson(operation.params, values);
     case 'batch':
       return `${sqlJson(operation.sql)},"atomic":${operation.atomic}`;
-    case 'txn': {
+    case 'txn':
+    case 'upload': {
       const { statements } = operation;
       const shown = statements.slice(0, MAX_PARTS).map((one) => statementJson(one, values));
       return `,"statementCount":${statements.length},"statements":[${shown.join(',')}]`;

@@ -97,6 +97,7 @@ function* textsOf(operation: Operation): Iterable<unknown> {
     case 'call':
       yield* valuesOf(operation.params);
       return;
+    case 'upload':
     case 'openSession':
     case 'closeSession':
     case 'tick':

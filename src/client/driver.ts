@@ -67,6 +67,9 @@ export interface DriverStream {
   close(): void;
 }
 
+/** The outcome of a write. In offline mode it is provisional, and the cluster's outcome follows. */
+export type WriteOutcome = CommandOutcome & { readonly confirmed?: Promise<CommandOutcome> };
+
 /**
  * The transport between a `Client` and a node, embedded or remote. Applications do not call it
  * directly.
@@ -79,7 +82,7 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   write(
     operation: (out: ByteWriter) => void,
     limits: CallLimits,
-    done: (outcome: CommandOutcome) => void,
+    done: (outcome: WriteOutcome) => void,
     code?: number,
   ): void;
   /** Runs a read to completion. May call `done` synchronously. */

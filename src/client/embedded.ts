@@ -47,7 +47,7 @@ export function createEmbeddedClient(service: NodeService, options: EmbeddedClie
   return createClient(createEmbeddedDriver(service, platform), { integers, timeoutMs });
 }
 
-function createEmbeddedDriver(service: NodeService, platform: Platform): Driver {
+export function createEmbeddedDriver(service: NodeService, platform: Platform): Driver {
   const { timers, clock } = platform;
   let closed = false;
 

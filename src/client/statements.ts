@@ -106,6 +106,8 @@ export interface ExecuteResult<T = Row> {
   readonly columns: readonly Column[];
   /** The log index of the write. Pass it as `minIndex` to read this write from another client. */
   readonly index: number;
+  /** Only in offline mode, where this result is provisional: the cluster's result. */
+  readonly confirmed?: Promise<ExecuteResult<T>>;
 }
 
 /** A SQL statement or fragment with its parameters, created by the {@link sql} tag. */

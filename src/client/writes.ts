@@ -31,7 +31,7 @@ import type {
   TxnOptions,
 } from './contract.ts';
 import type { Dates } from './dates.ts';
-import type { Driver } from './driver.ts';
+import type { Driver, WriteOutcome } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
 import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
 import {
@@ -63,11 +63,12 @@ export function createWrites(
     map: (result: OperationResult, index: number) => R,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
-      function done(outcome: CommandOutcome): void {
+      function done(outcome: WriteOutcome): void {
         if (outcome.index > cache.lastWriteIndex) cache.lastWriteIndex = outcome.index;
         try {
-          if (outcome.ok) resolve(map(outcome.result, outcome.index));
-          else reject(outcome.error);
+          if (!outcome.ok) reject(outcome.error);
+          else if (outcome.confirmed) resolve(provisional(outcome, outcome.confirmed, map));
+          else resolve(map(outcome.result, outcome.index));
         } catch (failure) {
           reject(failure);
         }
@@ -184,6 +185,25 @@ export function createWrites(
       return submitOperation({ op: 'settings', patch }, options, settingsOf);
     },
   };
+}
+
+/** Adds `confirmed` to the result of a write in offline mode. */
+function provisional<R>(
+  { result, index }: CommandOutcome & { readonly ok: true },
+  final: Promise<CommandOutcome>,
+  map: (result: OperationResult, index: number) => R,
+): R {
+  const confirmed = final.then((outcome) => {
+    if (outcome.ok) return map(outcome.result, outcome.index);
+    throw outcome.error;
+  });
+  // Most callers ignore it, and learn of rejections from the outbox.
+  confirmed.catch(() => {});
+  const mapped = map(result, index);
+  return Object.defineProperty(mapped, 'confirmed', {
+    value: confirmed,
+    enumerable: !Array.isArray(mapped),
+  });
 }
 
 // The binary encoding of an operation would hide the mistakes below, so the client rejects them before it encodes.

@@ -109,6 +109,16 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   };
 }
 
+/** Validates the `offline` option of `startNode`. It is not a configuration key, because it changes the node's client. */
+export function checkOffline(offline: unknown, { observe, wakeMs }: NodeConfig): void {
+  if (typeof offline !== 'boolean') throw configError('offline', 'must be true or false');
+  if (offline && (observe === undefined || wakeMs)) {
+    throw configError('offline', 'requires observe, without wakeMs', {
+      hint: 'pass the URLs of the cluster as observe',
+    });
+  }
+}
+
 /** Keys that only members may set. In particular, an observer must not have `secretRaft`. */
 const MEMBER_ONLY_KEYS = [
   'id',

@@ -16,5 +16,17 @@ export type {
   MemberStatus,
   Metric,
 } from '../node/contract.ts';
+export type {
+  ConflictingWrite,
+  HoldReason,
+  OfflineCalls,
+  OfflineClient,
+  OfflineNode,
+  Provisional,
+  QueuedWrite,
+  RejectedWrite,
+  Sync,
+  SyncStatus,
+} from '../offline/contract.ts';
 export { createLogger, type Logger, type LogLevel } from '../telemetry/logger.ts';
 export * from './shared-client.ts';

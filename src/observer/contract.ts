@@ -8,12 +8,14 @@ import type { Engine } from '../../wasm/engine.ts';
 import type { ClientRuntime } from '../client/remote/runtime.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { NodeService } from '../node/contract.ts';
-import type { OpenThreads } from '../node/reads/thread-pool.ts';
+import type { OpenThreads, ThreadPool } from '../node/reads/thread-pool.ts';
 import type { NodeStorage } from '../node/recovery/recover.ts';
 import type { OpenApplyThread } from '../node/replica/apply-thread.ts';
 import type { Platform } from '../platform/contract.ts';
+import type { StateMachine } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import type { QuorliteError } from '../wire/error.ts';
 import type { TokenFunction } from '../wire/token-format.ts';
 
 /**
@@ -83,8 +85,44 @@ export interface ObserverCounters {
   repairs: number;
 }
 
+/** Builds on an observer's state, as offline mode does. */
+export interface ObserverFollower {
+  /** Entries were applied, or the connection has changed. */
+  changed(): void;
+  /** Called about ten times a second. */
+  tick(): void;
+  /** The state machine is about to be closed and replaced. */
+  replacing(): void;
+  /** The observer has failed or is shutting down. Its state machine is still open. */
+  stop(error: QuorliteError): void;
+  /** The last event of a shutdown. */
+  close(done: () => void): void;
+}
+
+/** A follower's access to its observer. */
+export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
+  readonly machine: StateMachine;
+  /** Whether `machine` has caught up with `cluster`, in this run or an earlier one. */
+  readonly hasData: boolean;
+  readonly cluster: string;
+  /** The log index of the newest checkpoint. */
+  readonly storedIndex: LogIndex;
+  /** Differs for each start. */
+  readonly boot: string;
+  /** The user of the feed's connection (`StreamWelcome.user`); null while there is none. */
+  readonly user: string | null;
+  readonly connectionError: QuorliteError | null;
+  readonly threads: ThreadPool | undefined;
+  /** Like `write`, but does not wait until the write is applied locally. */
+  send: NodeService['write'];
+  /** Stops the observer. */
+  fail(error: Error): void;
+  follow(follower: ObserverFollower): void;
+}
+
 /** A running observer. To clients and the API it is a node. */
 export interface ObserverService extends NodeService {
+  readonly internals: ObserverInside;
   observing(): ObserverState;
   /** Retries pending connections immediately, after the device resumes or comes back online. */
   wake(): void;

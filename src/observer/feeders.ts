@@ -64,6 +64,8 @@ interface Feeder {
 export class Feeders implements ConnectionEvents {
   /** The reason why there is no feeder; null while there is one. */
   lastError: QuorliteError | null = null;
+  /** The user of the latest connection, as its node identifies it; '' for the API secret. */
+  user = '';
   readonly #options: FeedersOptions;
   readonly #feeders = new Map<string, Feeder>();
   #connection: ClientConnection | null = null;
@@ -182,11 +184,12 @@ export class Feeders implements ConnectionEvents {
     else this.connect();
   }
 
-  ready(connection: ClientConnection, { history }: StreamWelcome): void {
+  ready(connection: ClientConnection, { history, user = '' }: StreamWelcome): void {
     const feeder = this.#feeders.get(connection.url)!;
     const own = this.#options.events.history();
     if (own !== '' && history !== '' && history !== own) throw this.#mismatch(feeder, history);
     this.lastError = null;
+    this.user = user;
     if (connection === this.#successor) this.#handOver(connection);
     else this.#options.events.began(connection.url, history);
     this.observe();

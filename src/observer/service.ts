@@ -49,6 +49,8 @@ import type { CommandOutcome } from '../wire/result.ts';
 import { ClusterClient } from './cluster-client.ts';
 import type {
   ObserverCounters,
+  ObserverFollower,
+  ObserverInside,
   ObserverOptions,
   ObserverService,
   ObserverState,
@@ -94,6 +96,7 @@ class Service implements ObserverService, ObserverDeps {
   #ended = false;
   #ticker: TimerHandle | null = null;
   #askedAt = 0;
+  #follower: ObserverFollower | undefined;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -152,6 +155,44 @@ class Service implements ObserverService, ObserverDeps {
     });
   }
 
+  get internals(): ObserverInside {
+    const observer = this.#observer;
+    const { feeders, store } = observer;
+    return {
+      get machine() {
+        return observer.machine;
+      },
+      get hasData() {
+        return observer.catchUp.isUsable;
+      },
+      get cluster() {
+        return observer.history();
+      },
+      get storedIndex() {
+        return observer.stored.applied;
+      },
+      get user() {
+        return feeders.current === null ? null : feeders.user;
+      },
+      get connectionError() {
+        return feeders.lastError;
+      },
+      boot: `${store.identity.replica}.${store.identity.boot}`,
+      threads: this.#gate.threads,
+      whenFresh: (request, done) => this.whenFresh(request, done),
+      send: (request, done) =>
+        this.#cluster.write(request, (outcome) => {
+          this.#saw(outcome.index);
+          done(outcome);
+        }),
+      fail: (error) => observer.failed(error),
+      follow: (follower) => {
+        this.#follower = follower;
+        this.#watchers.watch(() => follower.changed());
+      },
+    };
+  }
+
   get replica(): number {
     return this.#observer.store.identity.replica;
   }
@@ -162,6 +203,7 @@ class Service implements ObserverService, ObserverDeps {
     this.#ticker = this.#options.platform.timers.after(TICK_MS, () => {
       this.#ticker = null;
       this.#gate.expire(true);
+      this.#follower?.tick();
       const awake = this.#options.wakeMs === 0;
       const now = this.#options.platform.clock.monotonicMs();
       if (awake && now - this.#askedAt >= ASK_MS) {
@@ -181,6 +223,7 @@ class Service implements ObserverService, ObserverDeps {
 
   replacing(): void {
     this.#gate.stateReplaced();
+    this.#follower?.replacing();
   }
 
   clusterChanged(): void {
@@ -201,6 +244,7 @@ class Service implements ObserverService, ObserverDeps {
       outcome: 'unknown',
       cause: error,
     });
+    this.#follower?.stop(this.#failure);
     this.#gate.close(this.#failure);
     this.#freshness.close();
     this.#watchers.changed();
@@ -421,7 +465,7 @@ class Service implements ObserverService, ObserverDeps {
     }
     this.#ending = [done];
     const { timers } = this.#options.platform;
-    let left = 2;
+    let left = this.#follower ? 3 : 2;
     const part = (): void => {
       if (--left === 0) finish();
     };
@@ -431,6 +475,8 @@ class Service implements ObserverService, ObserverDeps {
       timers.cancel(timer);
       this.#close();
     };
+    this.#follower?.stop(shuttingDown());
+    this.#follower?.close(part);
     void this.#cluster.close().then(part);
     if (this.#failure) part();
     else this.#observer.checkpoint(part);
@@ -440,7 +486,7 @@ class Service implements ObserverService, ObserverDeps {
   #close(): void {
     this.#ended = true;
     if (this.#ticker !== null) this.#options.platform.timers.cancel(this.#ticker);
-    const error = new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down');
+    const error = shuttingDown();
     this.#failure ??= error;
     this.#observer.stop();
     this.#gate.close(error);
@@ -477,6 +523,10 @@ function whenAppliedLocally(
       waitAtMost(platform.timers, Math.min(STORE_MS, timeoutMs / 2), stored, index, run);
     else run();
   });
+}
+
+function shuttingDown(): QuorliteError {
+  return new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down');
 }
 
 function waitAtMost(

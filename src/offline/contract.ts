@@ -1,11 +1,23 @@
 /** The public API of offline mode: `startNode({ observe, offline: true })`. */
+import type { BatchOptions, BatchResult, Client, TxnOptions } from '../client/contract.ts';
+import type {
+  AsArrays,
+  CallOptions,
+  ExecuteOptions,
+  ExecuteResult,
+  Query,
+  Row,
+  Sql,
+} from '../client/statements.ts';
 import type { QuorliteError } from '../wire/error.ts';
+import type { Statement } from '../wire/operation.ts';
+import type { Params, SqlValue } from '../wire/value.ts';
 
 /**
  * Why the outbox is not being sent.
  *
  * - `restored`: the cluster was restored from a backup that lacks confirmed writes of this device.
- * - `other-cluster`: the URLs now lead to another database.
+ * - `other-cluster`: the URLs now lead to a cluster with another id, as after a restore into a new data directory.
  * - `other-user`: the token belongs to another user than the pending writes.
  * - `expired`: the writes are so old that the cluster no longer knows whether it has applied them.
  */
@@ -25,9 +37,125 @@ export interface SyncStatus {
   readonly lastError: QuorliteError | null;
 }
 
+/** One call of `execute`, `txn` or `batch` in the outbox. */
+export interface QueuedWrite {
+  /** Identifies the write on this device. Later writes have larger ids. */
+  readonly id: number;
+  /** When it was made, in milliseconds since 1970 by the device's clock. */
+  readonly time: number;
+  /** Its statements and their parameters. A batch is one statement with the whole script. */
+  readonly statements: readonly Statement[];
+}
+
+/** A write that the cluster rejected, or that `discard` removed. */
+export interface RejectedWrite extends QueuedWrite {
+  /** The reason. Its `outcome` is `not-applied`, unless `discard` removed a write that may have been sent. */
+  readonly error: QuorliteError;
+}
+
+/** A write that the cluster applied, but to a different number of rows than the device. */
+export interface ConflictingWrite extends QueuedWrite {
+  /** The `rowsAffected` of each statement on the device. */
+  readonly expected: readonly number[];
+  /** The `rowsAffected` of each statement in the cluster. */
+  readonly actual: readonly number[];
+}
+
+/**
+ * The outbox of a node in offline mode. In a browser, all tabs share it.
+ *
+ * @example
+ * node.sync.onRejected(async ({ id, error }) => {
+ *   console.warn('a change was not saved:', error.message);
+ *   await node.sync.dismiss(id);
+ * });
+ */
 export interface Sync {
   /** Returns the current status. */
   status(): SyncStatus;
   /** Calls `listener` whenever the status changes. Returns a function that removes the listener. */
   onStatus(listener: (status: SyncStatus) => void): () => void;
+  /**
+   * Calls `listener` for each rejected write that has not been dismissed, including those from before a restart.
+   * Returns a function that removes the listener.
+   */
+  onRejected(listener: (write: RejectedWrite) => void): () => void;
+  /**
+   * Calls `listener` for each write that changed another number of rows in the cluster, such as an UPDATE of a row that
+   * was deleted meanwhile. It includes the writes of the last minute. Returns a function that removes the listener.
+   */
+  onConflict(listener: (write: ConflictingWrite) => void): () => void;
+  /** Lists the writes that wait for the cluster, oldest first. */
+  pending(options?: CallOptions): Promise<QueuedWrite[]>;
+  /** Lists the rejected writes that have not been dismissed, oldest first. */
+  rejected(options?: CallOptions): Promise<RejectedWrite[]>;
+  /** Deletes a rejected write from the outbox. Does nothing if there is none with this id. */
+  dismiss(id: number, options?: CallOptions): Promise<void>;
+  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. */
+  resume(options?: CallOptions): Promise<void>;
+  /** Gives up all pending writes. They become rejected writes with the code `ABORTED`. */
+  discard(options?: CallOptions): Promise<void>;
+}
+
+/** The result of a write on the device, where it is stored durably. The cluster's result may differ. */
+export type Provisional<R> = R & {
+  /**
+   * Resolves with the cluster's result, or rejects with its error. It may be ignored: `Sync.onRejected` also reports
+   * every rejection.
+   */
+  readonly confirmed: Promise<R>;
+};
+
+/** The calls of an `OfflineClient` that differ from those of a `Client`. */
+export interface OfflineCalls {
+  /** Runs a statement on the device, and queues it for the cluster. Returns the rows as arrays. */
+  execute(
+    sql: string | Sql,
+    params: Params | undefined,
+    options: AsArrays<ExecuteOptions>,
+  ): Promise<Provisional<ExecuteResult<SqlValue[]>>>;
+  /** Runs a statement on the device, and queues it for the cluster. */
+  execute<T = Row>(
+    sql: Query<T>,
+    params?: Params,
+    options?: ExecuteOptions,
+  ): Promise<Provisional<ExecuteResult<T>>>;
+  /** Runs statements atomically on the device, and queues them for the cluster. Returns the rows as arrays. */
+  txn(
+    statements: readonly (Statement | Sql)[],
+    options: AsArrays<TxnOptions>,
+  ): Promise<Provisional<ExecuteResult<SqlValue[]>[]>>;
+  /** Runs statements atomically on the device, and queues them for the cluster. */
+  txn(
+    statements: readonly (Statement | Sql)[],
+    options?: TxnOptions,
+  ): Promise<Provisional<ExecuteResult[]>>;
+  /** Runs a script atomically on the device, and queues it for the cluster. Returns the rows as arrays. */
+  batch(
+    sql: string,
+    options: AsArrays<BatchOptions>,
+  ): Promise<Provisional<BatchResult<SqlValue[]>>>;
+  /** Runs a script atomically on the device, and queues it for the cluster. */
+  batch(sql: string, options?: BatchOptions): Promise<Provisional<BatchResult>>;
+  /** The same object as the node's `sync`. */
+  readonly sync: Sync;
+}
+
+/**
+ * The client of a node in offline mode. Its writes are queued. Its SQL reads default to the consistency `stale`, which
+ * includes pending writes.
+ */
+export type OfflineClient = OfflineCalls & Client;
+
+/** What `startNode` adds to a node with `offline: true`. */
+export interface OfflineNode {
+  /** Queues writes, and reads them back, without a connection to the cluster. */
+  readonly client: OfflineClient;
+  /**
+   * An ordinary client, for what cannot be queued: schema changes, generated integer ids, interactive transactions and
+   * locks. It needs a connection, and does not wait for pending writes or see them.
+   */
+  readonly online: Client;
+  /** The status and contents of the outbox. */
+  readonly sync: Sync;
 }

@@ -19,6 +19,7 @@ import {
   FLAG_REPEATS_SQL,
   hasCalls,
   Op,
+  runsSql,
 } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { isDeferred, isPostponed, postponed } from './deferral.ts';
@@ -203,7 +204,10 @@ export class Admission implements AdmittedEntry {
         return;
       }
       const mayWait =
-        session && session.unresolvedFrom < sequence && op <= Op.migrate && !resolution;
+        session &&
+        session.unresolvedFrom < sequence &&
+        runsSql(op, this.#deps.settings.level) &&
+        !resolution;
       if (mayWait && session!.hasUnresolvedBefore(sequence)) throw postponed();
       this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
@@ -249,7 +253,7 @@ export class Admission implements AdmittedEntry {
     const { bytes } = this.input;
     const start = this.starts[ordinal]!;
     const op = bytes[start]!;
-    if (op <= Op.migrate) {
+    if (runsSql(op, this.#deps.settings.level)) {
       this.verdicts[ordinal] = Verdict.run;
       this.runs++;
       if (op === Op.txn && this.hasCalls(start)) this.calls++;
@@ -279,7 +283,8 @@ export class Admission implements AdmittedEntry {
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
-    if (body[0]! >= FIRST_MODULE_CODE) throw malformed(`operation ${body[0]}`);
+    if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload)
+      throw malformed(`operation ${body[0]}`);
     const operation = decodeOperation(body);
     const { sessions, settings } = this.#deps;
     switch (operation.op) {
@@ -298,6 +303,7 @@ export class Admission implements AdmittedEntry {
       case 'txn':
       case 'batch':
       case 'migrate':
+      case 'upload':
       case 'call':
         throw new Error(`${operation.op} is not performed here`);
     }

@@ -27,6 +27,7 @@ import type { TrialEnd, TrialRequest } from './database/trial.ts';
 import type { DatabaseExport } from './export.ts';
 import type { Modules } from './modules.ts';
 import type { PendingRead } from './pending-read.ts';
+import type { ClusterSettings } from './settings.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
 
 export interface StateMachineOptions {
@@ -151,6 +152,20 @@ export interface SchemaSource {
   whenStill(run: () => void): void;
 }
 
+/** The part of a state machine that SQL reads and live queries use. */
+export type ReadableState = Pick<
+  StateMachine,
+  | 'applied'
+  | 'level'
+  | 'readNow'
+  | 'openRead'
+  | 'isOutOfReaders'
+  | 'detachRead'
+  | 'tableChangedAt'
+  | 'tablesRead'
+  | 'stats'
+>;
+
 /** The replicated state: applies entries, serves reads and cuts checkpoints. */
 export interface StateMachine {
   /** The last applied entry. */
@@ -232,6 +247,13 @@ export interface StateMachine {
   detachRead?(request: ReadRequest): DetachedRead;
   /** A disposable, writable copy of the current pages, in O(1). The caller closes it. */
   scratch(): ScratchPages;
+  /** What an overlay needs to continue from the state at `applied`. The caller releases the pin. */
+  branch(): {
+    readonly pin: Pin;
+    readonly settings: ClusterSettings;
+    /** The index of each table's last change. '' is the schema. */
+    readonly tables: readonly (readonly [name: string, index: LogIndex])[];
+  };
   /** Index of the last entry that may have changed `table`. */
   tableChangedAt(table: string): LogIndex;
   /**

@@ -20,7 +20,7 @@ import type { LogIndex } from '../wire/entry.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import type { Steps } from '../wire/long-result.ts';
-import { isImport, Op } from '../wire/operation.ts';
+import { isImport, Op, runsSql } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import { type BoundValue, readParams } from '../wire/value.ts';
 import type { AdmittedEntry } from './admission.ts';
@@ -261,7 +261,9 @@ export class Modules {
    */
   refusal(code: number): QuorliteError | undefined {
     const module = OWNERS.get(moduleOperation(code)?.name ?? '');
-    return code <= Op.migrate || isRestored(module?.section) ? writesPause() : undefined;
+    return runsSql(code, this.#settings.level) || isRestored(module?.section)
+      ? writesPause()
+      : undefined;
   }
 
   /** Advances the restore in progress, after the entry's commands have run. */

@@ -6,6 +6,7 @@ const UPPER = 0xdf;
 const LETTERS = { A: 0x41, I: 0x49, P: 0x50, R: 0x52, U: 0x55, V: 0x56 } as const;
 /** Enough bytes of SQL for its first words. */
 const HEAD_BYTES = 256;
+const LARGE_UPLOAD_BYTES = 4096;
 const decoder = new TextDecoder();
 
 /**
@@ -16,6 +17,8 @@ const decoder = new TextDecoder();
 export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean {
   const op = bytes[start];
   if (op === Op.migrate) return true;
+  // A large upload should not share the memory allowance of its entry.
+  if (op === Op.upload) return end - start > LARGE_UPLOAD_BYTES;
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return false;
   if (operationIsSlow(bytes, start)) return true;
   // SQL that refers to an earlier command has already been allowed into a batch.

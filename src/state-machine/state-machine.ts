@@ -365,6 +365,10 @@ class ReplicatedStateMachine implements StateMachine {
     return new ScratchPages(this.#store.pin());
   }
 
+  branch(): ReturnType<StateMachine['branch']> {
+    return { pin: this.#store.pin(), settings: this.#settings.current, tables: this.#tables.all() };
+  }
+
   tableChangedAt(table: string): LogIndex {
     return this.#tables.changedAt(table);
   }

@@ -32,6 +32,8 @@ export function validateOperation(
       { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
     );
   }
+  if (body[0] === Op.upload && level < 3)
+    throw new QuorliteError('NOT_SUPPORTED', `offline writes need ${releaseOf(3)} on all nodes`);
   if (isStep(body[0])) {
     if (level === 1)
       throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);

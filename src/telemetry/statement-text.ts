@@ -21,7 +21,7 @@ const MAX_BYTES = 64 * 1024;
 
 /** Names of the operations that contain SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
-  (['execute', 'txn', 'batch', 'migrate'] as const).map((name) => [Op[name], name]),
+  (['execute', 'txn', 'batch', 'migrate', 'upload'] as const).map((name) => [Op[name], name]),
 );
 
 export interface LoggedStatement {

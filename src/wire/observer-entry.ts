@@ -31,7 +31,7 @@ import {
   stampEntry,
 } from './entry.ts';
 import { QuorliteError } from './error.ts';
-import { FIRST_MODULE_CODE, FLAG_REPEATS_SQL, Op } from './operation.ts';
+import { FIRST_MODULE_CODE, FLAG_REPEATS_SQL, Op, runsSql } from './operation.ts';
 import { tablesPart } from './scope.ts';
 
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
@@ -147,5 +147,5 @@ class Stripper {
  * module operations without secrets.
  */
 function isForObservers(op: number): boolean {
-  return op <= Op.migrate || op === Op.settings || (op >= FIRST_MODULE_CODE && !holdsSecrets(op));
+  return runsSql(op) || op === Op.settings || (op >= FIRST_MODULE_CODE && !holdsSecrets(op));
 }

@@ -9,6 +9,13 @@ import { EXPECTATION, type Expectation } from './expectation.ts';
 import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { errorAtStatement } from './parameter-input.ts';
 import {
+  readUploadedWrite,
+  UPLOAD_HEAD,
+  UPLOADED_WRITES,
+  type UploadedWrite,
+  type UploadHead,
+} from './upload.ts';
+import {
   type BoundValue,
   type Params,
   type Ref,
@@ -23,6 +30,8 @@ export const Op = {
   txn: 2,
   batch: 3,
   migrate: 4,
+  /** Writes from the outbox of a device (`upload.ts`). It requires feature level 3. */
+  upload: 5,
   openSession: 16,
   closeSession: 17,
   /**
@@ -48,6 +57,11 @@ export const COMMIT_CODE = 31;
 
 export function isStep(code: number | undefined): boolean {
   return code === STEP_CODE || code === COMMIT_CODE;
+}
+
+/** Whether the database runs the operation. Below feature level 3, `upload` is an unknown code. */
+export function runsSql(code: number, level: number = 3): boolean {
+  return code <= Op.migrate || (code === Op.upload && level > 2);
 }
 
 /** One statement with its parameters. */
@@ -114,6 +128,7 @@ export type Operation =
       readonly distinct?: boolean | undefined;
     }
   | { readonly op: 'migrate'; readonly migrations: readonly Migration[] }
+  | { readonly op: 'upload'; readonly head: UploadHead; readonly writes: readonly UploadedWrite[] }
   | { readonly op: 'openSession'; readonly session: number }
   | { readonly op: 'closeSession'; readonly session: number }
   | { readonly op: 'tick' }
@@ -181,7 +196,7 @@ const GUARD = record<Guard>({ index: UINT, tables: list(TEXT) });
 const COMMON_FLAGS = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
 
 type Body<K> = Omit<Extract<Operation, { readonly op: K }>, 'op' | 'statements'>;
-type Described = Exclude<Operation['op'], 'execute' | 'call'>;
+type Described = Exclude<Operation['op'], 'execute' | 'call' | 'upload'>;
 
 /**
  * The body of each operation, after its code. Statements and their parameters are the hot path, so
@@ -251,6 +266,11 @@ export function writeOperation(out: ByteWriter, operation: Operation): void {
       return;
     case 'txn':
       writeTransaction(out, operation);
+      return;
+    case 'upload':
+      out.u8(Op.upload);
+      UPLOAD_HEAD.write(out, operation.head);
+      UPLOADED_WRITES.write(out, operation.writes);
       return;
     case 'call':
       out.u8(operation.code);
@@ -336,7 +356,9 @@ export type DecodedOperation =
       readonly code: number;
       readonly params: Params<BoundValue | Ref> | undefined;
     }
-  | Exclude<Operation, { op: 'execute' | 'txn' | 'call' }>;
+  /** The statements of all its writes. A batch counts as one. */
+  | { readonly op: 'upload'; readonly statements: readonly DecodedStatement[] }
+  | Exclude<Operation, { op: 'execute' | 'txn' | 'call' | 'upload' }>;
 
 /**
  * Decodes all of `input` as one operation. `previousSql` is the last SQL before it in its entry.
@@ -366,6 +388,8 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
     }
     case 'txn':
       return readTransaction(input);
+    case 'upload':
+      return { op, statements: readUpload(input) };
     case 'batch': {
       const { sql, slow = false, atomic = false } = LAYOUTS.batch.read(input);
       return { op, slow, atomic, sql };
@@ -373,6 +397,35 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
     default:
       return { op, ...LAYOUTS[op].read(input) } as DecodedOperation;
   }
+}
+
+function readUpload(input: ByteReader): DecodedStatement[] {
+  UPLOAD_HEAD.read(input);
+  return readCounted(input, () => {
+    const { isRejected, body } = readUploadedWrite(input);
+    if (isRejected) return [];
+    if (!isQueueable(body)) throw malformed('a write of an upload');
+    const end = input.at;
+    input.at -= body.length;
+    const statements = statementsIn(readBody(input, input.u8(), null));
+    if (input.at !== end) throw malformed('a write of an upload');
+    return statements;
+  }).flat();
+}
+
+/** The SQL of an `execute`, `txn` or `batch`. A batch counts as one statement. */
+export function statementsIn(operation: DecodedOperation): readonly DecodedStatement[] {
+  if ('statements' in operation) return operation.statements;
+  if (!('sql' in operation)) return [];
+  const params = 'params' in operation ? operation.params : undefined;
+  return [{ sql: operation.sql, params, many: undefined, expect: undefined, call: undefined }];
+}
+
+/** Whether an encoded operation can be part of an upload: it is atomic, and contains only SQL. */
+export function isQueueable([op, flags = 0]: Uint8Array): boolean {
+  const special = flags & ~(FLAG_SLOW | FLAG_DISTINCT);
+  if (op === Op.batch) return special === FLAG_ATOMIC;
+  return (op === Op.execute || op === Op.txn) && special === 0;
 }
 
 /** Reads a transaction after its code, using `read` for each statement. */

@@ -40,7 +40,9 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.uint(welcome.maxMessageBytes);
   out.uint(welcome.sessionWindow);
   const flags = [welcome.traces, welcome.waits, welcome.traceStates];
-  for (const flag of flags.slice(0, flags.lastIndexOf(true) + 1)) out.uint(flag ? 1 : 0);
+  const count = welcome.user ? flags.length : flags.lastIndexOf(true) + 1;
+  for (const flag of flags.slice(0, count)) out.uint(flag ? 1 : 0);
+  if (welcome.user) out.text(welcome.user);
 }
 
 export function writeLeader(out: ByteWriter, hint: LeaderHint): void {

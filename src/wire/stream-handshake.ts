@@ -71,6 +71,8 @@ export interface StreamWelcome {
   readonly waits?: boolean | undefined;
   /** A `traceparent` may be followed by a space and a `tracestate`. */
   readonly traceStates?: boolean | undefined;
+  /** Identifies the user of a token or JWT, across renewals. Absent for the API secret. */
+  readonly user?: string | undefined;
 }
 
 /** Ignores trailing fields from newer servers. */
@@ -84,6 +86,7 @@ export function readWelcome(input: ByteReader, end: number): StreamWelcome {
     traces: (input.at < end && input.uint() === 1) || undefined,
     waits: (input.at < end && input.uint() === 1) || undefined,
     traceStates: (input.at < end && input.uint() === 1) || undefined,
+    user: input.at < end ? input.text() : undefined,
   };
   restOfFrame(input, end);
   return welcome;

@@ -38,7 +38,7 @@ export function identifiers(linked: LinkedInstance): Extension {
   function nextOrdered(): bigint {
     const { command, position } = linked;
     const least =
-      (BigInt(Math.floor(host.wallMs())) << TIME_SHIFT) |
+      (BigInt(Math.floor(host.idMs?.() ?? host.wallMs())) << TIME_SHIFT) |
       (BigInt(Math.min(position, POSITION_MAX)) << POSITION_SHIFT);
     const continues = last.command === command && last.bits >= least;
     const bits = continues ? last.bits + 1n + randomBits(32) : least + randomBits(57);

@@ -135,7 +135,11 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
 /** The result of `run`. */
 export function withObjects(result: ArrayResult): ExecuteResult {
   const { rowsAffected, lastInsertRowid, columns, index } = result;
-  return { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
+  const mapped = { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
+  if (result.confirmed === undefined) return mapped;
+  const confirmed = result.confirmed.then((final) => withObjects(withBuffers(final)));
+  confirmed.catch(() => {});
+  return { ...mapped, confirmed };
 }
 
 function isPlainColumn({ path, field }: SelectedFieldsOrdered[number]): boolean {

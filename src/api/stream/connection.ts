@@ -28,6 +28,7 @@ import { checkHello, type HandshakeContext, ServerHandshake } from './handshake.
 import { MESSAGE_EXTRA_BYTES } from './limits.ts';
 import { Requests } from './requests.ts';
 import type { Proved } from './token-proofs.ts';
+import { userOf } from './uploads.ts';
 
 /** Frames of one message that are handled in one event-loop tick. A message can have millions. */
 const FRAMES_PER_TICK = { token: 128, admin: 8192 } as const;
@@ -243,6 +244,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     return {
       traces: endpoint?.traces,
       waits: true,
+      user: userOf(this.context.caller),
       traceStates: endpoint?.traces,
       history: service.status().clusterId,
       maxRequests: limits.requests,

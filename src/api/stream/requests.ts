@@ -38,6 +38,7 @@ import { createExportStream } from './export.ts';
 import { createFeedStream } from './feed.ts';
 import { RESEND_MS } from './limits.ts';
 import { RowStream } from './rows.ts';
+import { checkUpload } from './uploads.ts';
 
 /** Initial buffer size for a long response. */
 const LONG_BODY_BYTES = 256 * 1024;
@@ -153,6 +154,7 @@ export class Requests implements OpenRequests {
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
+    if (operation[0] === Op.upload) checkUpload(operation, this.context);
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
     const timeoutMs = this.#timeout(requestedMs);

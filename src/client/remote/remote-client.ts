@@ -104,11 +104,23 @@ export function remoteClient(
   options: ConnectOptions,
   open: (target: ConnectTarget) => Dispatching,
 ): Client {
+  const driver = remoteDriver(urls, options, open);
+  const { integers = 'auto', timeoutMs } = options;
+  const client = createClient(options.tracing?.client(driver) ?? driver, { integers, timeoutMs });
+  return options.decode ? withDecoding(client, options.decode) : client;
+}
+
+/** Validates the arguments of `connect`, and creates the driver. Throws `BAD_REQUEST`. */
+export function remoteDriver(
+  urls: string | readonly string[],
+  options: ConnectOptions,
+  open: (target: ConnectTarget) => Dispatching,
+): Driver {
   const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
   checkNames(options, OPTIONS, '');
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
-  const { token, integers = 'auto', timeoutMs } = options;
+  const { token, integers = 'auto' } = options;
   checkIntegers(integers);
   if (typeof token === 'object' && token !== null)
     throw badRequest('token must be a string, or a function that returns one');
@@ -116,16 +128,13 @@ export function remoteClient(
     throw badRequest("tracing must be created with 'quorlite/tracing'");
   const { http, runtime, webSocket = globalThis.WebSocket } = options;
   const limits = { ...DEFAULT_REMOTE_LIMITS, ...options.limits };
-  const driver =
-    http && !runtime && !webSocket
-      ? http({ urls: nodes, token })
-      : createRemoteDriver(
-          open({ urls: nodes, limits, options }),
-          runtime ?? webClock(),
-          limits.streamCreditBytes,
-        );
-  const client = createClient(options.tracing?.client(driver) ?? driver, { integers, timeoutMs });
-  return options.decode ? withDecoding(client, options.decode) : client;
+  return http && !runtime && !webSocket
+    ? http({ urls: nodes, token })
+    : createRemoteDriver(
+        open({ urls: nodes, limits, options }),
+        runtime ?? webClock(),
+        limits.streamCreditBytes,
+      );
 }
 
 /** A mistyped option that was silently ignored would be noticed only in production. */

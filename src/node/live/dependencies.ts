@@ -4,7 +4,7 @@
  * on every write.
  */
 
-import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState, ReadRequest } from '../../state-machine/contract.ts';
 import { selectAllOf } from '../../state-machine/sql-text.ts';
 import { TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../../state-machine/vector-sources.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -39,18 +39,18 @@ const SCHEMA =
 /**
  * Index of the last entry that may have changed a table, including an entry that is being applied.
  */
-export function changedAt(machine: StateMachine, table: string | null): LogIndex {
+export function changedAt(machine: ReadableState, table: string | null): LogIndex {
   return table === null ? machine.applied.index : machine.tableChangedAt(table);
 }
 
 /** Whether a table may have changed since `index`. */
-export function hasChanged(machine: StateMachine, table: string | null, index: LogIndex): boolean {
+export function hasChanged(machine: ReadableState, table: string | null, index: LogIndex): boolean {
   return machine.applied.index > index && changedAt(machine, table) > index;
 }
 
 /** Computes and caches the sources of queries for one version of the schema. */
 export class Dependencies {
-  readonly #machine: StateMachine;
+  readonly #machine: ReadableState;
   readonly #index: LogIndex;
   /** Table names by the root pages of the tables and their indexes. */
   readonly #byPage = new Map<unknown, string>([[1, '']]);
@@ -59,7 +59,7 @@ export class Dependencies {
   readonly #cache = new Map<string, Sources>();
   #vectors: VectorSources | undefined;
 
-  constructor(machine: StateMachine) {
+  constructor(machine: ReadableState) {
     this.#machine = machine;
     this.#index = machine.applied.index;
     for (const [page, table, sql] of this.#read({ sql: SCHEMA })) {
@@ -70,7 +70,7 @@ export class Dependencies {
   }
 
   /** Whether `machine` still has this schema. */
-  holdFor(machine: StateMachine): boolean {
+  holdFor(machine: ReadableState): boolean {
     return machine === this.#machine && !hasChanged(machine, '', this.#index);
   }
 
@@ -102,7 +102,8 @@ export class Dependencies {
     }
     // The program identifies virtual tables only by address.
     for (const name of virtual.size > 0 ? this.#machine.tablesRead(query.sql) : []) {
-      if (!this.#virtual.has(name) && !/^(jsonb?_(each|tree)|generate_series)$/.test(name)) continue;
+      if (!this.#virtual.has(name) && !/^(jsonb?_(each|tree)|generate_series)$/.test(name))
+        continue;
       virtual.delete(this.#addressIn(selectAllOf(name)));
       if (this.#addVirtual(name, tables)) isVolatile = true;
     }

@@ -4,7 +4,7 @@
  */
 
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState } from '../../state-machine/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { amendError, type QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
@@ -30,7 +30,7 @@ const CLIENT: ReadClient = { bufferedBytes: 0 };
 
 export class LiveQueries implements LiveRegistry {
   readonly platform: Platform;
-  readonly stateMachine: () => StateMachine;
+  readonly stateMachine: () => ReadableState;
   readonly #deps: QueryDeps;
   readonly #sourcesOf: (query: Query) => Sources;
   readonly #runs: ListenerThrottle;

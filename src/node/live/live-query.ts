@@ -4,7 +4,7 @@
  * polls again.
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState } from '../../state-machine/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { type Table, withHead } from '../../wire/live.ts';
@@ -29,7 +29,7 @@ export interface Follower {
 /** Implemented by `LiveQueries`. A separate interface avoids an import cycle. */
 export interface LiveRegistry {
   readonly platform: Platform;
-  stateMachine(): StateMachine;
+  stateMachine(): ReadableState;
   /** Runs one job per event-loop tick, so that writes can run in between. */
   schedule(job: () => void): void;
   /** Finds the query's sources, and calls its `step` whenever one of them changes. */
@@ -56,7 +56,7 @@ export class LiveQuery {
   readonly #registry: LiveRegistry;
   readonly #followers = new Map<Follower, TimerHandle>();
   /** The state machine and index that the rows were read from. Null forces a rerun. */
-  #machine: StateMachine | null = null;
+  #machine: ReadableState | null = null;
   #index: LogIndex = 0;
   /** `busy` means queued, running or pausing. */
   #state: 'still' | 'busy' | 'ended' = 'still';

@@ -1,6 +1,6 @@
 /** The dependencies that module reads, live queries and cached queries share. */
 import type { Platform } from '../../platform/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState } from '../../state-machine/contract.ts';
 import type { ReadGate } from '../reads/read-gate.ts';
 import type { Watchers } from '../watchers.ts';
 
@@ -10,5 +10,5 @@ export interface QueryDeps {
   /** Notified after each applied entry. */
   readonly watchers: Watchers;
   readonly platform: Platform;
-  stateMachine(): StateMachine;
+  stateMachine(): ReadableState;
 }

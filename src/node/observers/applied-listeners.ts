@@ -3,7 +3,7 @@
  * interval.
  */
 import type { Timers } from '../../platform/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState } from '../../state-machine/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AppliedChange } from '../contract.ts';
 import type { Watchers } from '../watchers.ts';
@@ -18,7 +18,7 @@ export interface AppliedListenersOptions {
 export class AppliedListeners {
   readonly #options: AppliedListenersOptions;
   readonly #watchers: Watchers;
-  readonly #machine: () => StateMachine;
+  readonly #machine: () => ReadableState;
   /** One function per listener, which reports the changes since its last call. */
   readonly #all = new Set<() => void>();
   #isDue = false;
@@ -26,7 +26,7 @@ export class AppliedListeners {
   #unwatch = (): void => {};
 
   /** `machine` returns the current state machine, which a snapshot replaces. */
-  constructor(options: AppliedListenersOptions, watchers: Watchers, machine: () => StateMachine) {
+  constructor(options: AppliedListenersOptions, watchers: Watchers, machine: () => ReadableState) {
     this.#options = options;
     this.#watchers = watchers;
     this.#machine = machine;

@@ -15,6 +15,7 @@ import { ListenerThrottle } from './listener-throttle.ts';
 import { Scans } from './scans.ts';
 
 export interface ModuleReadDeps extends QueryDeps {
+  stateMachine(): StateMachine;
   /**
    * Calls `run` once the records that expired while the node was down are gone. Absent on
    * observers.

@@ -1,6 +1,6 @@
 /** The dependencies of the read path. */
 import type { NodeLimits } from '../../config/limits.ts';
-import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
+import type { ReadableState, ReadRequest } from '../../state-machine/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { NodeService, QueryRequest } from '../contract.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
@@ -13,7 +13,7 @@ export interface ReadDeps {
   readonly applyWaiters: ApplyWaiters;
   /** Threads for long reads, if the runtime has any. */
   readonly threads?: ThreadPool | undefined;
-  stateMachine(): StateMachine;
+  stateMachine(): ReadableState;
   now(): number;
   wake(): void;
   /** Calls `run` in the next event-loop tick. */

@@ -86,6 +86,7 @@ function statementsOf({ operation, failed }: LogCommand): readonly Statement[] {
     case 'batch':
       return [operation];
     case 'txn':
+    case 'upload':
       return operation.statements;
     case 'migrate':
       return operation.migrations;

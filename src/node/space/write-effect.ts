@@ -35,6 +35,7 @@ function effectOfOperation(bytes: Uint8Array): SizeEffect {
     case 'batch':
       return effectOfSql(operation.sql);
     case 'txn':
+    case 'upload':
       return worst(
         operation.statements.map(({ sql, call }) => (call ? effectOfCall(sql) : effectOfSql(sql))),
       );

@@ -16,7 +16,7 @@ import {
   FLAG_DISTINCT,
   FLAG_SLOW,
   isStep,
-  Op,
+  runsSql,
   STEP_CODE,
 } from '../../wire/operation.ts';
 import {
@@ -150,7 +150,7 @@ export class TransactionGate implements WriteGate {
   }
 
   holds(code: number): boolean {
-    return code <= Op.migrate && this.#open.lock.isHeld;
+    return runsSql(code) && this.#open.lock.isHeld;
   }
 
   take(write: PendingWrite): void {

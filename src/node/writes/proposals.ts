@@ -29,6 +29,7 @@ import {
   isStep,
   Op,
   operationIsSlow,
+  runsSql,
   writeOperation,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -514,7 +515,7 @@ export class Proposals {
     const { long } = this.#options;
     if (!write.done || write.held === null || !long?.isStalled()) return;
     const code = bodyOf(write)[0]!;
-    if (!isDue && (code <= Op.migrate || code === COMMIT_CODE)) return;
+    if (!isDue && (runsSql(code) || code === COMMIT_CODE)) return;
     long.answeredEarly(write.held.index);
     this.answer(write, write.held);
   }

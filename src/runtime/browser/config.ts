@@ -2,7 +2,7 @@
 import type { SqliteUrls } from '../../../wasm/load/browser.ts';
 import { configError } from '../../config/config-error.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { resolveConfig } from '../../config/resolve.ts';
+import { checkOffline, resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { BroughtLinks } from './links/custom-links.ts';
 import type { BrowserStorage } from './storage/contract.ts';
@@ -29,6 +29,11 @@ export interface BrowserNodeConfig
   readonly inWorker?: boolean | undefined;
   /** A transport to nodes that are neither servers nor tabs of this origin, such as `rtcLinks()`. */
   readonly links?: BroughtLinks | undefined;
+  /**
+   * With `observe`: writes run on this device and are queued for the cluster, so that they work without a connection.
+   * The node then also has `sync` and `online`. Default: `false`.
+   */
+  readonly offline?: boolean | undefined;
 }
 
 /**
@@ -47,9 +52,10 @@ export interface ResolvedBrowserConfig {
   readonly storage: BrowserStorage;
   readonly wasm: SqliteUrls | undefined;
   readonly links: BroughtLinks | undefined;
+  readonly offline: boolean;
 }
 
-const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links']);
+const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links', 'offline']);
 const KINDS = ['opfs', 'indexeddb', 'memory'];
 /** Tabs close without a shutdown, so observers write checkpoints more often by default. */
 const OBSERVER_CHECKPOINT_MS = 10_000;
@@ -59,7 +65,8 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   const shared = Object.fromEntries(
     Object.entries(config).filter(([key]) => !BROWSER_KEYS.has(key)),
   );
-  const given = config.storage;
+  const { storage: given, offline = false } = config;
+  checkOffline(offline, shared);
   const inMemory = given?.kind === 'memory';
   const node = resolveConfig({
     ...shared,
@@ -80,7 +87,7 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
       hint: 'a name has at most 64 letters, digits, dots, dashes and underscores',
     });
   }
-  return { node, storage, wasm: engineUrls(config.wasm), links: config.links };
+  return { node, storage, wasm: engineUrls(config.wasm), links: config.links, offline };
 }
 
 export function nodeInfo({ node, storage }: ResolvedBrowserConfig): NodeInfo {

@@ -12,6 +12,7 @@ import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
 import { openObserver } from '../../observer/service.ts';
+import { type OfflineService, openOffline } from '../../offline/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -73,7 +74,9 @@ export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Pr
 function hostedNode(parts: CoreParts, core: Core): HostedNode {
   const { config, platform, logger, storage, tabs } = parts;
   const { advertise, limits } = config.node;
-  const service = loggedService(core.service, { resolved: config.node, platform, logger });
+  const logged = loggedService(core.service, { resolved: config.node, platform, logger });
+  const service = core.offline?.extend(logged) ?? logged;
+  const stopPublishing = publishApplied(nodeAddress(config.storage), service);
   const stream = createStreamServer({
     service,
     platform,
@@ -91,6 +94,7 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
       await new Promise<void>((resolve) => stream.close(resolve));
     },
     async release() {
+      stopPublishing();
       core.close();
       tabs.close();
       await storage.close();
@@ -129,6 +133,7 @@ interface CoreParts {
 
 interface Core {
   readonly service: NodeService;
+  readonly offline?: OfflineService | undefined;
   /** Called before the service shuts down. */
   stopListening(): void;
   /** Called after the service has shut down. */
@@ -159,14 +164,10 @@ function openMember(parts: CoreParts): Core {
     transport,
     openThreads,
   });
-  const stopPublishing = publishApplied(nodeAddress(config.storage), service);
   return {
     service,
     stopListening: isTabUrl(url) ? tabs.listen(tabRaftAddress(url), accept) : () => {},
-    close() {
-      stopPublishing();
-      open?.links.close();
-    },
+    close: () => open?.links.close(),
   };
 }
 
@@ -181,13 +182,16 @@ function openObserverCore(parts: CoreParts): Core {
     logger,
     openThreads,
   });
-  const stopPublishing = publishApplied(nodeAddress(config.storage), service);
+  const offline = config.offline
+    ? openOffline(service, storage.files, { ...config.node, platform, logger })
+    : undefined;
   // Reconnect without waiting for the backoff when the network returns.
   const wake = (): void => service.wake();
   globalThis.addEventListener('online', wake);
   return {
     service,
     stopListening: () => globalThis.removeEventListener('online', wake),
-    close: stopPublishing,
+    offline,
+    close() {},
   };
 }

@@ -7,6 +7,7 @@ import type { Client } from '../../client/contract.ts';
 import type { OnApplied } from '../../node/contract.ts';
 import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import type { Observing } from '../../observer/observing.ts';
+import type { OfflineNode } from '../../offline/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { BrowserNodeConfig } from './config.ts';
 import { withStorage } from './storage/default-storage.ts';
@@ -63,8 +64,15 @@ export interface BrowserNode {
  * const node = await startNode();
  * await node.client.execute('CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text TEXT)');
  */
+export function startNode(
+  config: BrowserNodeConfig & { readonly offline: true },
+): Promise<OfflineNode & BrowserNode>;
+/** Starts a node whose writes are acknowledged by a majority of its cluster. */
+export function startNode(config?: BrowserNodeConfig): Promise<BrowserNode>;
 export async function startNode(config: BrowserNodeConfig = {}): Promise<BrowserNode> {
   const inWorker = config.inWorker ?? isPage();
+  // The download runs while the node starts.
+  const offlineCode = config.offline ? import('./tabs/offline-driver.ts') : null;
   let started: () => void = () => {};
   let failed: (error: QuorliteError) => void = () => {};
   const begun = new Promise<void>((resolve, reject) => {
@@ -90,13 +98,17 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     },
   });
   const tab = new Tab(host);
+  let offline: OfflineNode | undefined;
   try {
-    await Promise.all([host.begin(), begun]);
+    const [code] = await Promise.all([offlineCode, host.begin(), begun]);
+    offline = await code?.openTabClients(tab);
   } catch (error) {
+    host.shutdown();
     tab.close();
     throw error;
   }
-  const client = delegateTo(() => tab.client);
+  const client = offline?.client ?? delegateTo(() => tab.client);
+  void stopped.then(() => offline?.client.close());
   const shutdown = async (): Promise<void> => {
     await client.close();
     host.shutdown();
@@ -112,6 +124,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     return stop;
   };
   return {
+    ...offline,
     id: tab.about.id,
     client,
     get runsHere() {

@@ -1,4 +1,6 @@
 /** `startNode` on Bun, with Bun's native server and WebSockets, and Node's file API. */
+
+import type { OfflineNode } from '../../offline/contract.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import { runNode } from '../servers/run-node.ts';
@@ -17,6 +19,11 @@ import { createBunMount } from './upgrade.ts';
  * const node = await startNode({ dataDir: './data' });
  * Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket });
  */
+export function startNode(
+  config: StartOptions & { readonly offline: true },
+): Promise<OfflineNode & RunningNode>;
+/** Starts a node whose writes are acknowledged by a majority of its cluster. */
+export function startNode(config?: StartOptions): Promise<RunningNode>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   return runNode(config, {
     platform: createNodePlatform(),

@@ -1,4 +1,6 @@
 /** `startNode` on Deno, with Deno's native server and Node's file API. */
+
+import type { OfflineNode } from '../../offline/contract.ts';
 import { createWebSocketDialer } from '../node/links.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
@@ -17,6 +19,11 @@ import { createDenoMount, MESSAGE_BYTES } from './upgrade.ts';
  * const node = await startNode({ dataDir: './data' });
  * Deno.serve((request, info) => node.fetch(request, info));
  */
+export function startNode(
+  config: StartOptions & { readonly offline: true },
+): Promise<OfflineNode & RunningNode>;
+/** Starts a node whose writes are acknowledged by a majority of its cluster. */
+export function startNode(config?: StartOptions): Promise<RunningNode>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   return runNode(config, {
     platform: createNodePlatform(),

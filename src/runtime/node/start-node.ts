@@ -1,4 +1,6 @@
 /** `startNode` on Node.js. */
+
+import type { OfflineNode } from '../../offline/contract.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import { runNode } from '../servers/run-node.ts';
@@ -17,6 +19,11 @@ import { createUpgradeHandler } from './upgrade.ts';
  * await node.client.execute('CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, name TEXT)');
  * await node.shutdown();
  */
+export function startNode(
+  config: StartOptions & { readonly offline: true },
+): Promise<OfflineNode & RunningNode>;
+/** Starts a node whose writes are acknowledged by a majority of its cluster. */
+export function startNode(config?: StartOptions): Promise<RunningNode>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   requireNode();
   return runNode(config, {

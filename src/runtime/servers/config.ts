@@ -9,7 +9,7 @@ import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { configError, type Origins } from '../../config/config-error.ts';
 import { resolveJwt } from '../../config/jwt.ts';
-import { resolveConfig } from '../../config/resolve.ts';
+import { checkOffline, resolveConfig } from '../../config/resolve.ts';
 import type { ResolveContext, ResolvedConfig } from '../../config/resolved-config.ts';
 import { withTls } from '../../config/tls.ts';
 import { decodeText } from '../../wire/decode-text.ts';
@@ -31,10 +31,11 @@ export interface NodeResolveOptions {
  * cache defaults to a share of the machine's memory.
  */
 export function resolveNodeConfig(
-  { reuse = false, ...config }: StartOptions,
+  { reuse = false, offline = false, ...config }: StartOptions,
   options: NodeResolveOptions = {},
 ): ResolvedConfig {
   if (typeof reuse !== 'boolean') throw configError('reuse', 'must be true or false');
+  checkOffline(offline, config);
   const context: ResolveContext = {
     origins: options.origins,
     hostname,

@@ -8,10 +8,12 @@ import { type Observing, observingOf } from '../../observer/observing.ts';
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { FileFolder } from '../../platform/files.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './find-websocket.ts';
+import type { ServerOffline } from './open-offline.ts';
 import { withScratch } from './reader-threads.ts';
 
 export interface ObserverParts {
@@ -19,14 +21,18 @@ export interface ObserverParts {
   readonly platform: Platform;
   readonly logger: Logger;
   readonly engine: Engine;
-  readonly storage: ObserverStorage;
+  readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
+  readonly offline?: boolean | undefined;
   readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
 }
 
 /** Rejects with `CONFIG_INVALID` or `STORAGE_FAILED`. */
-export async function openNodeObserver(
-  parts: ObserverParts,
-): Promise<{ readonly core: ObserverService; readonly observing: Observing }> {
+export async function openNodeObserver(parts: ObserverParts): Promise<{
+  readonly core: ObserverService;
+  readonly observing: Observing;
+  readonly offline?: ServerOffline | undefined;
+}> {
+  const offlineCode = parts.offline ? await import('./open-offline.ts') : null;
   const { driver, resolved, platform, logger, engine, storage } = parts;
   const runtime = observerRuntime(platform, findWebSocket());
   const core = openObserver({
@@ -39,5 +45,9 @@ export async function openNodeObserver(
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
   });
-  return { core, observing: observingOf(core) };
+  return {
+    core,
+    observing: observingOf(core),
+    offline: offlineCode?.openServerOffline(core, storage.folder!, parts),
+  };
 }

@@ -140,10 +140,10 @@ test.each(['shutdown', 'start'])(
     const node = await start({ reuse: false });
     let fail = (_: QuorliteError): void => {};
     const service = { whenFailed: (run: typeof fail) => (fail = run) } as never;
-    const openClient = () => ({ close: async () => {} }) as never;
+    const openClients = async () => ({ client: { close: async () => {} } as never });
     const first = await reuseNode(options, resolveNodeConfig(options), async () => ({
       node: { ...node, service },
-      openClient,
+      openClients,
     }));
     const abandoned = await start();
     fail(new QuorliteError('STORAGE_FAILED', 'the disk failed'));

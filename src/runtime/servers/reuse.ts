@@ -6,7 +6,6 @@
  */
 import { realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Client } from '../../client/contract.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { VERSION } from '../version.ts';
@@ -15,8 +14,8 @@ import type { RunningNode, StartOptions } from './running-node.ts';
 
 export interface StartedNode {
   readonly node: RunningNode;
-  /** Creates another embedded client. */
-  openClient(): Client;
+  /** Creates another embedded client, and in offline mode its `online` and `sync`. */
+  openClients(): Promise<Pick<RunningNode, 'client'>>;
 }
 
 interface Joinable {
@@ -123,9 +122,9 @@ class SharedNode implements Joinable {
   }
 
   /** Each reference has its own client and listeners, which end with it. */
-  #reference({ node, openClient }: StartedNode): RunningNode {
+  async #reference({ node, openClients }: StartedNode): Promise<RunningNode> {
     this.#references++;
-    const client = openClient();
+    const clients = await openClients();
     const listeners = new Set<() => void>();
     let onReleased = (): void => {};
     const released = new Promise<null>((resolve) => {
@@ -134,7 +133,7 @@ class SharedNode implements Joinable {
     const release = async (): Promise<void> => {
       for (const remove of listeners) remove();
       // The reference still counts meanwhile, because releasing its locks needs the node.
-      await client.close();
+      await clients.client.close();
       // A hot reload abandons references, which must not keep a failed node's directory locked.
       if (--this.#references === 0 || this.#hasFailed) await this.#stop(node);
       onReleased();
@@ -143,7 +142,7 @@ class SharedNode implements Joinable {
     const shutdown = (): Promise<void> => (releasing ??= release());
     return {
       ...node,
-      client,
+      ...clients,
       onApplied(listener, tables) {
         const remove = node.onApplied(listener, tables);
         listeners.add(remove);

@@ -8,7 +8,6 @@ import type { BackupSetup } from '../../backup/setup.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import { provideImporter } from '../../client/importer.ts';
 import { basePathOf } from '../../config/address.ts';
-import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
@@ -19,6 +18,7 @@ import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
+import type { OfflineNode } from '../../offline/contract.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
@@ -35,6 +35,7 @@ import { loadImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
+import type { ServerOffline } from './open-offline.ts';
 import { type OperationsOptions, setUpOperations } from './operations.ts';
 import { ProcessLog } from './process-log.ts';
 import { withScratch } from './reader-threads.ts';
@@ -52,7 +53,7 @@ export async function runNode(options: StartOptions, driver: ServerDriver): Prom
 }
 
 async function startUp(
-  config: NodeConfig,
+  config: StartOptions,
   resolved: ResolvedConfig,
   plain: ServerDriver,
 ): Promise<StartedNode> {
@@ -65,7 +66,7 @@ async function startUp(
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)
     : plain;
   const reloader = new Reloader(config, resolved, logger, driver.certificates);
-  const common = { resolved, platform, logger, monitor, reloader };
+  const common = { resolved, platform, logger, monitor, reloader, offline: config.offline };
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);
@@ -96,6 +97,7 @@ interface Parts extends OperationsOptions {
   readonly engine: Engine;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
+  readonly offline: boolean | undefined;
   readonly backups: (BackupSetup & { readonly open: OpenBackups }) | null;
 }
 
@@ -122,7 +124,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
   const url = resolved.listen?.port === 0 ? bound : resolved.advertise || bound;
   // A listening node loads its API eagerly, so that the first request does not wait.
   if (servers.length > 0) await driver.loadApiServers();
-  const { core, transport, observing } = await openCore(parts, url);
+  const { core, transport, observing, offline } = await openCore(parts, url);
   const { service, embedded, operations } = setUpOperations(core, parts);
   const { messageBytes } = driver;
   const own = { ...parts, service, operations, originPolicy, basePath, messageBytes };
@@ -136,13 +138,19 @@ async function compose(parts: Parts): Promise<StartedNode> {
   });
 
   provideImporter(loadImporter);
-  const openClient = () => withMigrationFolders(createEmbeddedClient(embedded, { platform }));
-  const client = openClient();
+  const local = offline?.extend(embedded) ?? embedded;
+  async function openClients(): Promise<Pick<RunningNode, 'client'>> {
+    if (offline === undefined)
+      return { client: withMigrationFolders(createEmbeddedClient(local, { platform })) };
+    const clients = await offline.openClients(local);
+    return { ...clients, online: withMigrationFolders(clients.online) } as OfflineNode;
+  }
+  const clients = await openClients();
   let closing: Promise<unknown> = Promise.resolve();
   const lifecycle = createLifecycle(service, {
     async disconnectClients() {
       // Closing the client first releases its locks immediately.
-      await client.close();
+      await clients.client.close();
       await new Promise<void>((resolve) => api.close(resolve));
       mount.close();
       closing = Promise.all(servers.map((server) => server.close()));
@@ -157,14 +165,14 @@ async function compose(parts: Parts): Promise<StartedNode> {
     ...lifecycle,
     id: service.id,
     url,
-    client,
+    ...clients,
     service,
     reload: (config) => reloader.reload(config),
     reloadFrom(read) {
       reloader.read = read;
     },
-    onApplied: onAppliedOf(service),
-    observing,
+    onApplied: onAppliedOf(local),
+    observing: observing && { ...observing, onApplied: onAppliedOf(local) },
     fetch: (request, server) =>
       mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server)),
     websocket: mount.websocket!,
@@ -176,7 +184,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
     },
     [Symbol.asyncDispose]: lifecycle.shutdown,
   };
-  return { node, openClient };
+  return { node, openClients };
 }
 
 /** Opens the member or the observer. */
@@ -212,6 +220,7 @@ interface Core {
   readonly core: NodeService;
   readonly transport: Transport | null;
   readonly observing: Observing | null;
+  readonly offline?: ServerOffline | undefined;
 }
 
 async function openTransport(parts: Parts): Promise<Transport> {

@@ -21,6 +21,11 @@ export interface StartOptions extends NodeConfig {
    * export const { client } = await startNode({ dataDir: './data', reuse: true });
    */
   readonly reuse?: boolean | undefined;
+  /**
+   * With `observe`: writes run on this device and are queued for the cluster, so that they work without a connection.
+   * The node then also has `sync` and `online`. Default: `false`.
+   */
+  readonly offline?: boolean | undefined;
 }
 
 /** A node that runs in this process, as returned by `startNode` on Node.js, Deno and Bun. */

@@ -33,6 +33,7 @@ import { PartialFailures } from './partial-failure.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import type { TableMarks } from './table-marks.ts';
 import { runTxn } from './txn.ts';
+import { runUpload } from './upload.ts';
 import { vacuum } from './vacuum.ts';
 
 /** An entry of this size goes straight to a thread, if there is one. */
@@ -392,6 +393,8 @@ export class Database {
         return yield* runBatch(this.context);
       case Op.migrate:
         return yield* runMigrate(this.context);
+      case Op.upload:
+        return yield* runUpload(this.context);
       case Op.openSession:
       case Op.closeSession:
       case Op.tick:

@@ -479,9 +479,15 @@ function refuseVerticalTab(sql: string, from: number): void {
 export class EntryHost implements EngineHost {
   entropy: CommandEntropy = new CommandEntropy();
   wall = 0;
+  /** Set while a write from a device runs: the time at which it was made. */
+  idTime: number | null = null;
 
   wallMs(): number {
     return this.wall;
+  }
+
+  idMs(): number {
+    return this.idTime ?? this.wall;
   }
 
   random(out: Uint8Array): void {

@@ -55,7 +55,9 @@ export class Trial {
 
   /** Runs between two entries, while the store has no writer. `index` is the next log index. */
   start(context: CommandContext, index: LogIndex): void {
-    const entry = entryOf(this.#request);
+    const { body, scope, steps, pages, wall, seed } = this.#request;
+    const long = { steps, pages, wall, seed };
+    const entry = { ...loneEntry(body, long), long, scopes: [tablesPart(scope)] };
     const forecast = runToCompletion(runModules(context, entry, () => true));
     if (entry.calls > 0) context.modules().restart();
     const refusal = entry.outcomes[0];
@@ -109,7 +111,11 @@ export class Trial {
   }
 }
 
-function entryOf({ body, scope, steps, pages, wall, seed }: TrialRequest): AdmittedEntry {
+/** An admitted entry with one ordinary command, for running it outside the log. */
+export function loneEntry(
+  body: Uint8Array,
+  { wall, seed }: Pick<LongRun, 'wall' | 'seed'>,
+): AdmittedEntry {
   const builder = new BatchBuilder(body.length + 256);
   builder.begin(0, 0, 0);
   const start = builder.bytes;
@@ -118,7 +124,7 @@ function entryOf({ body, scope, steps, pages, wall, seed }: TrialRequest): Admit
   const bytes = builder.finish(wall, 0, seed);
   return {
     header: { wall, elapsed: 0, seed, count: 1 },
-    long: { steps, pages, wall, seed },
+    long: null,
     input: new ByteReader(bytes),
     count: 1,
     runs: 1,
@@ -127,7 +133,7 @@ function entryOf({ body, scope, steps, pages, wall, seed }: TrialRequest): Admit
     starts: [start],
     ends: [bytes.length],
     texts: [body[0] === Op.execute ? start + 2 : 0],
-    scopes: [tablesPart(scope)],
+    scopes: [''],
     outcomes: [],
     hasCalls: (at) => hasCalls(bytes, at),
   };

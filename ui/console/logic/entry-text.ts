@@ -39,6 +39,7 @@ export function commandTitle(command: LoggedCommand): string {
   if (op === null) return 'undecodable command';
   const words = describeOperation({ ...command, op });
   if (op === 'txn') return `transaction (${statementCount}): ${words}`;
+  if (op === 'upload') return `offline writes (${statementCount}): ${words}`;
   return op === 'batch' ? `batch: ${words}` : words;
 }
 

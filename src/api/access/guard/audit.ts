@@ -238,7 +238,7 @@ function nameIn(params: unknown): string | undefined {
 function valuesOf(operation: Uint8Array): string | undefined {
   if (operation.length > VALUES_BYTES) return `(${operation.length} bytes)`;
   const decoded = decodeOperation(operation);
-  if (decoded.op === 'txn')
+  if ('statements' in decoded)
     return paramsJson(decoded.statements.map(({ params, many }) => many ?? params));
   return 'params' in decoded ? paramsJson(decoded.params) : undefined;
 }

@@ -33,7 +33,14 @@ const LISTS: readonly (readonly [RegExp, ScopeName])[] = [
 /** Operations whose first argument is a name prefix. */
 const BY_PREFIX = /\.(list|groups)$/;
 /** Operations whose statements the state machine checks against the command's scope. */
-const EDIT_OPS: readonly number[] = [Op.execute, Op.txn, Op.batch, Op.openSession, Op.closeSession];
+const EDIT_OPS: readonly number[] = [
+  Op.execute,
+  Op.txn,
+  Op.batch,
+  Op.upload,
+  Op.openSession,
+  Op.closeSession,
+];
 
 export function checkRight(grant: Grant, right: Right): void {
   if (hasRight(grant, right)) return;
@@ -61,6 +68,8 @@ export function rightFor(operation: Uint8Array): Right {
 export function checkWrite(grant: Grant, operation: Uint8Array): void {
   if (hasRight(grant, 'admin')) return;
   checkRight(grant, rightFor(operation));
+  // Its result is one blob, to which a token's limit of rows cannot apply.
+  if (operation[0] === Op.upload) checkRight(grant, 'observe');
   if (operation[0] === Op.migrate && tableScopeOf(grant))
     throw forbiddenWhenRestricted('a migration');
   const narrowed = hasCalls(operation, 0) && isRestricted(grant);

@@ -1,5 +1,7 @@
 /** The types of browser storage. */
+
 import type { NodeStorage } from '../../../node/recovery/recover.ts';
+import type { FileFolder } from '../../../platform/files.ts';
 
 /** Identifies a node's storage in a browser. Create it with `opfs`, `indexedDb` or `memory`. */
 export interface BrowserStorage {
@@ -10,6 +12,8 @@ export interface BrowserStorage {
 }
 
 export interface OpenedStorage extends NodeStorage {
+  /** For the outbox. Its changes are durable after `syncAsync`. */
+  readonly files: FileFolder;
   /** Whether a saved identity is not yet durable. See `gated-links.ts`. */
   readonly isDirty: () => boolean;
   readonly whenClean: (run: () => void) => void;

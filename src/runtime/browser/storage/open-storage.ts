@@ -1,6 +1,6 @@
 /** Opens a node's storage on the configured backend. */
 import type { Platform } from '../../../platform/contract.ts';
-import { FileError } from '../../../platform/files.ts';
+import { FileError, type FileFolder } from '../../../platform/files.ts';
 import { createSnapshotStore } from '../../../storage/checkpoint/snapshot-store.ts';
 import type { SnapshotReceiver, SnapshotStore, SyncMode } from '../../../storage/contract.ts';
 import { createFileLogStore } from '../../../storage/file-log/file-log.ts';
@@ -34,10 +34,12 @@ export async function openStorage(
 }
 
 function openMemory(sync: SyncMode): OpenedStorage {
+  const folder = createMemoryFolder({ crashable: false });
   return {
+    files: folder,
     identity: createMemoryIdentityStore(),
     log: createMemoryLogStore(),
-    snapshots: createSnapshotStore({ folder: createMemoryFolder({ crashable: false }) }),
+    snapshots: createSnapshotStore({ folder }),
     sync,
     isDirty: () => false,
     whenClean: (run) => run(),
@@ -75,6 +77,7 @@ async function openOpfs(name: string, sync: SyncMode, platform: Platform): Promi
     // A closed tab leaves its scratch file.
     removeFileBacking(folder);
     return {
+      files: folder,
       identity: createIdentityStore(folder),
       log: createFileLogStore({ folder, sync, clock, timers, entropy }),
       snapshots: createSnapshotStore({ folder }),
@@ -102,10 +105,12 @@ async function openIndexedDb(
 ): Promise<OpenedStorage> {
   const database = await openIdb(databaseName(name));
   const identity = await openIdbIdentity(database);
+  const folder = await openIdbFolder(database);
   return {
+    files: folder,
     identity,
     log: await openIdbLog(database, platform.clock),
-    snapshots: await openIdbSnapshots(database),
+    snapshots: idbSnapshots(database, folder),
     // Every transaction is strict.
     sync: sync.mode === 'durable' ? sync : { mode: 'durable' },
     isDirty: () => identity.isDirty,
@@ -120,8 +125,8 @@ type Done = (error: Error | null) => void;
  * The file-based checkpoint store over IndexedDB. Each operation completes only after a flush
  * (rules S1, S4).
  */
-async function openIdbSnapshots(database: IdbDatabase): Promise<SnapshotStore> {
-  const store = createSnapshotStore({ folder: await openIdbFolder(database) });
+function idbSnapshots(database: IdbDatabase, folder: FileFolder): SnapshotStore {
+  const store = createSnapshotStore({ folder });
 
   function durably(done: Done): Done {
     return (error) => {

@@ -3,7 +3,7 @@
  * another tab.
  */
 import type { Client } from '../../../client/contract.ts';
-import { connect } from '../../../client/remote/connect.ts';
+import { type ConnectOptions, connect } from '../../../client/remote/connect.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { must } from '../../../wire/assert.ts';
@@ -14,7 +14,7 @@ import { createBrowserPlatform } from '../platform.ts';
 import type { NodeHost } from './host-in-worker.ts';
 
 /** A placeholder for `connect`. Every dial goes to the tab's node. */
-const NODE_URL = 'http://node.tab';
+export const NODE_URL = 'http://node.tab';
 
 export class Tab implements ClientRuntime {
   isRunning = false;
@@ -45,14 +45,18 @@ export class Tab implements ClientRuntime {
    * client is bound to one cluster.
    */
   get client(): Client {
+    this.#client ??= connect(NODE_URL, this.connectOptions);
+    return this.#client;
+  }
+
+  get connectOptions(): ConnectOptions {
     const { token } = this.about;
-    this.#client ??= connect(NODE_URL, {
+    return {
       runtime: this,
       followLeader: false,
       agent: 'quorlite tab',
       ...(token === null ? {} : { token }),
-    });
-    return this.#client;
+    };
   }
 
   monotonicMs(): number {

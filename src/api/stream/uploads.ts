@@ -1,0 +1,26 @@
+/** Binds the writes from a device's outbox to the user and the cluster that they were made for. */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { ByteReader } from '../../wire/bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import { UPLOAD_HEAD } from '../../wire/upload.ts';
+import type { Caller } from '../access/contract.ts';
+import type { RequestContext } from './contract.ts';
+
+const USER_BYTES = 12;
+
+/** A hash of a token's name or a JWT's subject, which stays the same when it is renewed; '' for the API secret. */
+export function userOf(caller: Caller | undefined): string {
+  const { kind, name } = caller?.holder ?? {};
+  if (kind !== 'token' && kind !== 'jwt') return '';
+  return hexOf(sha256(new TextEncoder().encode(`${kind}:${name}`)).subarray(0, USER_BYTES));
+}
+
+/** Throws `FORBIDDEN`, `CLUSTER_MISMATCH` or `BAD_REQUEST`. */
+export function checkUpload(operation: Uint8Array, { caller, service }: RequestContext): void {
+  const { cluster, user } = UPLOAD_HEAD.read(new ByteReader(operation, 1));
+  if (user !== userOf(caller))
+    throw new QuorliteError('FORBIDDEN', 'these offline writes belong to another user');
+  if (cluster !== (service.summary?.() ?? service.status()).clusterId)
+    throw new QuorliteError('CLUSTER_MISMATCH', `these offline writes belong to another cluster`);
+}

@@ -1,0 +1,459 @@
+/**
+ * Offline mode: an observer with an outbox (decision 0051).
+ *
+ * 1. `queue` runs a write on the overlay, and stores it in the outbox.
+ * 2. The uploader sends it, and the cluster applies or rejects it once.
+ * 3. The observer replicates that entry like any other.
+ * 4. `#rebase` rebuilds the overlay on the new state, from the writes that the replica does not contain yet.
+ *
+ * The replica contains a write exactly if its `quorlite_uploads` says so, whether it arrived by entry or by snapshot and
+ * whether or not the response was lost. No write is therefore shown twice, or disappears in between.
+ */
+import { randomFraction } from '../client/remote/runtime.ts';
+import { explain } from '../node/reports/explain.ts';
+import { Watchers } from '../node/watchers.ts';
+import type { ObserverFollower, ObserverInside, ObserverOptions } from '../observer/contract.ts';
+import type { FileFolder } from '../platform/files.ts';
+import type { StateMachine } from '../state-machine/contract.ts';
+import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { releaseOf } from '../wire/feature-level.ts';
+import { hexOf } from '../wire/hex.ts';
+import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
+import { epochPrefix, NO_POSITION, WRITE_SEED_BYTES, type WritePosition } from '../wire/upload.ts';
+import type { HoldReason } from './contract.ts';
+import { LocalReads } from './local-reads.ts';
+import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
+import { type LocalWrite, Overlay } from './overlay.ts';
+import { Refusals } from './refusals.ts';
+import { UploadProgress } from './replica-reads.ts';
+import { Uploader } from './uploader.ts';
+
+const MIB = 1024 * 1024;
+/** Limits of the outbox. Pending writes and rejected ones count. */
+export const MAX_WRITES = 100_000;
+const MAX_BYTES = 128 * MIB;
+const MAX_OVERLAY_BYTES = 256 * MIB;
+/** An applied write stays in the outbox at least this long, for its client's retry and result, unless they take too much space. */
+export const RETAIN_MS = 60_000;
+const MAX_APPLIED_BYTES = 32 * MIB;
+/** The cluster forgets an epoch by its start time, so a long run begins new ones. */
+const EPOCH_MS = 24 * 3_600_000;
+/** After a rebase of more writes than this, the next one waits for a multiple of its duration. */
+const QUICK_REBASE_WRITES = 256;
+const REBASE_PAUSE_FACTOR = 4;
+
+export type DeviceOptions = Pick<ObserverOptions, 'platform' | 'limits' | 'logger'>;
+type Done = (error: QuorliteError | null) => void;
+
+export class Device implements ObserverFollower {
+  readonly outbox: Outbox;
+  readonly reads: LocalReads;
+  /** Notified when the status may have changed. */
+  readonly watchers: Watchers = new Watchers();
+  held: HoldReason | null = null;
+  /** Set once the device has stopped. */
+  failure: QuorliteError | null = null;
+  readonly #options: DeviceOptions;
+  readonly #observer: ObserverInside;
+  readonly #overlay: Overlay;
+  readonly #refusals: Refusals;
+  readonly #uploader: Uploader;
+  #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
+  /** The user of the latest connection in this run. */
+  #user: string | null = null;
+  #isOnline = false;
+  /** Reports a restore that needed no hold, until the next upload. */
+  #restoreNotice: QuorliteError | null = null;
+  /** The overlay or the hold is outdated for another reason than a new entry. */
+  #isDirty = false;
+  #isWaitingForEntry = false;
+  /** Monotonic time before which new entries cause no rebase. */
+  #pausedUntil = 0;
+
+  /** Throws `CORRUPT` or `STORAGE_FAILED`. */
+  constructor(observer: ObserverInside, folder: FileFolder, options: DeviceOptions) {
+    const { clock, entropy, timers } = options.platform;
+    const host = {
+      wallMs: () => clock.wallMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      random: (out: Uint8Array) => entropy.fill(out),
+    };
+    this.#options = options;
+    this.#observer = observer;
+    this.outbox = new Outbox(folder);
+    this.#overlay = new Overlay(host, options.limits);
+    this.#refusals = new Refusals(this.#overlay);
+    this.reads = new LocalReads(this.#overlay, options, observer.threads);
+    this.#uploader = new Uploader({
+      outbox: this.outbox,
+      observer,
+      timers,
+      random: () => randomFraction(entropy),
+      maySend: () => this.#maySend(),
+      settled: (writes, outcomes, index) => this.#settled(writes, outcomes, index),
+      failed: () => this.watchers.changed(),
+    });
+    observer.follow(this);
+  }
+
+  get isOnline(): boolean {
+    return this.#isOnline;
+  }
+
+  get lastError(): QuorliteError | null {
+    if (this.failure !== null) return this.failure;
+    if (!this.#isOnline) return this.#observer.connectionError;
+    return this.#uploader.lastError ?? this.#restoreNotice;
+  }
+
+  get index(): number {
+    return this.#overlay.baseIndex;
+  }
+
+  get #wallMs(): number {
+    return Math.max(0, Math.floor(this.#options.platform.clock.wallMs()));
+  }
+
+  /** Calls `run` once the overlay has data, usually synchronously. Returns a cancel function. */
+  whenReady(timeoutMs: number, run: Done): () => void {
+    if (this.failure !== null || (this.#overlay.base !== null && this.#observer.hasData)) {
+      run(this.failure);
+      return () => {};
+    }
+    let isWanted = true;
+    const leave = this.#observer.whenFresh({ consistency: 'stale', timeoutMs }, (error) => {
+      if (error !== null) return run(error);
+      this.#observer.machine.whenStill(() => {
+        if (!isWanted) return;
+        this.changed();
+        const hasNoData = this.#overlay.base === null;
+        run(
+          this.failure ??
+            (hasNoData ? new QuorliteError('NOT_READY', 'this device has no data yet') : null),
+        );
+      });
+    });
+    return () => {
+      isWanted = false;
+      leave();
+    };
+  }
+
+  /**
+   * Runs writes on the overlay and stores those that succeed. Returns the encoded outcome of each, which counts only
+   * after `flush`. Call it from `whenReady`.
+   */
+  queue(writes: readonly { readonly key: string; readonly operation: Uint8Array }[]): Uint8Array[] {
+    const { outbox } = this;
+    const time = this.#wallMs;
+    const seeds = new Uint8Array(writes.length * WRITE_SEED_BYTES);
+    this.#options.platform.entropy.fill(seeds);
+    const outcomes: Uint8Array[] = [];
+    const admitted: (LocalWrite & { readonly at: number })[] = [];
+    for (const [at, { operation }] of writes.entries()) {
+      try {
+        this.#admit(operation, admitted.length);
+        const seed = seeds.subarray(at * WRITE_SEED_BYTES, (at + 1) * WRITE_SEED_BYTES);
+        admitted.push({ at, time, seed, operation: operation.slice() });
+      } catch (error) {
+        outcomes[at] = encodeOutcome({
+          ok: false,
+          index: 0,
+          error: asQuorliteError(error, 'not-applied'),
+        });
+      }
+    }
+    for (const [position, outcome] of this.#overlay.apply(admitted).entries()) {
+      const { at, seed, operation } = admitted[position]!;
+      outcomes[at] = explained(outcome);
+      if (!succeeded(outcome)) continue;
+      // Ids also increase across a loss of the storage, because clients use them as cursors.
+      const id = Math.max(outbox.lastId + 1, 1000 * time);
+      outbox.put({
+        id,
+        key: writes[at]!.key,
+        ...this.#nextPosition(),
+        time,
+        seed,
+        operation,
+        provisional: outcome,
+      });
+    }
+    this.reads.changed();
+    return outcomes;
+  }
+
+  /** `earlier` is the number of writes of the same call that were admitted before this one. */
+  #admit(operation: Uint8Array, earlier: number): void {
+    const { pending, rejected, liveBytes } = this.outbox;
+    const overlay = this.#overlay;
+    if (this.held !== null) {
+      throw new QuorliteError(
+        'NOT_READY',
+        `the write was not queued, because the outbox is held: ${this.held}`,
+        {
+          retryable: false,
+          hint: 'call sync.resume() to send the pending writes anyway, or sync.discard() to give them up',
+        },
+      );
+    }
+    if (overlay.level < 3)
+      throw new QuorliteError('NOT_SUPPORTED', `offline writes need ${releaseOf(3)} on all nodes`);
+    const count = pending.size + rejected.size + earlier;
+    if (count >= MAX_WRITES || liveBytes > MAX_BYTES || overlay.bytes > MAX_OVERLAY_BYTES) {
+      throw new QuorliteError(
+        'OVERLOADED',
+        `the write was not queued: the outbox is full with ${count} writes`,
+        {
+          hint: 'connect to the cluster, and dismiss rejected writes',
+        },
+      );
+    }
+    overlay.base!.validate(operation);
+    this.#refusals.check(operation);
+  }
+
+  #nextPosition(): WritePosition {
+    const now = this.#wallMs;
+    if (this.#epoch === null || now - this.#epoch.startedAt > EPOCH_MS) {
+      const random = new Uint8Array(10);
+      this.#options.platform.entropy.fill(random);
+      // With a clock that is far behind, the cluster would forget the epoch early.
+      const id = epochPrefix(Math.max(now, this.#observer.machine.wall)) + hexOf(random);
+      this.#epoch = { id, startedAt: now, sequence: 0 };
+    }
+    return { epoch: this.#epoch.id, sequence: ++this.#epoch.sequence };
+  }
+
+  /** Calls `done` when all changes of the outbox are durable. A failure stops the node. */
+  flush(done: Done = () => {}): void {
+    this.outbox.flush((error) => {
+      if (error !== null && this.failure === null) this.#observer.fail(error);
+      done(error);
+      this.#uploader.pump();
+      this.watchers.changed();
+    });
+  }
+
+  #maySend(): boolean {
+    const { cluster, user } = this.outbox.owner;
+    const isOwner = this.#observer.user === user && this.#observer.cluster === cluster;
+    return isOwner && this.held === null && this.failure === null;
+  }
+
+  #settled(writes: readonly Write[], outcomes: readonly Uint8Array[], index: number): void {
+    const { outbox } = this;
+    const time = this.#wallMs;
+    for (const [at, outcome] of outcomes.entries()) {
+      const isApplied = outbox.settle({
+        id: writes[at]!.id,
+        index,
+        time,
+        outcome: explained(outcome),
+      });
+      if (!isApplied) this.#isDirty = true;
+    }
+    const { epoch, sequence } = writes[outcomes.length - 1]!;
+    outbox.setOwner({ ...outbox.owner, after: { epoch, sequence }, afterIndex: index });
+    this.#restoreNotice = null;
+    // The next upload need not wait for the disk: after a crash, the cluster repeats these outcomes.
+    this.#uploader.pump();
+    this.flush();
+    this.changed();
+  }
+
+  /** See `Sync.resume`. Call it from `whenReady`. */
+  resume(): void {
+    if (this.held === null) return;
+    const { outbox } = this;
+    this.#adopt();
+    const { horizon } = new UploadProgress(this.#observer.machine, outbox.owner.user);
+    this.#epoch = null;
+    for (const write of outbox.pending.values())
+      if (write.epoch <= horizon) outbox.put({ ...write, ...this.#nextPosition() });
+    // The renumbered writes precede others, so their epoch must not continue.
+    this.#epoch = null;
+    this.#changedOutbox();
+  }
+
+  /** Rejects the pending writes that were made up to `time`. */
+  discard(time: number): void {
+    const { outbox } = this;
+    const failure = (outcome: 'unknown' | 'not-applied'): Uint8Array =>
+      encodeOutcome({
+        ok: false,
+        index: 0,
+        error: new QuorliteError('ABORTED', 'the write was discarded', { outcome }),
+      });
+    const [maybeSent, unsent] = [failure('unknown'), failure('not-applied')];
+    const writes = [...outbox.pending.values()];
+    for (const { id } of writes.slice(0, writes.findLastIndex((write) => write.time <= time) + 1)) {
+      const outcome = id <= this.#uploader.sentId ? maybeSent : unsent;
+      outbox.settle({ id, index: 0, time: this.#wallMs, outcome });
+    }
+    this.#changedOutbox();
+  }
+
+  #changedOutbox(): void {
+    this.#uploader.reset();
+    this.#isDirty = true;
+    this.#pausedUntil = 0;
+    this.changed();
+  }
+
+  // Events of the observer.
+
+  changed(): void {
+    if (this.failure !== null) return;
+    const { user, machine, hasData } = this.#observer;
+    if (user !== null && user !== this.#user) {
+      this.#user = user;
+      this.#isDirty = true;
+      this.#pausedUntil = 0;
+    }
+    // A new connection ends the backoff.
+    if (user !== null && !this.#isOnline && this.#uploader.lastError !== null)
+      this.#uploader.reset();
+    this.#isOnline = user !== null;
+    if (hasData && !this.#isWaitingForEntry && this.#isRebaseDue(machine)) {
+      this.#isWaitingForEntry = true;
+      machine.whenStill((isOpen) => {
+        this.#isWaitingForEntry = false;
+        if (!isOpen || this.failure !== null) return;
+        try {
+          this.#rebase(machine);
+        } catch (error) {
+          this.#observer.fail(asQuorliteError(error));
+        }
+      });
+    }
+    this.#uploader.pump();
+    this.watchers.changed();
+  }
+
+  /** During a pause the overlay stays consistent, only older. The pauses keep the upload of a long outbox linear. */
+  #isRebaseDue(machine: StateMachine): boolean {
+    const { base, baseIndex } = this.#overlay;
+    if (machine !== base || machine.tableChangedAt('') > baseIndex) return true;
+    const isPaused = this.#options.platform.clock.monotonicMs() < this.#pausedUntil;
+    return (
+      (this.#isDirty || machine.applied.index > baseIndex) &&
+      (!isPaused || this.outbox.pending.size === 0)
+    );
+  }
+
+  #rebase(machine: StateMachine): void {
+    const { clock } = this.#options.platform;
+    const { outbox } = this;
+    const startedAt = clock.monotonicMs();
+    const { index } = machine.applied;
+    const progress = this.#updateHold(machine);
+    const writes: Write[] = [];
+    if (progress !== null) {
+      const isMissing = ({ epoch, sequence }: Write): boolean => sequence > progress.lastOf(epoch);
+      for (const { write, settlement } of outbox.applied.values())
+        if (settlement.index > index && isMissing(write)) writes.push(write);
+      for (const write of outbox.pending.values()) if (isMissing(write)) writes.push(write);
+    }
+    this.#isDirty = false;
+    this.#overlay.rebase(machine, writes);
+    const now = clock.monotonicMs();
+    this.#pausedUntil =
+      writes.length > QUICK_REBASE_WRITES ? now + REBASE_PAUSE_FACTOR * (now - startedAt) : 0;
+    this.reads.changed();
+  }
+
+  /** Decides whether the outbox is held. Returns the replica's progress, or null if it is held. */
+  #updateHold(machine: StateMachine): UploadProgress | null {
+    const { outbox } = this;
+    const [first] = outbox.pending.values();
+    const { cluster } = this.#observer;
+    const user = this.#user ?? outbox.owner.user;
+    const isOtherCluster = cluster !== outbox.owner.cluster;
+    const isOtherUser = user !== outbox.owner.user;
+    const mayAdopt = first === undefined || (!isOtherCluster && outbox.owner.user === UNKNOWN_USER);
+    this.held = null;
+    if (isOtherCluster || isOtherUser) {
+      if (mayAdopt) this.#adopt();
+      else return this.#hold(isOtherCluster ? 'other-cluster' : 'other-user');
+    }
+    const progress = new UploadProgress(machine, user);
+    const { after, afterIndex } = outbox.owner;
+    const isKnown = after.epoch > progress.horizon && machine.applied.index >= afterIndex;
+    if (isKnown && progress.lastOf(after.epoch) < after.sequence) {
+      if (first !== undefined) return this.#hold('restored');
+      this.#adopt();
+      this.#restoreNotice = new QuorliteError(
+        'VERSION_MISMATCH',
+        'the cluster was restored from a backup that lacks confirmed writes of this device',
+      );
+    }
+    if (this.#epoch !== null && this.#epoch.id <= progress.horizon) this.#epoch = null;
+    return first !== undefined && first.epoch <= progress.horizon
+      ? this.#hold('expired')
+      : progress;
+  }
+
+  #hold(reason: HoldReason): null {
+    this.held = reason;
+    this.#uploader.reset();
+    return null;
+  }
+
+  /** Binds the outbox to the current cluster and user, and forgets what the previous ones have confirmed. */
+  #adopt(): void {
+    const { outbox } = this;
+    const { cluster } = this.#observer;
+    const user = this.#user ?? outbox.owner.user;
+    if (cluster !== outbox.owner.cluster || user !== outbox.owner.user)
+      for (const id of [...outbox.applied.keys()]) outbox.remove(id);
+    outbox.setOwner({ cluster, user, after: NO_POSITION, afterIndex: 0 });
+    this.#options.platform.timers.soon(() => this.failure ?? this.flush());
+  }
+
+  tick(): void {
+    if (this.failure !== null) return;
+    this.reads.expire();
+    this.changed();
+    const { outbox } = this;
+    const { size } = outbox.applied;
+    for (const [id, { settlement }] of outbox.applied) {
+      const isRecent =
+        Math.abs(this.#wallMs - settlement.time) < RETAIN_MS &&
+        outbox.appliedBytes <= MAX_APPLIED_BYTES;
+      if (isRecent || settlement.index > this.#observer.storedIndex) break;
+      outbox.remove(id);
+    }
+    if (outbox.applied.size < size) this.flush();
+  }
+
+  replacing(): void {
+    this.reads.endReads();
+    this.#overlay.detach();
+  }
+
+  stop(error: QuorliteError): void {
+    if (this.failure !== null) return;
+    this.failure = error;
+    this.#isOnline = false;
+    this.#uploader.reset();
+    this.reads.close(error);
+    this.#overlay.detach();
+    this.watchers.changed();
+  }
+
+  close(done: () => void): void {
+    this.outbox.close(done);
+  }
+}
+
+function succeeded(outcome: Uint8Array): boolean {
+  return outcome[0] === 1;
+}
+
+/** Gives an error the wording and hints that the callers of any node see. */
+function explained(encoded: Uint8Array): Uint8Array {
+  const outcome = succeeded(encoded) ? null : decodeOutcome(encoded);
+  if (outcome?.ok !== false) return encoded.slice();
+  return encodeOutcome({ ...outcome, error: explain(undefined, outcome.error) });
+}

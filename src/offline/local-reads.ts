@@ -1,0 +1,114 @@
+/** Serves queries, streams and live queries from the overlay, with the read path of any node. */
+import type { NodeLimits } from '../config/limits.ts';
+import type {
+  Callback,
+  NodeService,
+  QueryRequest,
+  QueryResult,
+  QueryStream,
+} from '../node/contract.ts';
+import { TrackedReads } from '../node/live/tracked-reads.ts';
+import { AppliedListeners } from '../node/observers/applied-listeners.ts';
+import { ReadGate } from '../node/reads/read-gate.ts';
+import type { ThreadPool } from '../node/reads/thread-pool.ts';
+import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
+import { explain } from '../node/reports/explain.ts';
+import { Watchers } from '../node/watchers.ts';
+import type { Platform } from '../platform/contract.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { QuorliteError } from '../wire/error.ts';
+import type { Overlay } from './overlay.ts';
+
+/** The read gate derives the longest engine call on the event loop from this. */
+const ELECTION_MS = 1_000;
+
+export interface LocalReadsOptions {
+  readonly platform: Platform;
+  readonly limits: NodeLimits;
+  readonly logger: Logger;
+}
+
+/** Results carry the replica's log index, never the overlay's version. */
+export class LocalReads {
+  readonly #overlay: Overlay;
+  readonly #watchers = new Watchers();
+  readonly #gate: ReadGate;
+  readonly #tracked: TrackedReads;
+  readonly #listeners: AppliedListeners;
+
+  constructor(overlay: Overlay, options: LocalReadsOptions, threads: ThreadPool | undefined) {
+    const { platform, limits } = options;
+    const stateMachine = (): Overlay => overlay;
+    this.#overlay = overlay;
+    this.#gate = new ReadGate({
+      limits,
+      electionMs: ELECTION_MS,
+      // No read waits here: the caller has waited for the replica's data.
+      applyWaiters: new ApplyWaiters(1),
+      threads,
+      stateMachine,
+      now: () => platform.clock.monotonicMs(),
+      wake: () => {},
+      soon: (run) => platform.timers.soon(run),
+      lagMs: () => null,
+      history: () => '',
+    });
+    this.#tracked = new TrackedReads({
+      gate: this.#gate,
+      watchers: this.#watchers,
+      platform,
+      stateMachine,
+    });
+    this.#listeners = new AppliedListeners(options, this.#watchers, stateMachine);
+  }
+
+  query(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    const finish: Callback<QueryResult> = (error, result) =>
+      done(
+        error && explain(undefined, error),
+        result && { ...result, index: this.#overlay.baseIndex },
+      );
+    return request.call ? this.#tracked.run(request, finish) : this.#gate.query(request, finish);
+  }
+
+  stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
+    return this.#gate.stream(request, (error, stream) =>
+      done(
+        error && explain(undefined, error),
+        stream && {
+          columns: stream.columns,
+          index: this.#overlay.baseIndex,
+          next: (maxRows, callback) => stream.next(maxRows, callback),
+          close: () => stream.close(),
+        },
+      ),
+    );
+  }
+
+  readonly onApplied: NodeService['onApplied'] = (listener, tables) =>
+    this.#listeners.add(
+      (change) => listener({ ...change, index: this.#overlay.baseIndex }),
+      tables,
+    );
+
+  /** The overlay has a new version. */
+  changed(): void {
+    this.#watchers.changed();
+  }
+
+  /** Enforces the deadlines of long reads and streams. */
+  expire(): void {
+    this.#gate.expire(true);
+  }
+
+  /** Ends the open reads, before the replica's state machine is replaced. */
+  endReads(): void {
+    this.#gate.stateReplaced();
+  }
+
+  close(error: QuorliteError): void {
+    this.#listeners.close();
+    this.#tracked.close(error);
+    this.#gate.close(error);
+  }
+}

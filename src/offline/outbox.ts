@@ -1,0 +1,207 @@
+/**
+ * The durable queue of a device's writes. It is separate from the replica, so no snapshot or change of cluster erases it.
+ *
+ * A write is *pending* until the cluster has settled it. A rejected write then stays until it is dismissed. An applied
+ * one stays until the replica's checkpoint contains it, so that a restart never shows older data.
+ */
+import type { FileFolder } from '../platform/files.ts';
+import { type ByteReader, type ByteWriter, malformed } from '../wire/bytes.ts';
+import type { QuorliteError } from '../wire/error.ts';
+import { record, TEXT, UINT } from '../wire/layout.ts';
+import { decodeOutcome } from '../wire/result.ts';
+import { BLOB, NO_POSITION, POSITION, type WritePosition } from '../wire/upload.ts';
+import { OutboxFile } from './outbox-file.ts';
+
+/** The estimated size of a write without its operation and outcomes, in the file and in memory. */
+const WRITE_OVERHEAD_BYTES = 160;
+
+/** The user of an outbox whose device has not connected yet. */
+export const UNKNOWN_USER = '?';
+
+export interface Write extends WritePosition {
+  readonly id: number;
+  /** The client and its number for the write, by which it retries and asks for the outcome. */
+  readonly key: string;
+  readonly time: number;
+  readonly seed: Uint8Array;
+  readonly operation: Uint8Array;
+  /** The encoded outcome of its first run on the device. */
+  readonly provisional: Uint8Array;
+}
+
+export interface Settlement {
+  readonly id: number;
+  /** A log index at which the cluster had settled the write; 0 if it was discarded. */
+  readonly index: number;
+  /** The device's wall clock. */
+  readonly time: number;
+  readonly outcome: Uint8Array;
+}
+
+export interface SettledWrite {
+  readonly write: Write;
+  readonly settlement: Settlement;
+}
+
+/** What the pending writes were made for. */
+export interface Owner {
+  readonly cluster: string;
+  readonly user: string;
+  /** The last write that this cluster has settled, and a log index at which it had. */
+  readonly after: WritePosition;
+  readonly afterIndex: number;
+}
+
+/** Record types. Append only. */
+const RECORD = { owner: 1, write: 2, settlement: 3, removal: 4 } as const;
+const OWNER = record<Owner>({ cluster: TEXT, user: TEXT, after: POSITION, afterIndex: UINT });
+const WRITE = record<Write>({
+  id: UINT,
+  key: TEXT,
+  epoch: TEXT,
+  sequence: UINT,
+  time: UINT,
+  seed: BLOB,
+  operation: BLOB,
+  provisional: BLOB,
+});
+const SETTLEMENT = record<Settlement>({ id: UINT, index: UINT, time: UINT, outcome: BLOB });
+
+export class Outbox {
+  owner: Owner = { cluster: '', user: UNKNOWN_USER, after: NO_POSITION, afterIndex: 0 };
+  /** Each map is in the order of the writes, by id. */
+  readonly pending: Map<number, Write> = new Map();
+  readonly applied: Map<number, SettledWrite> = new Map();
+  readonly rejected: Map<number, SettledWrite> = new Map();
+  readonly idByKey: Map<string, number> = new Map();
+  /** The largest ids of all writes, of the applied ones and of the rejected ones. */
+  lastId = 0;
+  lastApplied = 0;
+  lastRejected = 0;
+  /** The newest write that is durable. */
+  durableId = 0;
+  liveBytes = 0;
+  /** The part of `liveBytes` that applied writes take. */
+  appliedBytes = 0;
+  readonly #file: OutboxFile;
+
+  /** Throws `CORRUPT` or `STORAGE_FAILED`. */
+  constructor(folder: FileFolder) {
+    this.#file = new OutboxFile(folder, this, (input) => this.#replay(input));
+    this.durableId = this.lastId;
+  }
+
+  #replay(input: ByteReader): void {
+    while (input.remaining > 0) {
+      const type = input.u8();
+      if (type === RECORD.owner) this.owner = OWNER.read(input);
+      else if (type === RECORD.write) this.#put(WRITE.read(input));
+      else if (type === RECORD.settlement) this.#settle(SETTLEMENT.read(input));
+      else if (type === RECORD.removal) this.#remove(input.uint());
+      else throw malformed(`outbox record ${type}`);
+    }
+  }
+
+  setOwner(owner: Owner): void {
+    this.owner = owner;
+    writeOwner(this.#file.out, owner);
+  }
+
+  /** Adds a pending write, or replaces the one with its id. */
+  put(write: Write): void {
+    this.#put(write);
+    writeWrite(this.#file.out, write);
+  }
+
+  #put(write: Write): void {
+    if (!this.pending.has(write.id)) this.liveBytes += bytesOf(write);
+    this.pending.set(write.id, write);
+    this.idByKey.set(write.key, write.id);
+    this.lastId = Math.max(this.lastId, write.id);
+  }
+
+  /** Returns whether the write was applied. It must be pending. */
+  settle(settlement: Settlement): boolean {
+    writeSettlement(this.#file.out, settlement);
+    return this.#settle(settlement);
+  }
+
+  #settle(settlement: Settlement): boolean {
+    const { id, outcome } = settlement;
+    const write = this.pending.get(id)!;
+    const isApplied = wasApplied(outcome);
+    this.pending.delete(id);
+    (isApplied ? this.applied : this.rejected).set(id, { write, settlement });
+    this.liveBytes += outcome.length;
+    if (isApplied) this.appliedBytes += bytesOf(write) + outcome.length;
+    this[isApplied ? 'lastApplied' : 'lastRejected'] = id;
+    return isApplied;
+  }
+
+  /** Removes a settled write. */
+  remove(id: number): void {
+    this.#remove(id);
+    this.#file.out.u8(RECORD.removal);
+    this.#file.out.uint(id);
+  }
+
+  #remove(id: number): void {
+    const { write, settlement } = this.settled(id)!;
+    const bytes = bytesOf(write) + settlement.outcome.length;
+    if (this.applied.delete(id)) this.appliedBytes -= bytes;
+    this.rejected.delete(id);
+    this.idByKey.delete(write.key);
+    this.liveBytes -= bytes;
+  }
+
+  settled(id: number): SettledWrite | undefined {
+    return this.applied.get(id) ?? this.rejected.get(id);
+  }
+
+  writeAll(out: ByteWriter): void {
+    writeOwner(out, this.owner);
+    for (const { write, settlement } of [...this.rejected.values(), ...this.applied.values()]) {
+      writeWrite(out, write);
+      writeSettlement(out, settlement);
+    }
+    for (const write of this.pending.values()) writeWrite(out, write);
+  }
+
+  /** Calls `done` when all changes so far are durable. */
+  flush(done: (error: QuorliteError | null) => void): void {
+    const { lastId } = this;
+    this.#file.flush((error) => {
+      if (error === null) this.durableId = lastId;
+      done(error);
+    });
+  }
+
+  close(done: () => void): void {
+    this.#file.close(done);
+  }
+}
+
+/** A failure counts if only the write's result is unavailable. */
+function wasApplied(outcome: Uint8Array): boolean {
+  const failure = outcome[0] === 1 ? null : decodeOutcome(outcome);
+  return failure?.ok !== false || failure.error.code === 'RESULT_NOT_KEPT';
+}
+
+function bytesOf({ operation, provisional }: Write): number {
+  return WRITE_OVERHEAD_BYTES + operation.length + provisional.length;
+}
+
+function writeOwner(out: ByteWriter, owner: Owner): void {
+  out.u8(RECORD.owner);
+  OWNER.write(out, owner);
+}
+
+function writeWrite(out: ByteWriter, write: Write): void {
+  out.u8(RECORD.write);
+  WRITE.write(out, write);
+}
+
+function writeSettlement(out: ByteWriter, settlement: Settlement): void {
+  out.u8(RECORD.settlement);
+  SETTLEMENT.write(out, settlement);
+}

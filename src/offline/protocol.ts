@@ -1,0 +1,171 @@
+/**
+ * The requests of an offline client to its own node. They travel as module reads, with one blob as their argument and
+ * one as their result, so they work in-process and between tabs, and can be retried. The node's HTTP and WebSocket
+ * listeners do not serve them.
+ */
+import { ByteReader } from '../wire/bytes.ts';
+import { QuorliteError } from '../wire/error.ts';
+import { type Layout, list, record, TEXT, UINT } from '../wire/layout.ts';
+import { decodeOutcome, readError, writeError } from '../wire/result.ts';
+import { BLOB, BOOLEAN, OUTCOMES } from '../wire/upload.ts';
+import type { HoldReason, SyncStatus } from './contract.ts';
+
+export const CALL_PREFIX = 'offline.';
+/** Precedes the SQL or operation name of a read that includes pending writes. */
+export const READ_PREFIX = 'offline.read ';
+
+/** The longest time that `watch` waits for a change. */
+export const WATCH_MS = 20_000;
+
+export function decode<T>(layout: Layout<T>, bytes: Uint8Array): T {
+  return layout.read(new ByteReader(bytes));
+}
+
+/** A status with the counters that tell a client what to fetch. */
+export interface NodeStatus extends SyncStatus {
+  /** Changes with any other field, and with every start of the node. */
+  readonly version: string;
+  /** The log index of the replica. */
+  readonly index: number;
+  /** The ids of the newest rejected write and the newest applied one; 0 if there is none. */
+  readonly lastRejected: number;
+  readonly lastApplied: number;
+}
+
+const OPTIONAL_ERROR: Layout<QuorliteError | null> = {
+  write(out, error) {
+    out.u8(Number(error !== null));
+    if (error !== null) writeError(out, error);
+  },
+  read: (input) => (input.u8() === 0 ? null : readError(input)),
+};
+
+const STATUS = record<NodeStatus>({
+  online: BOOLEAN,
+  pending: UINT,
+  rejected: UINT,
+  held: {
+    write: (out, reason) => out.text(reason ?? ''),
+    read: (input) => (input.text() || null) as HoldReason | null,
+  },
+  lastError: OPTIONAL_ERROR,
+  version: TEXT,
+  index: UINT,
+  lastRejected: UINT,
+  lastApplied: UINT,
+});
+
+/** Errors are compared by their text, because a retry produces a new object. */
+export function isSameStatus(a: SyncStatus, b: SyncStatus): boolean {
+  return (
+    a.online === b.online &&
+    a.pending === b.pending &&
+    a.rejected === b.rejected &&
+    a.held === b.held &&
+    a.lastError?.message === b.lastError?.message
+  );
+}
+
+/** The `rowsAffected` of each statement in an encoded outcome; null if it has no result. */
+export function rowCounts(encoded: Uint8Array): number[] | null {
+  const outcome = decodeOutcome(encoded);
+  if (!outcome.ok) return null;
+  const { result } = outcome;
+  const parts =
+    result.type === 'statements' ? result.results : 'result' in result ? [result.result] : [];
+  return parts.map((part) => ('error' in part ? 0 : part.rowsAffected));
+}
+
+export interface ListedWrite {
+  readonly id: number;
+  readonly time: number;
+  readonly operation: Uint8Array;
+  /** Encoded outcomes on the device and in the cluster. The latter is empty for a pending write. */
+  readonly provisional: Uint8Array;
+  readonly outcome: Uint8Array;
+}
+
+export interface ClientOutcome {
+  readonly number: number;
+  readonly index: number;
+  readonly outcome: Uint8Array;
+}
+
+/** The argument and result of each request. Every result comes with the node's status. */
+export interface Calls {
+  /**
+   * Applies and stores writes. The client numbers its writes, so that a retry finds them. `sentAt` is its wall clock.
+   * Returns the provisional outcomes.
+   */
+  queue: [
+    { client: string; first: number; sentAt: number; operations: readonly Uint8Array[] },
+    readonly Uint8Array[],
+  ];
+  /**
+   * Waits until the status differs from `version`, or one of the client's writes from `first` to `last` is settled.
+   * Returns the outcomes up to `through`.
+   */
+  watch: [
+    { version: string; client: string; first: number; last: number },
+    { through: number; outcomes: readonly ClientOutcome[] },
+  ];
+  /** Returns a result page of the list `pending`, `rejected` or `conflicts`, with ids above `after`. An empty page is the last. */
+  list: [{ list: string; after: number }, readonly ListedWrite[]];
+  dismiss: [{ id: number }, object];
+  resume: [object, object];
+  /** `sentAt` keeps a retry from discarding later writes. */
+  discard: [{ sentAt: number }, object];
+}
+
+export interface Reply<T> {
+  readonly status: NodeStatus;
+  readonly value: T;
+}
+
+const NOTHING = record<object>({});
+
+function reply<T>(value: Layout<T>): Layout<Reply<T>> {
+  return record<Reply<T>>({ status: STATUS, value: value as never });
+}
+
+export const CALLS: {
+  readonly [K in keyof Calls]: readonly [Layout<Calls[K][0]>, Layout<Reply<Calls[K][1]>>];
+} = {
+  queue: [
+    record({ client: TEXT, first: UINT, sentAt: UINT, operations: list(BLOB) }),
+    reply(OUTCOMES),
+  ],
+  watch: [
+    record({ version: TEXT, client: TEXT, first: UINT, last: UINT }),
+    reply(
+      record({
+        through: UINT,
+        outcomes: list(record<ClientOutcome>({ number: UINT, index: UINT, outcome: BLOB })),
+      }),
+    ),
+  ],
+  list: [
+    record({ list: TEXT, after: UINT }),
+    reply(
+      list(
+        record<ListedWrite>({
+          id: UINT,
+          time: UINT,
+          operation: BLOB,
+          provisional: BLOB,
+          outcome: BLOB,
+        }),
+      ),
+    ),
+  ],
+  dismiss: [record({ id: UINT }), reply(NOTHING)],
+  resume: [NOTHING, reply(NOTHING)],
+  discard: [record({ sentAt: UINT }), reply(NOTHING)],
+};
+
+/** The error for something that cannot be queued. */
+export function needsConnection(what: string, alternative: string = ''): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', `${what} cannot be queued in offline mode`, {
+    hint: `${alternative && `${alternative}, or `}use node.online, which needs a connection to the cluster`,
+  });
+}

@@ -1,0 +1,397 @@
+/**
+ * The client's side of `protocol.ts`: hands writes to the node, and long-polls it for their outcomes and the status. It
+ * survives a restart of the node, as when another tab takes it over.
+ */
+import { aborted, clientClosed } from '../client/abort.ts';
+import type { FillLimits } from '../client/call-options.ts';
+import type { CallLimits, Driver, WriteOutcome } from '../client/driver.ts';
+import type { CallOptions } from '../client/statements.ts';
+import { ByteWriter } from '../wire/bytes.ts';
+import {
+  amendError,
+  asQuorliteError,
+  badRequest,
+  QuorliteError,
+  withParsedDetails,
+} from '../wire/error.ts';
+import { Fifo } from '../wire/fifo.ts';
+import type { Layout } from '../wire/layout.ts';
+import { decodeOperation, type Statement, statementsIn } from '../wire/operation.ts';
+import { type CommandOutcome, decodeOutcome } from '../wire/result.ts';
+import { parseSqliteError } from '../wire/sqlite-error-details.ts';
+import { encode, MAX_UPLOAD_WRITES } from '../wire/upload.ts';
+import type { ConflictingWrite, QueuedWrite, RejectedWrite, Sync, SyncStatus } from './contract.ts';
+import {
+  CALL_PREFIX,
+  CALLS,
+  type Calls,
+  decode,
+  isSameStatus,
+  type ListedWrite,
+  type NodeStatus,
+  type Reply,
+  rowCounts,
+  WATCH_MS,
+} from './protocol.ts';
+
+/** The size of one request, and of the writes that may wait for it. */
+const REQUEST_BYTES = 1024 * 1024;
+const MAX_WAITING = { writes: 100_000, bytes: 128 * 1024 * 1024 } as const;
+const RETRY_MS = 250;
+
+export interface SyncClientOptions {
+  /** The node's wall clock. */
+  wallMs(): number;
+  /** Receives what a listener throws. */
+  listenerFailed(error: unknown): void;
+  /** Called when a write has been queued. */
+  queued?(): void;
+}
+
+interface Waiting {
+  readonly operation: Uint8Array;
+  readonly limits: CallLimits;
+  readonly done: (outcome: WriteOutcome) => void;
+}
+
+/** A listener for the writes of one of the node's lists. */
+interface Subscription {
+  readonly list: 'rejected' | 'conflicts';
+  readonly deliver: (write: ListedWrite) => unknown;
+  /** All writes up to this id have been delivered. */
+  after: number;
+  isFetching: boolean;
+}
+
+export class SyncClient {
+  readonly sync: Sync;
+  readonly started: Promise<void>;
+  readonly #driver: Driver;
+  readonly #callLimits: FillLimits;
+  readonly #options: SyncClientOptions;
+  readonly #id: string;
+  readonly #stop = new AbortController();
+  readonly #waiting = new Fifo<Waiting>();
+  #waitingBytes = 0;
+  #sending: Promise<void> | null = null;
+  /** The number of the next write that is sent, and of the last one that the node has queued. */
+  #nextNumber = 1;
+  #lastQueued = 0;
+  /** The callbacks of `confirmed`, by ascending number. */
+  readonly #unconfirmed = new Map<number, (outcome: CommandOutcome) => void>();
+  #node: NodeStatus | null = null;
+  #status: SyncStatus = Object.freeze({
+    online: false,
+    pending: 0,
+    rejected: 0,
+    held: null,
+    lastError: null,
+  });
+  readonly #statusListeners = new Set<(status: SyncStatus) => unknown>();
+  readonly #subscriptions = new Set<Subscription>();
+
+  constructor(driver: Driver, callLimits: FillLimits, options: SyncClientOptions) {
+    this.#driver = driver;
+    this.#callLimits = callLimits;
+    this.#options = options;
+    this.#id = [0, 1, 2].map(() => Math.floor(driver.random() * 2 ** 32).toString(36)).join('.');
+    this.sync = this.#createSync();
+    this.started = new Promise((resolve) => void this.#watch(resolve));
+  }
+
+  #createSync(): Sync {
+    const change = async <K extends keyof Calls>(
+      name: K,
+      argument: Calls[K][0],
+      options?: CallOptions,
+    ) => void (await this.#call(name, argument, this.#callLimits(options)));
+    return {
+      status: () => this.#status,
+      onStatus: (listener) => {
+        const own = (status: SyncStatus): unknown => listener(status);
+        this.#statusListeners.add(own);
+        return () => void this.#statusListeners.delete(own);
+      },
+      onRejected: (listener) => this.#subscribe('rejected', (write) => listener(asRejected(write))),
+      onConflict: (listener) =>
+        this.#subscribe('conflicts', (write) => listener(asConflicting(write))),
+      pending: async (options) => (await this.#list('pending', 0, options)).map(asQueued),
+      rejected: async (options) => (await this.#list('rejected', 0, options)).map(asRejected),
+      dismiss: async (id, options) => {
+        if (!Number.isSafeInteger(id) || id < 0)
+          throw badRequest('dismiss expects the id of a rejected write');
+        await change('dismiss', { id }, options);
+      },
+      resume: (options) => change('resume', {}, options),
+      discard: async (options) => {
+        await this.#sending;
+        await change('discard', { sentAt: this.#wallMs }, options);
+      },
+    };
+  }
+
+  get #wallMs(): number {
+    return Math.max(0, Math.floor(this.#options.wallMs()));
+  }
+
+  #call<K extends keyof Calls>(
+    name: K,
+    argument: Calls[K][0],
+    limits: CallLimits,
+  ): Promise<Calls[K][1]> {
+    const [request, response] = CALLS[name] as readonly [
+      Layout<Calls[K][0]>,
+      Layout<Reply<Calls[K][1]>>,
+    ];
+    const query = {
+      sql: CALL_PREFIX + name,
+      call: true,
+      params: [encode(request, argument)],
+      consistency: 'stale',
+      minIndex: undefined,
+      tables: false,
+      listens: name === 'watch' || undefined,
+    } as const;
+    return new Promise((resolve, reject) => {
+      this.#driver.query(query, limits, (error, result) => {
+        if (result === null) return reject(error);
+        const { status, value } = decode(response, result.rows[0]![0] as Uint8Array);
+        this.#takeStatus(status);
+        resolve(value);
+      });
+    });
+  }
+
+  /** `Driver.write` for `execute`, `txn` and `batch`. */
+  write(write: (out: ByteWriter) => void, limits: CallLimits, done: Waiting['done']): void {
+    const out = new ByteWriter();
+    try {
+      if (this.#stop.signal.aborted) throw clientClosed('not-applied');
+      if (this.#waiting.length >= MAX_WAITING.writes || this.#waitingBytes > MAX_WAITING.bytes)
+        throw new QuorliteError('OVERLOADED', 'this client has too many pending calls');
+      write(out);
+    } catch (error) {
+      done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
+      return;
+    }
+    this.#waiting.push({ operation: out.view(), limits, done });
+    this.#waitingBytes += out.length;
+    this.#sending ??= this.#sendAll();
+  }
+
+  /** One request is in flight at a time. That keeps the order, and the writes that gather meanwhile share a flush. */
+  async #sendAll(): Promise<void> {
+    await null;
+    while (this.#waiting.length > 0) {
+      const group: Waiting[] = [];
+      for (
+        let bytes = 0;
+        this.#waiting.length > 0 && group.length < MAX_UPLOAD_WRITES && bytes < REQUEST_BYTES;
+      ) {
+        const write = this.#waiting.shift()!;
+        const { signal } = write.limits;
+        bytes += write.operation.length;
+        this.#waitingBytes -= write.operation.length;
+        if (signal?.aborted)
+          write.done({ ok: false, index: 0, error: aborted(signal, 'not-applied') });
+        else group.push(write);
+      }
+      if (group.length > 0) await this.#send(group);
+    }
+    this.#sending = null;
+  }
+
+  async #send(group: readonly Waiting[]): Promise<void> {
+    const first = this.#nextNumber;
+    this.#nextNumber += group.length;
+    const operations = group.map(({ operation }) => operation);
+    const timeoutMs = Math.max(...group.map(({ limits }) => limits.timeoutMs));
+    let outcomes: readonly Uint8Array[];
+    try {
+      const request = { client: this.#id, first, sentAt: this.#wallMs, operations };
+      outcomes = await this.#call('queue', request, { signal: undefined, timeoutMs });
+    } catch (thrown) {
+      // The driver took the request for a read, which has no effect.
+      const cause = thrown as QuorliteError;
+      const isRefusal = cause.code === 'NOT_READY' || cause.code === 'ENTRY_TOO_LARGE';
+      const error = isRefusal ? cause : amendError(cause, { outcome: 'unknown' });
+      for (const { done } of group) done({ ok: false, index: 0, error });
+      return;
+    }
+    const { index } = this.#node!;
+    const isFirst = this.#unconfirmed.size === 0;
+    for (const [at, { done }] of group.entries()) {
+      const outcome = outcomeOf(outcomes[at]!, index);
+      if (!outcome.ok) done(outcome);
+      else
+        done({
+          ...outcome,
+          confirmed: new Promise((resolve) => this.#unconfirmed.set(first + at, resolve)),
+        });
+    }
+    this.#lastQueued = first + group.length - 1;
+    this.#options.queued?.();
+    // After a retry, the writes may be settled already, so that the running poll would see no further change.
+    if (isFirst && this.#node!.pending === 0) this.#poll?.abort();
+  }
+
+  #poll: AbortController | null = null;
+
+  async #watch(started: () => void): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      const poll = new AbortController();
+      const [first = this.#lastQueued + 1] = this.#unconfirmed.keys();
+      const request = {
+        version: this.#node?.version ?? '',
+        client: this.#id,
+        first,
+        last: this.#lastQueued,
+      };
+      this.#poll = poll;
+      try {
+        this.#confirm(
+          await this.#call('watch', request, { signal: poll.signal, timeoutMs: 1.5 * WATCH_MS }),
+        );
+      } catch (error) {
+        if (poll.signal.aborted) continue;
+        this.#setStatus({ ...this.#status, online: false, lastError: error as QuorliteError });
+        // The next response must replace this status.
+        if (this.#node !== null) this.#node = { ...this.#node, version: '' };
+        started();
+        await this.#driver.pause(RETRY_MS, signal).catch(() => {});
+      }
+      started();
+    }
+  }
+
+  #confirm({ through, outcomes }: Calls['watch'][1]): void {
+    const byNumber = new Map(outcomes.map((one) => [one.number, one]));
+    for (const [number, resolve] of this.#unconfirmed) {
+      if (number > through) break;
+      const found = byNumber.get(number);
+      this.#unconfirmed.delete(number);
+      resolve(
+        found
+          ? outcomeOf(found.outcome, found.index)
+          : { ok: false, index: 0, error: resultGone() },
+      );
+    }
+  }
+
+  #takeStatus(node: NodeStatus): void {
+    const { online, pending, rejected, held, lastError } = node;
+    this.#node = node;
+    this.#setStatus({ online, pending, rejected, held, lastError });
+    for (const subscription of this.#subscriptions) void this.#fetch(subscription);
+  }
+
+  #setStatus(status: SyncStatus): void {
+    if (isSameStatus(status, this.#status)) return;
+    this.#status = Object.freeze(status);
+    for (const listener of [...this.#statusListeners]) void this.#notify(() => listener(status));
+  }
+
+  async #notify(listener: () => unknown): Promise<void> {
+    try {
+      await listener();
+    } catch (error) {
+      this.#options.listenerFailed(error);
+    }
+  }
+
+  #subscribe(list: Subscription['list'], deliver: Subscription['deliver']): () => void {
+    const subscription = { list, deliver, after: 0, isFetching: false };
+    this.#subscriptions.add(subscription);
+    void this.#fetch(subscription);
+    return () => void this.#subscriptions.delete(subscription);
+  }
+
+  async #fetch(subscription: Subscription): Promise<void> {
+    const newest = (): number =>
+      this.#node?.[subscription.list === 'rejected' ? 'lastRejected' : 'lastApplied'] ?? 0;
+    if (subscription.isFetching) return;
+    subscription.isFetching = true;
+    try {
+      for (let through = newest(); through > subscription.after; through = newest()) {
+        const writes = await this.#list(subscription.list, subscription.after);
+        subscription.after = Math.max(through, writes.at(-1)?.id ?? 0);
+        for (const write of writes)
+          if (this.#subscriptions.has(subscription))
+            void this.#notify(() => subscription.deliver(write));
+      }
+    } catch {
+      // The next status starts another attempt.
+    }
+    subscription.isFetching = false;
+  }
+
+  async #list(list: string, after: number, options?: CallOptions): Promise<ListedWrite[]> {
+    const writes: ListedWrite[] = [];
+    for (;;) {
+      const page = await this.#call(
+        'list',
+        { list, after: writes.at(-1)?.id ?? after },
+        this.#callLimits(options),
+      );
+      if (page.length === 0) return writes;
+      writes.push(...page);
+    }
+  }
+
+  /** Waits until the writes that were started are queued. They are sent after the next start, if not before. */
+  async close(): Promise<void> {
+    this.#stop.abort();
+    this.#poll?.abort();
+    await this.#sending;
+    const error = clientClosed('unknown');
+    for (const resolve of this.#unconfirmed.values()) resolve({ ok: false, index: 0, error });
+    this.#unconfirmed.clear();
+    this.#subscriptions.clear();
+    this.#setStatus({ ...this.#status, online: false });
+  }
+}
+
+function outcomeOf(encoded: Uint8Array, index: number): CommandOutcome {
+  const outcome = decodeOutcome(encoded);
+  return outcome.ok
+    ? { ...outcome, index }
+    : { ok: false, index, error: withParsedDetails(outcome.error, parseSqliteError) };
+}
+
+function resultGone(): QuorliteError {
+  return new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'the write has left the outbox, and its outcome is no longer available',
+    {
+      outcome: 'unknown',
+    },
+  );
+}
+
+function asQueued({ id, time, operation }: ListedWrite): QueuedWrite {
+  const statements = statementsIn(decodeOperation(operation)).map(
+    ({ sql, params, many, expect }) => ({
+      sql,
+      ...(params && { params }),
+      ...(many && { many }),
+      ...(expect && { expect }),
+    }),
+  );
+  return { id, time, statements: statements as readonly Statement[] };
+}
+
+function asRejected(write: ListedWrite): RejectedWrite {
+  return {
+    ...asQueued(write),
+    error: (outcomeOf(write.outcome, 0) as { error: QuorliteError }).error,
+  };
+}
+
+function asConflicting(write: ListedWrite): ConflictingWrite {
+  return {
+    ...asQueued(write),
+    expected: rowCounts(write.provisional)!,
+    actual: rowCounts(write.outcome)!,
+  };
+}

@@ -1,0 +1,152 @@
+/**
+ * Sends the outbox to the cluster. One upload is in flight at a time, which keeps the order. Sending a write again is
+ * always safe, so any failure of a whole upload is retried, and only the cluster's outcome for a write settles it.
+ */
+import { backoff } from '../client/remote/limits.ts';
+import type { ObserverInside } from '../observer/contract.ts';
+import type { TimerHandle, Timers } from '../platform/contract.ts';
+import { ByteWriter } from '../wire/bytes.ts';
+import { amendError, type ErrorCode, type QuorliteError } from '../wire/error.ts';
+import { writeOperation } from '../wire/operation.ts';
+import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
+import { MAX_UPLOAD_WRITES, OUTCOMES, resultBlob } from '../wire/upload.ts';
+import type { Outbox, Write } from './outbox.ts';
+import { decode } from './protocol.ts';
+
+const UPLOAD_BYTES = 512 * 1024;
+const TIMEOUT_MS = 30_000;
+const RETRY_MS = [100, 10_000] as const;
+
+/** Failures of a whole upload that one of its writes can cause. */
+const CAUSED_BY_WRITES: readonly ErrorCode[] = [
+  'ENTRY_TOO_LARGE',
+  'TRANSACTION_TOO_LARGE',
+  'RESULT_TOO_LARGE',
+  'SQL_TIMEOUT',
+  'SQL_NOT_ALLOWED',
+  'SQL_ERROR',
+  'SQL_CONSTRAINT',
+  'BAD_REQUEST',
+];
+
+export interface UploaderOptions {
+  readonly outbox: Outbox;
+  readonly observer: Pick<ObserverInside, 'send'>;
+  readonly timers: Timers;
+  /** A number from 0 to 1. */
+  random(): number;
+  maySend(): boolean;
+  /** The cluster has settled the first `outcomes.length` of `writes`, at or before the log index `index`. */
+  settled(writes: readonly Write[], outcomes: readonly Uint8Array[], index: number): void;
+  /** `lastError` has changed. */
+  failed(): void;
+}
+
+export class Uploader {
+  lastError: QuorliteError | null = null;
+  /** No write with a larger id has ever been sent. */
+  sentId: number;
+  readonly #options: UploaderOptions;
+  #maxWrites = MAX_UPLOAD_WRITES;
+  #failures = 0;
+  #cancel: (() => void) | null = null;
+  #timer: TimerHandle | null = null;
+
+  constructor(options: UploaderOptions) {
+    this.#options = options;
+    this.sentId = options.outbox.lastId;
+  }
+
+  /** Starts an upload, unless one is in flight or waits for its retry. */
+  pump(): void {
+    if (this.#cancel !== null || this.#timer !== null || !this.#options.maySend()) return;
+    const writes = this.#nextWrites();
+    if (writes.length > 0) this.#send(writes, null);
+  }
+
+  /** Abandons the upload in flight and the backoff. That upload may still be applied. */
+  reset(): void {
+    const cancel = this.#cancel;
+    this.#cancel = null;
+    cancel?.();
+    if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
+    this.#timer = null;
+    this.#failures = 0;
+    this.lastError = null;
+  }
+
+  #nextWrites(): Write[] {
+    const { pending, durableId } = this.#options.outbox;
+    const writes: Write[] = [];
+    let bytes = 0;
+    for (const write of pending.values()) {
+      const [first = write] = writes;
+      bytes += write.operation.length;
+      if (write.id > durableId || write.epoch !== first.epoch) break;
+      if (write !== first && (writes.length === this.#maxWrites || bytes > UPLOAD_BYTES)) break;
+      writes.push(write);
+    }
+    return writes;
+  }
+
+  /**
+   * With `rejection`, the cluster records it in place of the only write. Only then is the write known not to be applied,
+   * because an earlier attempt may still arrive.
+   */
+  #send(writes: readonly Write[], rejection: QuorliteError | null): void {
+    const { outbox, observer } = this.#options;
+    const { cluster, user, after } = outbox.owner;
+    const failure = rejection && encodeOutcome({ ok: false, index: 0, error: rejection });
+    const out = new ByteWriter();
+    writeOperation(out, {
+      op: 'upload',
+      head: { cluster, user, epoch: writes[0]!.epoch, after },
+      writes: writes.map(({ sequence, time, seed, operation }) => ({
+        sequence,
+        time,
+        seed,
+        isRejected: failure !== null,
+        body: failure ?? operation,
+      })),
+    });
+    this.sentId = Math.max(this.sentId, writes.at(-1)!.id);
+    let stop = (): void => {};
+    const cancel = (): void => stop();
+    this.#cancel = cancel;
+    stop = observer.send(
+      { operation: out.view(), timeoutMs: TIMEOUT_MS, waitForLongWrites: true },
+      (outcome) => {
+        if (this.#cancel !== cancel) return;
+        this.#cancel = null;
+        this.#ended(writes, outcome, rejection !== null);
+      },
+    );
+  }
+
+  #ended(writes: readonly Write[], outcome: CommandOutcome, wasRejection: boolean): void {
+    if (outcome.ok) {
+      this.reset();
+      this.#maxWrites = Math.min(2 * this.#maxWrites, MAX_UPLOAD_WRITES);
+      this.#options.settled(writes, decode(OUTCOMES, resultBlob(outcome.result)), outcome.index);
+      return;
+    }
+    const { error } = outcome;
+    if (wasRejection || !CAUSED_BY_WRITES.includes(error.code)) this.#retryLater(error);
+    else if (writes.length === 1)
+      this.#send(writes, amendError(error, { outcome: 'not-applied', retryable: false }));
+    else {
+      this.#maxWrites = Math.ceil(writes.length / 2);
+      this.pump();
+    }
+  }
+
+  #retryLater(error: QuorliteError): void {
+    const { timers, random, failed } = this.#options;
+    this.lastError = error;
+    this.#timer = timers.after(backoff(RETRY_MS, ++this.#failures, random()), () => {
+      this.#timer = null;
+      this.pump();
+    });
+    failed();
+  }
+}

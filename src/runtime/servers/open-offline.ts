@@ -1,0 +1,36 @@
+/** Offline mode on a server runtime. Loaded on demand. */
+import { createEmbeddedDriver } from '../../client/embedded.ts';
+import type { NodeService } from '../../node/contract.ts';
+import type { ObserverService } from '../../observer/contract.ts';
+import { openOfflineClients } from '../../offline/client.ts';
+import type { OfflineNode } from '../../offline/contract.ts';
+import { openOffline } from '../../offline/service.ts';
+import type { FileFolder } from '../../platform/files.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { OperationsOptions } from './operations.ts';
+
+type Parts = Pick<OperationsOptions, 'resolved' | 'platform'> & { readonly logger: Logger };
+
+export interface ServerOffline {
+  /** Adds the requests of offline clients to the service of embedded clients. */
+  extend(service: NodeService): NodeService;
+  openClients(extended: NodeService): Promise<OfflineNode>;
+}
+
+/** Throws `CORRUPT` or `STORAGE_FAILED`. */
+export function openServerOffline(
+  observer: ObserverService,
+  folder: FileFolder,
+  { resolved, platform, logger }: Parts,
+): ServerOffline {
+  const offline = openOffline(observer, folder, { ...resolved, platform, logger });
+  return {
+    extend: (service) => offline.extend(service),
+    openClients: (extended) =>
+      openOfflineClients(createEmbeddedDriver(extended, platform), {
+        wallMs: () => platform.clock.wallMs(),
+        listenerFailed: (error) =>
+          logger.error('a listener of sync failed', { reason: String(error) }),
+      }),
+  };
+}

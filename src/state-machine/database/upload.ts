@@ -1,0 +1,264 @@
+/**
+ * The `upload` operation: applies the writes from a device's outbox, each at most once (decision 0051).
+ *
+ * Each write runs in its own savepoint, so a rejected one does not affect the others. The same transaction records the
+ * epoch's last sequence number and every rejection in `quorlite_uploads`. The record therefore reaches replicas, backups
+ * and the device together with the data, and a write that is sent again gets its first outcome.
+ */
+import { forgetHistory, Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { SEED_BYTES } from '../../wire/command.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { list, record, UINT } from '../../wire/layout.ts';
+import { isQueueable, Op } from '../../wire/operation.ts';
+import { decodeOutcome, encodeOutcome, type OperationResult } from '../../wire/result.ts';
+import {
+  BLOB,
+  encode,
+  epochPrefix,
+  HAS_UPLOADS,
+  LAST_UPLOAD,
+  MAX_UPLOAD_WRITES,
+  OUTCOMES,
+  readUploadedWrite,
+  UPLOAD_HEAD,
+  UPLOAD_HORIZON,
+  UPLOADS_TABLE,
+  type UploadedWrite,
+  type UploadHead,
+} from '../../wire/upload.ts';
+import type { Sliced } from '../time-slicing.ts';
+import { runBatch } from './batch.ts';
+import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
+import { type CommandContext, CommandEntropy, runExecute } from './executor.ts';
+import { slicedSavepoint } from './savepoint.ts';
+import { runTxn } from './txn.ts';
+
+/** How long the rows of an epoch are retained, counted from its start. */
+const RETENTION_MS = 365 * 24 * 3_600_000;
+/** Each new epoch removes the epochs of at most this many expired rows. */
+const EXPIRED_ROWS = 100;
+/** The results of an epoch's last upload are retained up to this size, in case its response is lost. */
+const RETAINED_RESULT_BYTES = 32 * 1024;
+const MAX_REJECTION_BYTES = 8 * 1024;
+/** An upload stops after the write whose result exceeds this total. The device sends the rest again. */
+const MAX_RESULT_BYTES = 1024 * 1024;
+
+const CREATE_TABLE = `CREATE TABLE ${UPLOADS_TABLE} (
+  epoch TEXT, user TEXT, sequence INTEGER, rejection BLOB, results BLOB, PRIMARY KEY (epoch, user, sequence)) WITHOUT ROWID`;
+const OF_EPOCH = 'WHERE epoch = ? AND user = ?';
+
+const COLUMNS = [{ name: 'outcomes', decltype: 'BLOB' }] as const;
+
+interface Settled {
+  readonly sequence: number;
+  readonly outcome: Uint8Array;
+}
+
+const RESULTS = list(record<Settled>({ sequence: UINT, outcome: BLOB }));
+
+/** `context.input` is positioned after the op code. */
+export function* runUpload(context: CommandContext): Sliced<OperationResult> {
+  const { host, end } = context;
+  const { entropy } = host;
+  host.entropy = new CommandEntropy();
+  try {
+    const rows = [[encode(OUTCOMES, yield* runWrites(context))]];
+    return {
+      type: 'statement',
+      result: { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows },
+    };
+  } finally {
+    host.entropy = entropy;
+    host.idTime = null;
+    context.end = end;
+    // The savepoint of one write does not undo the others, so a failure of the whole upload needs a redo.
+    context.undone = false;
+  }
+}
+
+function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
+  const input = new ByteReader(context.input.bytes, context.input.at, context.end);
+  const head = UPLOAD_HEAD.read(input);
+  const count = input.uint();
+  if (count > MAX_UPLOAD_WRITES) throw malformed(`an upload of ${count} writes`);
+  const progress = head.epoch === '' ? null : new Progress(context, head);
+  const outcomes: Uint8Array[] = [];
+  const settled: Settled[] = [];
+  for (let bytes = 0, previous = 0; outcomes.length < count && bytes <= MAX_RESULT_BYTES; ) {
+    const write = readUploadedWrite(input);
+    const { sequence } = write;
+    if (progress && sequence <= previous) throw malformed('the sequence numbers of an upload');
+    previous = sequence;
+    let outcome = progress?.outcomeOf(write);
+    if (outcome === undefined) {
+      outcome = yield* runWrite(context, write, input.at, outcomes.length);
+      settled.push({ sequence, outcome });
+    }
+    outcomes.push(outcome);
+    bytes += outcome.length;
+    if (context.pace.due()) yield;
+  }
+  progress?.record(settled);
+  return outcomes;
+}
+
+/** Returns the encoded outcome of a write whose body ends at offset `end` of the entry. */
+function* runWrite(
+  context: CommandContext,
+  { time, seed, isRejected, body }: UploadedWrite,
+  end: number,
+  position: number,
+): Sliced<Uint8Array> {
+  if (isRejected) {
+    if (body.length > MAX_REJECTION_BYTES || decodeOutcome(body).ok) throw malformed('a rejection');
+    return body;
+  }
+  if (!isQueueable(body)) throw malformed('a write of an upload');
+  const { host, writer, input } = context;
+  const skipped = context.skip?.get(position);
+  if (skipped !== undefined) return encodeOutcome({ ok: false, index: 0, error: skipped });
+  const padded = new Uint8Array(SEED_BYTES);
+  padded.set(seed);
+  host.entropy.seed(padded);
+  host.entropy.start(0);
+  host.idTime = time;
+  // A write must not depend on the writes that it shares an upload with.
+  forgetHistory(writer, 0);
+  writer.setCounters(0n, 0, 0);
+  context.startResult(0);
+  context.capture?.next();
+  context.end = end;
+  input.at = end - body.length;
+  try {
+    return encodeOutcome({ ok: true, index: 0, result: yield* dispatch(context) });
+  } catch (thrown) {
+    if (isCrash(thrown) || isLimit(thrown)) throw thrown;
+    const error = publicError(thrown);
+    if (writer.autocommit()) throw new PartFailed(position, error);
+    return encodeOutcome({ ok: false, index: 0, error });
+  }
+}
+
+function dispatch(context: CommandContext): Sliced<OperationResult> {
+  const { input } = context;
+  const op = input.u8();
+  // Transactions and atomic batches have their own savepoint.
+  if (op === Op.txn) return runTxn(context);
+  if (op === Op.batch) return runBatch(context);
+  context.textAt = input.at + 1;
+  // biome-ignore lint/correctness/useYield: a single statement does not yield
+  return slicedSavepoint(context, 'write', function* () {
+    return runExecute(context);
+  });
+}
+
+/** The rows of one epoch: one for each rejected write, and one for the last write. */
+class Progress {
+  readonly #context: CommandContext;
+  readonly #sql: Trusted;
+  readonly #key: readonly [epoch: string, user: string];
+  readonly #hasTable: boolean;
+  readonly #last: number;
+  readonly #results: Uint8Array | null;
+  #retained: ReadonlyMap<number, Uint8Array> | undefined;
+
+  /** Throws if the upload must not be applied. The device finds the reason in its own replica. */
+  constructor(context: CommandContext, { epoch, user, after }: UploadHead) {
+    if (!/^[0-9a-f]{32}$/.test(epoch) || user.length > 64) throw malformed('an upload');
+    const sql = new Trusted(context.writer);
+    this.#context = context;
+    this.#sql = sql;
+    this.#key = [epoch, user];
+    this.#hasTable = sql.run(HAS_UPLOADS).length > 0;
+    const horizon = (this.#hasTable && sql.run<[string]>(UPLOAD_HORIZON)[0]?.[0]) || '';
+    if (epoch <= horizon) {
+      throw new QuorliteError(
+        'INDEX_GONE',
+        'these offline writes are too old: the cluster no longer knows whether it has applied them',
+      );
+    }
+    const lastOf = (of: string) =>
+      this.#hasTable ? sql.run<[number, Uint8Array | null]>(LAST_UPLOAD, of, user)[0] : undefined;
+    [this.#last, this.#results] = lastOf(epoch) ?? [0, null];
+    const reached = after.epoch === epoch ? this.#last : (lastOf(after.epoch)?.[0] ?? 0);
+    if (after.epoch > horizon && reached < after.sequence) {
+      throw new QuorliteError(
+        'VERSION_MISMATCH',
+        'the cluster was restored, and lacks writes that it has confirmed to this device',
+      );
+    }
+  }
+
+  /** The outcome of a write that an earlier upload has settled; undefined for a new write. */
+  outcomeOf({ sequence, isRejected }: UploadedWrite): Uint8Array | undefined {
+    if (sequence > this.#last) return undefined;
+    this.#retained ??= this.#readRetained(sequence);
+    const outcome = this.#retained.get(sequence);
+    // A device gives up on a write if the token may not receive its result.
+    if (outcome !== undefined && !(isRejected && isApplied(outcome))) return outcome;
+    const error = new QuorliteError(
+      'RESULT_NOT_KEPT',
+      'the write was applied, but its result is no longer available',
+      { outcome: 'applied' },
+    );
+    return encodeOutcome({ ok: false, index: 0, error });
+  }
+
+  #readRetained(from: number): Map<number, Uint8Array> {
+    const results = this.#results ? RESULTS.read(new ByteReader(this.#results)) : [];
+    const rejections = this.#sql.run<[number, Uint8Array]>(
+      `SELECT sequence, rejection FROM ${UPLOADS_TABLE} ${OF_EPOCH} AND sequence >= ? AND rejection IS NOT NULL
+       ORDER BY sequence LIMIT ${MAX_UPLOAD_WRITES}`,
+      ...this.#key,
+      from,
+    );
+    return new Map([...results.map((one) => [one.sequence, one.outcome] as const), ...rejections]);
+  }
+
+  record(settled: readonly Settled[]): void {
+    if (settled.length === 0) return;
+    const sql = this.#sql;
+    if (!this.#hasTable) {
+      this.#context.writer.exec(CREATE_TABLE);
+      this.#context.schema++;
+    } else if (this.#last === 0) this.#deleteExpired();
+    else {
+      const previous = `${OF_EPOCH} AND sequence = ${this.#last}`;
+      sql.run(`DELETE FROM ${UPLOADS_TABLE} ${previous} AND rejection IS NULL`, ...this.#key);
+      if (this.#context.writer.changes() === 0)
+        sql.run(`UPDATE ${UPLOADS_TABLE} SET results = NULL ${previous}`, ...this.#key);
+    }
+    const applied = settled.filter(({ outcome }) => isApplied(outcome));
+    const results = encode(RESULTS, applied);
+    const limit = Math.min(RETAINED_RESULT_BYTES, this.#context.settings.valueBytes / 2);
+    for (const one of settled) {
+      const isLast = one === settled.at(-1);
+      if (isApplied(one.outcome) && !isLast) continue;
+      sql.run(
+        `INSERT INTO ${UPLOADS_TABLE} VALUES (?, ?, ?, ?, ?)`,
+        ...this.#key,
+        one.sequence,
+        isApplied(one.outcome) ? null : one.outcome,
+        isLast && results.length <= limit ? results : null,
+      );
+    }
+  }
+
+  /** The newest deleted epoch becomes the horizon, so that a late upload is refused instead of applied twice. */
+  #deleteExpired(): void {
+    const [[newest]] = this.#sql.run<[string | null]>(
+      `SELECT max(epoch) FROM (SELECT epoch FROM ${UPLOADS_TABLE} WHERE epoch > '' AND epoch < min(?, ?)
+       ORDER BY epoch LIMIT ${EXPIRED_ROWS})`,
+      epochPrefix(this.#context.wall - RETENTION_MS),
+      this.#key[0],
+    ) as [[string | null]];
+    if (newest === null) return;
+    this.#sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`, newest);
+    this.#sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, NULL, NULL)`, newest);
+  }
+}
+
+function isApplied(outcome: Uint8Array): boolean {
+  return outcome[0] === 1;
+}

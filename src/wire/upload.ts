@@ -1,0 +1,120 @@
+/**
+ * The `upload` operation (feature level 3): writes that a device made in offline mode, sent from its outbox.
+ *
+ *     text cluster, text user, text epoch, text after.epoch, uint after.sequence
+ *     uint number of writes
+ *     …    writes: uint sequence, uint time, 16 B seed, u8 rejected, blob body
+ *
+ * The result is one row with one blob: the encoded outcome of each write, as a list of blobs. It may cover only the
+ * first writes.
+ */
+import { type ByteReader, ByteWriter, malformed } from './bytes.ts';
+import { type Layout, list, record, TEXT, UINT } from './layout.ts';
+import type { OperationResult } from './result.ts';
+
+export const WRITE_SEED_BYTES = 16;
+export const MAX_UPLOAD_WRITES = 1024;
+
+/** The table in which the cluster records how far it has applied each epoch. */
+export const UPLOADS_TABLE = 'quorlite_uploads';
+export const HAS_UPLOADS: string = `SELECT 1 FROM sqlite_schema WHERE name = '${UPLOADS_TABLE}'`;
+/** The last recorded write of an epoch and user. */
+export const LAST_UPLOAD: string = `SELECT sequence, results FROM ${UPLOADS_TABLE} WHERE epoch = ? AND user = ? ORDER BY sequence DESC LIMIT 1`;
+/** The newest epoch whose rows were deleted for their age. */
+export const UPLOAD_HORIZON: string = `SELECT user FROM ${UPLOADS_TABLE} WHERE epoch = ''`;
+
+/**
+ * Identifies a write. An epoch is a series of writes that one run of a device made, and has 32 hexadecimal digits: its
+ * start time, then random ones. A device never appends to an epoch of an earlier run, so copies of its storage cannot
+ * give one number to two writes.
+ */
+export interface WritePosition {
+  readonly epoch: string;
+  readonly sequence: number;
+}
+
+export const NO_POSITION: WritePosition = { epoch: '', sequence: 0 };
+
+export interface UploadHead {
+  /** The cluster and the user that the writes were made for. The receiving node checks both. */
+  readonly cluster: string;
+  readonly user: string;
+  /** Empty for a provisional run on the device, which records nothing. */
+  readonly epoch: string;
+  /** The device's last confirmed write. The upload is refused if a restore has removed it. */
+  readonly after: WritePosition;
+}
+
+export interface UploadedWrite {
+  readonly sequence: number;
+  /** The device's wall clock and randomness, so that the write generates the same ids in every run. */
+  readonly time: number;
+  readonly seed: Uint8Array;
+  /** Whether `body` is an encoded failure instead of an operation, for a write that the cluster cannot accept. */
+  readonly isRejected: boolean;
+  readonly body: Uint8Array;
+}
+
+export const BLOB: Layout<Uint8Array> = {
+  write: (out, bytes) => out.blob(bytes),
+  read: (input) => input.blob(),
+};
+
+export const BOOLEAN: Layout<boolean> = {
+  write: (out, value) => out.u8(Number(value)),
+  read: (input) => input.u8() !== 0,
+};
+
+export const POSITION: Layout<WritePosition> = /* @__PURE__ */ record({
+  epoch: TEXT,
+  sequence: UINT,
+});
+
+export const UPLOAD_HEAD: Layout<UploadHead> = /* @__PURE__ */ record({
+  cluster: TEXT,
+  user: TEXT,
+  epoch: TEXT,
+  after: POSITION,
+});
+
+export const UPLOADED_WRITES: Layout<readonly UploadedWrite[]> = /* @__PURE__ */ list({
+  write(out, { sequence, time, seed, isRejected, body }) {
+    out.uint(sequence);
+    out.uint(time);
+    out.raw(seed);
+    out.u8(Number(isRejected));
+    out.blob(body);
+  },
+  read: readUploadedWrite,
+});
+
+/** Leaves `input` after the body, which is a view. */
+export function readUploadedWrite(input: ByteReader): UploadedWrite {
+  return {
+    sequence: input.uint(),
+    time: input.uint(),
+    seed: input.raw(WRITE_SEED_BYTES),
+    isRejected: input.u8() !== 0,
+    body: input.blob(),
+  };
+}
+
+/** The prefix of the epochs that start at `wallMs`. Epochs sort by time. */
+export function epochPrefix(wallMs: number): string {
+  return Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, '0');
+}
+
+export const OUTCOMES: Layout<readonly Uint8Array[]> = /* @__PURE__ */ list(BLOB);
+
+export function encode<T>(layout: Layout<T>, value: T): Uint8Array {
+  const out = new ByteWriter();
+  layout.write(out, value);
+  return out.take();
+}
+
+/** The blob in the result of an upload. */
+export function resultBlob(result: OperationResult): Uint8Array {
+  const blob = result.type === 'statement' ? result.result.rows?.[0]?.[0] : null;
+  if (blob instanceof Uint8Array) return blob;
+  throw malformed('the result of an upload');
+}
