@@ -1,5 +1,6 @@
 /** Every way to send SQL to a node, and how each of them runs a list of statements. */
 import { once } from 'node:events';
+import { promisify } from 'node:util';
 import { sql as drizzleSql } from 'drizzle-orm';
 import { CompiledQuery, Kysely } from 'kysely';
 import { WebSocket } from 'ws';
@@ -8,6 +9,7 @@ import { drizzle } from '../../src/exports/drizzle.ts';
 import type { Client } from '../../src/exports/index.ts';
 import { QuorliteDialect } from '../../src/exports/kysely.ts';
 import { PrismaQuorlite } from '../../src/exports/prisma.ts';
+import { Database } from '../../src/exports/sqlite3.ts';
 import { runHere } from '../support/cli.ts';
 import type { Caveat, Semantics } from './reference.ts';
 
@@ -300,7 +302,33 @@ function kysely(client: Client): Kysely<object> {
   return new Kysely({ dialect: new QuorliteDialect(client) });
 }
 
+/** A method of a new `Database`, as a function that returns a promise. */
+function sqlite3(client: Client, method: 'all' | 'exec'): (sql: string) => Promise<unknown> {
+  const db = new Database(client);
+  return promisify((sql: string, done: (error: unknown) => void) => db[method](sql, done));
+}
+
 const ADAPTERS: readonly EntryPoint[] = [
+  {
+    name: 'sqlite3 statements',
+    onError: 'continue',
+    skips: STEPWISE,
+    run: ({ remote }, statements) => eachDespiteErrors(statements, sqlite3(remote, 'all')),
+  },
+  {
+    name: 'sqlite3 transaction',
+    onError: 'continue',
+    skips: INTERACTIVE,
+    run: ({ remote }, statements) =>
+      eachDespiteErrors(['BEGIN', ...statements, 'COMMIT'], sqlite3(remote, 'all')),
+  },
+  {
+    name: 'sqlite3 exec',
+    onError: 'stop',
+    skips: CARRYING,
+    returnsNoRows: true,
+    run: ({ remote }, statements) => each([scriptOf(statements)], sqlite3(remote, 'exec')),
+  },
   {
     name: 'kysely connection',
     onError: 'stop',

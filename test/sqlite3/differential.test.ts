@@ -129,7 +129,11 @@ const WITHOUT_TRANSACTIONS: Programs = {
       await new Promise<void>((done) =>
         run.db.each('SELECT * FROM t WHERE id >= ?', least, run.note('row'), run.note('end', done)),
       );
-    await run.call('each', 'SELECT * FROM missing');
+    run.db.each('SELECT * FROM missing', run.note('invalid'), run.note('end'));
+    await run.call('wait');
+    await new Promise<void>((done) =>
+      run.db.each("UPDATE t SET b = 'bad'", () => {}, run.note('end', done)),
+    );
   },
   async statements(run) {
     const select = run.db.prepare('SELECT id FROM t WHERE id >= ?', 2);
@@ -202,9 +206,14 @@ const WITHOUT_TRANSACTIONS: Programs = {
       log.push(['close', db.open]),
     );
     await run.on(db, 'wait');
-    const events = ['trace', 'profile'].map((event) => new Promise((done) => db.on(event, done)));
-    await run.on(db.configure('busyTimeout', 10), 'all', 'SELECT 1');
-    log.push(await Promise.all(events));
+    // In the package, a listener for one of these events disables the other.
+    for (const event of ['trace', 'profile']) {
+      const sql = new Promise((done) => db.on(event, done));
+      await run.on(db, 'wait');
+      await run.on(db.configure('busyTimeout', 10), 'all', 'SELECT 1');
+      log.push(await sql);
+    }
+    await run.on(db, 'all', "PRAGMA KEY='a password'");
     await run.on(db, 'close');
     for (const method of ['run', 'exec']) await run.on(db, method, 'SELECT 1');
     await run.on(db, 'close');

@@ -312,6 +312,36 @@ test('Sequelize: concurrent findOrCreate, bulkCreate, data types, and a read out
   await sequelize.close();
 });
 
+test('the command lines of knex and TypeORM run migrations', async () => {
+  const start = `const client = require('quorlite/client').connect('${project.cluster.urls[0]}');
+    const { createDataSource, createDriver } = require('quorlite/sqlite3');`;
+  project.write(
+    'knexfile.cjs',
+    `${start}
+    const Sqlite = require('knex/lib/dialects/sqlite3/index.js');
+    module.exports = {
+      client: class extends Sqlite { _driver() { return createDriver(client); } },
+      connection: { filename: 'quorlite' },
+      useNullAsDefault: true,
+      migrations: { tableName: 'knex_cli_migrations' },
+    };`,
+  );
+  project.write(
+    'migrations/1.cjs',
+    "exports.up = (db) => db.raw('CREATE TABLE cli_knex (a)'); exports.down = () => {};",
+  );
+  await project.node(join(MODULES, 'knex/bin/cli.js'), 'migrate:latest', '--knexfile=knexfile.cjs');
+  const source = project.write(
+    'source.cjs',
+    `${start}
+    class Create1700000000000 { up(runner) { return runner.query('CREATE TABLE cli_typeorm (a)'); } }
+    const migrations = [Create1700000000000];
+    exports.source = createDataSource(require('typeorm').DataSource, client, { migrations });`,
+  );
+  await project.node(join(MODULES, 'typeorm/cli.js'), 'migration:run', '-d', source);
+  expect(await value("SELECT count(*) FROM sqlite_schema WHERE name LIKE 'cli%'")).toBe(2);
+}, 60_000);
+
 test('TypeORM 0.3 also accepts the driver for its sqlite type', async () => {
   const { DataSource, EntitySchema } = load('typeorm-0.3');
   const columns = { id: { type: Number, primary: true, generated: true } };

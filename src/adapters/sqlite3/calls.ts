@@ -14,7 +14,7 @@ export interface Request extends Pick<Call, 'isExclusive' | 'overlaps' | 'overta
   /** Returns the arguments of the callback, or null if it is not to be called. */
   work(session: Session): Promise<unknown[] | null> | unknown[] | null;
   /** Called after a failure was reported. */
-  onFailure?(): void;
+  onFailure?(error: Error): void;
 }
 
 export class Calls {
@@ -82,7 +82,7 @@ export class Calls {
       const error = asSqlite3Error(thrown);
       if (origin) error.stack += `\n${origin.stack}`;
       this.notify(request, () => this.#fail(request, error));
-      request.onFailure?.();
+      request.onFailure?.(error);
     }
   }
 }

@@ -9,18 +9,17 @@ import { isStepOfRebuild } from '../../api/rebuild-detection.ts';
 import { ConnectionState, callsCounter } from '../../client/connection-state.ts';
 import type { Row } from '../../client/contract.ts';
 import { lastWins } from '../../client/rows.ts';
-import { isLoosening, pragmaAt, refuseMore, switchOf } from '../../state-machine/pragmas.ts';
+import { pragmaAt, refuseMore, switchOf } from '../../state-machine/pragmas.ts';
 import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
 import { amendError, type QuorliteError } from '../../wire/error.ts';
 import { foldCase } from '../../wire/sql-names.ts';
-import { splitStatements } from '../../wire/sql-statements.ts';
-import { firstTokens, skipBlank, tokensOf, unquoted } from '../../wire/sql-tokenizer.ts';
+import { firstTokens, tokensOf, unquoted } from '../../wire/sql-tokenizer.ts';
 import { type TransactionMode, transactionEnded } from '../../wire/transaction-steps.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import type { ArrayResult, Connection, OpenTransaction } from '../connection.ts';
 import { driverError } from './errors.ts';
+import { Script } from './script.ts';
 import { type Bindings, bindTo, convertRow } from './values.ts';
 
 /** The result of a statement, with the connection's counters after it. */
@@ -127,17 +126,19 @@ export class Session {
 
   /** Runs a script up to its first error. */
   async script(sql: string): Promise<void> {
-    const { statements, rest } = splitStatements(sql);
-    const all = skipBlank(rest, 0, true) < rest.length ? [...statements, rest] : statements;
-    const [from, to] = this.#transaction || this.#held ? [0, 0] : this.#atomicPart(all);
-    for (const one of all.slice(0, from)) await this.execute(one, []);
-    if (from < to) {
-      const part = all.slice(from, to);
-      await this.#atomically(part.map((one) => bindTo(one, [])));
-      for (const kind of part.map(kindOf))
+    const script = new Script(sql);
+    for (let at = 0; at < script.statements.length; ) {
+      const isAlone = this.#transaction || this.#held || this.#refusesWrites;
+      const group = isAlone ? [] : script.groupAt(at, this.#state.loosensKeys);
+      if (group.length < 2) {
+        await this.execute(script.statements[at++]!, []);
+        continue;
+      }
+      await this.#atomically(group.map((one) => bindTo(one, [])));
+      for (const kind of group.map(kindOf))
         if (kind.verb === 'foreignKeys' && kind.on !== null) this.#state.keysOff = !kind.on;
+      at += group.length;
     }
-    for (const one of all.slice(to)) await this.execute(one, []);
   }
 
   /** Cancels the reads that are running outside a transaction. */
@@ -150,24 +151,6 @@ export class Session {
   async close(): Promise<void> {
     await this.#rollback();
     if (this.#held) await this.#sendHeld([]);
-  }
-
-  /**
-   * The statements of a script that must run as one transaction: those from the first that creates a TEMP object, needs
-   * foreign keys off or drops a table that is replaced later. A script that controls transactions itself has none.
-   */
-  #atomicPart(all: readonly string[]): [from: number, to: number] {
-    if (this.#refusesWrites || all.some((sql) => isControl(kindOf(sql)))) return [0, 0];
-    const changes = all.map((sql) => tableChangeAt(sql));
-    const lastRename = new Map(changes.map((one, i) => [one?.verb === 'rename' && one.to, i]));
-    const from = all.findIndex((sql, i) => {
-      const [pragma, change] = [pragmaAt(sql), changes[i]];
-      if (pragma !== null) return isLoosening(pragma);
-      if (change?.verb === 'drop' && (lastRename.get(change.table) ?? 0) > i) return true;
-      return this.#state.loosensKeys || tempCreatedBy(sql) !== null;
-    });
-    const to = all.findLastIndex((sql) => pragmaAt(sql) === null && !maintenanceOf(sql)) + 1;
-    return from < 0 || to <= from ? [0, 0] : [from, to];
   }
 
   get #refusesWrites(): boolean {
@@ -204,6 +187,8 @@ export class Session {
     const pragma = kind.verb === 'other' || kind.verb === 'foreignKeys' ? pragmaAt(sql) : null;
     if (pragma === null) return null;
     const { name } = pragma;
+    // Sequelize sends it for a password, without a callback. The package ignores it unless it is built with SQLCipher.
+    if (name === 'key') return NOTHING;
     const state = this.#state;
     const on = switchOf(pragma);
     let value = this.#flags.get(name);

@@ -167,7 +167,10 @@ export class Statement extends Emitter {
       this.#cursor = [];
       return complete(request);
     };
-    return this.#add(args, true, work, complete);
+    // The package does not complete a statement that it could not compile.
+    return this.#add(args, true, work, (request, { code }) => {
+      if (code !== 'SQLITE_ERROR' && code !== 'SQLITE_MISUSE') complete(request);
+    });
   }
 
   /** Ends the use of the statement. Later calls fail with `SQLITE_MISUSE`. */
@@ -196,7 +199,7 @@ export class Statement extends Emitter {
     args: readonly unknown[],
     executes: boolean,
     work: (session: Session, request: Request) => ReturnType<Request['work']>,
-    onFailure?: (request: Request) => void,
+    onFailure?: (request: Request, error: Sqlite3Error) => void,
   ): this {
     const [values, callback] = splitCallback(args);
     // Programs pass an optional callback on even if it is undefined.
@@ -210,7 +213,7 @@ export class Statement extends Emitter {
       ...(executes && { sql: this.sql }),
       target: this,
       callback,
-      onFailure: () => onFailure?.(request),
+      onFailure: (error) => onFailure?.(request, error as Sqlite3Error),
       work: (session) => {
         // The callback of `prepare` got the error.
         if (this.#state === 'invalid' && !callback) return null;
