@@ -6,7 +6,11 @@ import type { Engine } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import sqlite from '../sqlite/sqlite3.wasm';
 import trampolines from '../sqlite/trampolines.wasm';
+import { compileKernels } from '../vector/kernels.ts';
 import { SQLITE_HASH } from './sqlite-hash.ts';
+
+// Only a starting Worker may compile. Importing another file would break existing workerd configurations.
+compileKernels();
 
 let cached: Engine | undefined;
 

@@ -15,7 +15,10 @@ import {
 import { SQLITE } from './codes.ts';
 import { GENERATED_REFUSAL, lowerLimits } from './compile-limits.ts';
 import { ASK, NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
-import { readError, refusedError } from './errors.ts';
+import { withColumnOption } from '../vector/definition.ts';
+import { parseVectorIndex } from '../vector/index-sql.ts';
+import { SqlFailure } from './extension.ts';
+import { plainError, readError, refusedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import type { Authorized } from './linked-instance.ts';
@@ -106,9 +109,37 @@ export abstract class Compiler implements Authorized, StatementOwner {
           : compile();
       if (generated > 0) this.#checkAltered(compiled.statement);
       if (this.hasTemp && rights.schema && !trusted) checkTempDefinition(script, from, compiled);
-      return compiled;
+      if (!rights.schema || trusted || this.featureLevel < 3) return compiled;
+      return this.#completeVectorIndex(script, from, compiled, persistent);
     } finally {
       restoreLimits?.();
+    }
+  }
+
+  /** Checks the CREATE INDEX of a vector index, and compiles it again with the type of its column. */
+  #completeVectorIndex(
+    script: Script,
+    from: number,
+    given: Compiled,
+    persistent: boolean,
+  ): Compiled {
+    const { statement, next } = given;
+    const index = parseVectorIndex(script.sql.slice(from, next));
+    if (index === null || statement === null) return given;
+    statement.finalize();
+    let sql: string;
+    try {
+      sql = withColumnOption(script.sql.slice(from, next), index, (query) => this.rowsOf(query));
+    } catch (error) {
+      throw error instanceof SqlFailure ? plainError(error.code, error.message) : error;
+    }
+    const rewritten = { sql, given: script.sql, from, names: [], columns: [] };
+    const complete = new Script(this.instance, sql, rewritten);
+    this.rights = statement.rights;
+    try {
+      return { ...this.#compileAny(complete, 0, statement.rights, false, persistent), next };
+    } finally {
+      complete.free();
     }
   }
 

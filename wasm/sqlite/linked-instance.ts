@@ -36,6 +36,9 @@ export interface Authorized extends Permissions {
    * the schema is reloaded.
    */
   wroteOptions: boolean;
+  readonly db: Pointer;
+  /** Copies a page as the running statement sees it. A writer lacks this, because SQLite caches its changes. */
+  readPage?(page: number, out: Uint8Array): void;
 }
 
 /** A function as the trampoline calls it: results go through `sqlite3_result_*`. */
@@ -106,6 +109,10 @@ export class LinkedInstance {
     const id = this.#nextConnection++;
     this.#connections.set(id, connection);
     return id;
+  }
+
+  connectionAt(db: Pointer): Authorized {
+    return must([...this.#connections.values()].find((connection) => connection.db === db));
   }
 
   unregister(id: number): void {

@@ -122,6 +122,11 @@ export class ReaderConnection extends Connection implements Reader {
     return this.linked.files.epochOf(this.#file);
   }
 
+  readPage(page: number, out: Uint8Array): void {
+    this.linked.host.worked?.(0, 1);
+    this.linked.files.readPage(this.epoch(), page, out);
+  }
+
   step(statement: Pointer): number {
     const { instance } = this;
     const timed = this.#timer.leftMs !== Infinity && !this.unlimited;

@@ -156,6 +156,10 @@ export class PageFiles {
     return locked ? f64[(pointer + FILE_EPOCH) >> 3]! : this.#store.epoch;
   }
 
+  readPage(epoch: number, page: number, out: Uint8Array): void {
+    this.#store.read(epoch, (page - 1) * PAGE_SIZE, out);
+  }
+
   /** Address of the file opened last. */
   get lastOpened(): Pointer {
     return [...this.#readers.values()].at(-1)?.pointer ?? 0;
