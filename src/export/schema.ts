@@ -4,6 +4,7 @@ import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
+import { UPLOADS_TABLE } from '../wire/upload.ts';
 import { definitionIn, isVectorIndex, placeholderOf } from '../wire/vector-index.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
@@ -24,12 +25,13 @@ type SchemaRow = [SchemaObject['kind'], string, string, number, string | null];
 
 /**
  * Returns the objects of `tables`, or all, in creation order. Omits SQLite's internal tables and
- * those of an unfinished import. Throws `NOT_FOUND`.
+ * those of an unfinished import and of offline devices. Throws `NOT_FOUND`.
  */
 export function readSchema(snapshot: Snapshot, tables?: readonly string[]): SchemaObject[] {
   const rows = snapshot.all<SchemaRow>(
     `SELECT type, name, tbl_name, rootpage, sql FROM sqlite_schema
      WHERE tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name NOT GLOB 'quorlite_import*'
+       AND tbl_name <> '${UPLOADS_TABLE}'
      ORDER BY rowid`,
   );
   const special = rows.some(([type, , , root]) => type === 'table' && root === 0)
