@@ -127,6 +127,6 @@ try {
   }
 } finally {
   await server.close();
-  await cluster.stop();
+  await cluster.end();
   rmSync(folder, { recursive: true, force: true });
 }
