@@ -49,6 +49,11 @@ const TICKS: readonly Operation[] = Array(1100).fill({ op: 'tick' });
 
 /** Errors that are composed of several literals or follow a prefix: the operations, the stored text and the shown text. */
 const CASES: readonly (readonly [readonly Operation[], string, string])[] = [
+  [
+    [call('tokens.create', 'a', '0123456789ab', new Uint8Array(64), '{"rights":["edit"]}')],
+    'rights is a list of one or more of read, write, observe, admin',
+    'rights must be a list of one or more of read, write, observe, admin; the edit right requires feature level 3',
+  ],
   [[execute('-- nothing')], 'the text holds no statement', 'the SQL contains no statement'],
   [
     [{ op: 'settings', patch: { valueBytes: 1 } }],

@@ -37,15 +37,13 @@ test.each<[Role, Operation]>([
 });
 
 describe('the HTTP API', () => {
-  const paths = (role: Role): string[] =>
+  const paths = (role: Role | 'edit'): string[] =>
     ROUTES.filter(({ access }) => access === role).map(({ method, path }) => `${method} ${path}`);
 
-  test('requires read for reads, write for writes, and admin for cluster changes', () => {
+  test('requires read for reads, edit for rows, write for other writes, and admin for cluster changes', () => {
     expect(paths('read')).toContain('POST /v1/query');
+    expect(paths('edit')).toEqual(['POST /v1/execute', 'POST /v1/txn', 'POST /v1/batch']);
     expect(paths('write')).toEqual([
-      'POST /v1/execute',
-      'POST /v1/txn',
-      'POST /v1/batch',
       'POST /v1/migrate',
       'POST /v1/counters/:name',
       'DELETE /v1/counters/:name',
