@@ -12,7 +12,7 @@ import { serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
 import { App } from './app.ts';
-import { DATABASE_MODULES, samples, writeFiles } from './samples.ts';
+import { DATABASE_MODULES, samples, UNBUNDLED_IMPORT, writeFiles } from './samples.ts';
 
 const exec = promisify(execFile);
 const timeout = 900_000;
@@ -45,6 +45,10 @@ interface Framework {
 
 const SERVERLESS = samples(['api/visits.js'])['api/visits.js'];
 
+/** The page `/titles` of each framework renders these rows on the server, through its binding. */
+const ROWS = "[{ id: '1', title: 'Water the fern' }]";
+const OPEN = '() => connect(location.origin)';
+
 const FRAMEWORKS: readonly Framework[] = [
   {
     name: 'next',
@@ -65,6 +69,12 @@ const FRAMEWORKS: readonly Framework[] = [
     module: 'src/lib/server/db.js',
     files: {
       ...samples(['src/routes/visits/+server.js', 'src/hooks.server.js']),
+      'src/routes/titles/+page.svelte': `<script>
+        import { connect } from 'quorlite/client';
+        import { liveQuery, setQuorlite } from 'quorlite/svelte';
+        setQuorlite(${OPEN});
+        const titles = liveQuery('SELECT 1', { initialRows: ${ROWS} });
+        </script><p>{titles.rows[0].title}</p>`,
       'src/app.html': '<html><head>%sveltekit.head%</head><body>%sveltekit.body%</body></html>',
       'vite.config.js': `
         import adapter from '@sveltejs/adapter-node';
@@ -81,7 +91,13 @@ const FRAMEWORKS: readonly Framework[] = [
     module: 'server/utils/db.js',
     files: {
       ...samples(['server/routes/visits.post.js', 'server/plugins/database.js']),
-      'app/app.vue': '<template><p>Visits</p></template>',
+      'app/plugins/quorlite.js': `import { connect } from 'quorlite/client';
+        import { quorlitePlugin } from 'quorlite/vue';
+        export default defineNuxtPlugin(({ vueApp }) => void vueApp.use(quorlitePlugin, ${OPEN}));`,
+      'app/app.vue': `<script setup>
+        import { useLiveQuery } from 'quorlite/vue';
+        const { rows } = useLiveQuery('SELECT 1', { initialRows: ${ROWS} });
+        </script><template><p>{{ rows[0].title }}</p></template>`,
       'nuxt.config.js': `export default { compatibilityDate: '2026-01-01', devtools: { enabled: false }, telemetry: false };`,
     },
     dev: 'nuxt dev --host $HOST --port $PORT',
@@ -143,6 +159,30 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
     for (const [at, path] of routes.entries()) expect(await app.visit(path)).toBe(before + at + 1);
   }
 
+  async function checkBinding(app: App): Promise<void> {
+    expect(await app.text('GET', '/titles')).toContain('<p>Water the fern</p>');
+  }
+
+  test('next renders the React binding beside an embedded database', { timeout }, async () => {
+    const folder = join(project, 'next-binding');
+    const next = FRAMEWORKS[0]!;
+    writeFiles(folder, {
+      ...samples(['app/visits/route.js']),
+      'app/layout.js': next.files['app/layout.js']!,
+      'app/titles/page.js': `'use client';
+        import { connect } from 'quorlite/client';
+        import { QuorliteProvider, useLiveQuery } from 'quorlite/react';
+        const Titles = () => <p>{useLiveQuery('SELECT 1', { initialRows: ${ROWS} }).rows[0].title}</p>;
+        export default () => <QuorliteProvider source={${OPEN}}><Titles /></QuorliteProvider>;`,
+      [next.module]: DATABASE_MODULES.embedded.replace(/.*/, UNBUNDLED_IMPORT),
+      'package.json': JSON.stringify({ type: 'module', dependencies: { quorlite: '*' } }),
+    });
+    await exec('sh', ['-c', next.build], { cwd: folder, env });
+    const app = await run(next.start, folder);
+    expect(await app.visit()).toBe(1);
+    await checkBinding(app);
+  });
+
   describe.each(FRAMEWORKS)('$name', (framework) => {
     describe.each(['embedded', 'remote'] as const)('%s', (kind) => {
       async function create(mode: string): Promise<string> {
@@ -167,7 +207,7 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
           await app.printed(edit.toUpperCase(), visit);
           await visit();
         }
-        if (framework.name === 'next') await checkNext(app, visits);
+        await (framework.name === 'next' ? checkNext(app, visits) : checkBinding(app));
       });
 
       test('the build needs no database, and the server stops on SIGTERM', {
@@ -188,7 +228,7 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
         expect(await first.stop('SIGTERM'), first.output).toBe(framework.exitCode);
         const second = await run(framework.start, folder);
         expect(await second.visit()).toBe(2);
-        if (framework.name === 'next') await checkNext(second, 2);
+        await (framework.name === 'next' ? checkNext(second, 2) : checkBinding(second));
       });
     });
   });

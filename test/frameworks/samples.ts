@@ -21,6 +21,9 @@ export const DATABASE_MODULES = {
   remote: onlyBlock(FRAMEWORKS, 'import { connect }'),
 };
 
+/** The first line of the embedded module in a Next.js application that uses the React binding. */
+export const UNBUNDLED_IMPORT = onlyBlock(FRAMEWORKS, 'const { startNode }');
+
 export function writeFiles(folder: string, files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
