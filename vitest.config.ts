@@ -25,7 +25,9 @@ const SLOW_UNIT_TESTS = `
 /** A file belongs to the first tier that matches it, so the last tier takes all that remain. */
 const TIERS = {
   campaigns: tests('test/{frameworks,soak}/'),
-  compat: tests('test/{bindings,deploy,orms,package,protocols,sqlite3,tools,upgrade}/'),
+  compat: tests(
+    'test/{bindings,deploy,orms,package,protocols,sqlite3,tools,upgrade,vector-stores}/',
+  ),
   runtimes: tests('test/runtimes/'),
   integration: tests(`
     test/!(docs|faults|offline|scenarios|sim|tidy|unit)/

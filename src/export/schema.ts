@@ -1,5 +1,6 @@
 /** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
+import { withoutColumnOption } from '../../wasm/vector/index-sql.ts';
 import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
@@ -72,7 +73,13 @@ export function withPlaceholders(objects: readonly SchemaObject[]): SchemaObject
     if (!indexes.includes(object)) return object;
     let name = `${object.name}_definition`;
     while (taken.has(foldCase(name))) name += '_';
-    return { kind: 'view', name, owner: name, root: 0, sql: placeholderOf(name, object.sql!) };
+    return {
+      kind: 'view',
+      name,
+      owner: name,
+      root: 0,
+      sql: placeholderOf(name, withoutColumnOption(object.sql!)),
+    };
   });
 }
 

@@ -5,30 +5,23 @@
  * expects shadow tables. An export therefore has a placeholder instead: a view that returns the
  * index's definition. An import turns the placeholder back into the index.
  */
-import { foldCase, quotedName } from './sql-names.ts';
+import { INDEX_FUNCTION, parseVectorIndex } from '../../wasm/vector/index-sql.ts';
+import { quotedName, quotedText } from './sql-names.ts';
 import { Tokens } from './sql-tokenizer.ts';
 
-const FUNCTION = 'libsql_vector_idx';
 const COLUMN = 'create_vector_index';
 
 /** Selects the name, table and SQL of every index for which `isVectorIndex` may hold. */
-export const VECTOR_INDEXES = `SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'index' AND instr(lower(sql), '${FUNCTION}')`;
+export const VECTOR_INDEXES = `SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'index' AND instr(lower(sql), '${INDEX_FUNCTION}')`;
 
 /** Whether a statement creates a vector index. */
 export function isVectorIndex(sql: string): boolean {
-  const tokens = new Tokens(sql);
-  if (!tokens.take('CREATE', 'INDEX')) return false;
-  tokens.pass('(');
-  while (tokens.token !== '') {
-    if (foldCase(tokens.name()) === FUNCTION && tokens.take('(')) return true;
-  }
-  return false;
+  return parseVectorIndex(sql) !== null;
 }
 
 /** The statement that creates the placeholder `view` for an index's definition. */
 export function placeholderOf(view: string, definition: string): string {
-  const literal = `'${definition.replaceAll("'", "''")}'`;
-  return `CREATE VIEW ${quotedName(view)} AS SELECT ${literal} AS ${COLUMN}`;
+  return `CREATE VIEW ${quotedName(view)} AS SELECT ${quotedText(definition)} AS ${COLUMN}`;
 }
 
 /** The definition of the index that a placeholder stands for. Null for any other statement. */

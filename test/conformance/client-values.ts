@@ -78,6 +78,8 @@ export function testClientValues(fixture: ClientFixture): void {
       const decoded = Array(4).fill({ v: Float32Array.of(0.1, -2) });
       expect(await client.query(read, [vector], { decode })).toEqual(decoded);
       expect(await collect(client.stream(read, [vector], { decode }))).toEqual(decoded);
+      const cached = (given: Float32Array) => client.query(read, [given], { decode, cache: true });
+      expect([await cached(vector), await cached(Float32Array.of(1, 2))]).toEqual([decoded, []]);
       // Programs rely on bytes without that decoder, and on a buffer that holds nothing else.
       const [bytes] = await client.queryColumn<Uint8Array>(read, [vector], { decode: true });
       expect(bytes).toBeInstanceOf(Uint8Array);

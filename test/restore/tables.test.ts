@@ -179,3 +179,13 @@ test('the undo point can be restored although the import outruns continuous back
   await db.backups.restoreTables({ tables: ['t'], ...undo, replace: true });
   expect(await numbers(db)).toEqual([7]);
 });
+
+test('a table returns with its vector index', async () => {
+  const { db } = await shop();
+  await db.batch(`CREATE TABLE docs (e F32_BLOB(2)); CREATE INDEX near ON docs (libsql_vector_idx(e));
+    INSERT INTO docs VALUES (vector('[0, 1]')), (vector('[1, 0]'))`);
+  const { index } = await db.backups.flush();
+  await db.execute('DROP TABLE docs');
+  await db.backups.restoreTables({ tables: ['docs'], index });
+  expect(await rows(db, "SELECT id FROM vector_top_k('near', '[1, 0]', 1)")).toEqual([[2]]);
+});

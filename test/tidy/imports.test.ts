@@ -40,6 +40,8 @@ const LAYERS: { readonly [beginning: string]: string } = {
   'src/exports/client-node.ts': 'entry',
   'src/exports/shared-client.ts': 'client-entry',
   'wasm/': 'engines',
+  // It only parses SQL, and exports use it too.
+  'wasm/vector/index-sql.ts': 'wire',
   'wasm/engine.ts': 'engine',
   'wasm/limits.ts': 'engine',
   'wasm/page-store.ts': 'engine',

@@ -8,9 +8,10 @@ import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { foldCase } from '../../wire/sql-names.ts';
-import { libsqlShadowTables } from '../vector-indexes.ts';
+import { definitionIn } from '../../wire/vector-index.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
+import { libsqlShadowTables } from '../vector-indexes.ts';
 import { hasKeyAction } from './foreign-keys.ts';
 import {
   type Definition,
@@ -66,6 +67,7 @@ export class Plan {
     this.#refuseRowsWithoutTable();
     this.#chooseRebuilt();
     this.#noteTimeZone();
+    this.#notePlaceholders();
     this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
     if (survey.script === null) return;
     this.notes.push(
@@ -148,6 +150,14 @@ export class Plan {
     this.notes.push(
       `the time zone of every node is UTC, so the modifiers 'localtime' and 'utc' have no effect in ${places.join(', ')}; use a fixed offset such as '+9 hours', or convert times in the application`,
     );
+  }
+
+  #notePlaceholders(): void {
+    for (const { name } of this.schema.filter(({ sql }) => definitionIn(sql) !== null)) {
+      this.notes.push(
+        `the vector index that the view ${name} defines is not built, because the input does not have its table`,
+      );
+    }
   }
 
   #actionOn(table: string): ImportTable['action'] {

@@ -6,6 +6,7 @@
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { ownerOfShadow, sourceOf } from '../../wire/full-text.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import { selectAllOf } from '../sql-text.ts';
 import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../vector-sources.ts';
 
@@ -43,7 +44,7 @@ export class TableSources {
       else if (type === 'table') this.#virtual.set(table.toLowerCase(), [table, sql]);
       else this.#viewsMayHide ||= HIDING_JOIN.test(sql);
       this.#viewsMaySearch ||= SEARCH.test(sql);
-      if (table.toLowerCase() === TOP_K) this.#hasTopK = false;
+      if (foldCase(table) === TOP_K) this.#hasTopK = false;
     });
   }
 
