@@ -214,7 +214,8 @@ const WITHOUT_TRANSACTIONS: Programs = {
       log.push(await sql);
     }
     await run.on(db, 'all', "PRAGMA KEY='a password'");
-    await run.on(db, 'close');
+    db.close(run.note('close'));
+    await run.on(db, 'run', 'DELETE FROM t');
     for (const method of ['run', 'exec']) await run.on(db, method, 'SELECT 1');
     await run.on(db, 'close');
     const shared = new sqlite3.cached.Database(name);
@@ -225,8 +226,12 @@ const WITHOUT_TRANSACTIONS: Programs = {
     );
     log.push(Object.fromEntries(constants.map((key) => [key, sqlite3[key]])));
   },
-  async 'a callback overtakes exec'(run) {
+  async 'a callback overtakes exec and close'(run) {
     const { db } = run;
+    const other = new run.sqlite3.Database(run.name);
+    await run.on(other, 'wait');
+    other.get('SELECT 1', () => other.run('DELETE FROM t WHERE id = 3'));
+    await run.on(other, 'close');
     db.get('SELECT 1', () => db.run("INSERT INTO t (a) VALUES ('first')"));
     await run.call('exec', "INSERT INTO t (a) VALUES ('second')");
   },

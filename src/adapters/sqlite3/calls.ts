@@ -9,18 +9,20 @@ export interface Request extends Pick<Call, 'isExclusive' | 'overlaps' | 'overta
   /** `this` of the callback. */
   readonly target: Emitter;
   readonly callback: Listener | undefined;
+  /** A call of a prepared statement. */
+  readonly isOfStatement?: boolean;
   /** Reported by the events `trace` and `profile`. */
   readonly sql?: string;
   /** Returns the arguments of the callback, or null if it is not to be called. */
   work(session: Session): Promise<unknown[] | null> | unknown[] | null;
-  /** Called after a failure was reported. */
-  onFailure?(error: Error): void;
 }
 
 export class Calls {
   /** Null before the database is open, and after it is closed. */
   session: Session | null = null;
   isSerialized = false;
+  /** Set by `close`. From then on, only statements and the callbacks of earlier calls can add calls that run before it. */
+  isClosing = false;
   /** Whether errors get the stack of the call that caused them. */
   isVerbose = false;
   /** The request whose callback is running. */
@@ -34,7 +36,9 @@ export class Calls {
 
   add(request: Request): Call {
     const call = this.#callOf(request);
-    this.#scheduler.add(call);
+    const isLate = this.isClosing && this.current === null && !request.isOfStatement;
+    if (isLate) this.#scheduler.addLast(call);
+    else this.#scheduler.add(call);
     return call;
   }
 
@@ -64,15 +68,16 @@ export class Calls {
 
   #callOf(request: Request): Call {
     const origin = this.isVerbose ? new Error('called from') : null;
+    const closed = this.session ? 'Database handle is closed' : 'Database is closed';
     const { isExclusive = false, overlaps = false, overtakes = false } = request;
-    return { isExclusive, overlaps, overtakes, run: () => this.#run(request, origin) };
+    return { isExclusive, overlaps, overtakes, run: () => this.#run(request, origin, closed) };
   }
 
-  async #run(request: Request, origin: Error | null): Promise<void> {
+  async #run(request: Request, origin: Error | null, closed: string): Promise<void> {
     const { target, callback, sql } = request;
     const startedAt = performance.now();
     try {
-      if (this.session === null) throw driverError('SQLITE_MISUSE', 'Database is closed');
+      if (this.session === null) throw driverError('SQLITE_MISUSE', closed);
       if (sql !== undefined) this.notify(null, () => this.database.emit('trace', sql));
       const args = await request.work(this.session);
       if (sql !== undefined)
@@ -82,7 +87,6 @@ export class Calls {
       const error = asSqlite3Error(thrown);
       if (origin) error.stack += `\n${origin.stack}`;
       this.notify(request, () => this.#fail(request, error));
-      request.onFailure?.(error);
     }
   }
 }

@@ -113,7 +113,7 @@ export class Database extends Emitter {
     return this;
   }
 
-  /** Calls the first callback for each row, and then the second with the number of rows. An error goes to the first. */
+  /** Calls the first callback for each row, and then the second with the number of rows. Check both for an error. */
   each<T = Row>(sql: string, ...args: EachArgs<T>): this;
   /** The same with one value, an array of values or an object of values. */
   each<T = Row>(sql: string, values: Values[0], ...args: EachArgs<T>): this;
@@ -162,10 +162,12 @@ export class Database extends Emitter {
   /** Waits for all calls, rolls back an open transaction, and closes the connection. The client stays open. */
   close(callback?: Callback<Database>): this {
     const calls = this.#ready();
+    calls.isClosing = true;
     calls.addLast({
       target: this,
       callback,
       work: async (session) => {
+        calls.isClosing = false;
         await session.close();
         calls.session = null;
         calls.notify(null, () => this.#changeTo(false, callback));

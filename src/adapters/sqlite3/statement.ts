@@ -143,7 +143,7 @@ export class Statement extends Emitter {
     });
   }
 
-  /** Calls the first callback for each row, and then the second with the number of rows. An error goes to the first. */
+  /** Calls the first callback for each row, and then the second with the number of rows. Check both for an error. */
   each<T = Row>(...args: EachArgs<T>): this;
   /** The same with one value, an array of values or an object of values. */
   each<T = Row>(values: Values[0], ...args: EachArgs<T>): this;
@@ -152,29 +152,30 @@ export class Statement extends Emitter {
   each(...given: unknown[]): this {
     const [before, last] = splitCallback(given);
     const [args, onComplete] = splitCallback(before)[1] ? [before, last] : [given, undefined];
-    const onRow = splitCallback(args)[1];
+    const [values, onRow] = splitCallback(args);
     const calls = this.#calls;
     let count = 0;
-    const complete = (request: Request): null => {
-      calls.notify(request, () => onComplete?.call(this, null, count));
-      return null;
+    const finish = (error: Sqlite3Error | null): void => {
+      // The package passes a compile error to the last callback only, and other errors to the first.
+      const isRejected = error?.code === 'SQLITE_ERROR' || error?.code === 'SQLITE_MISUSE';
+      if (isRejected && onComplete && this.#use !== 'prepared') return onComplete.call(this, error);
+      if (error) onRow?.call(this, error);
+      if (!isRejected) onComplete?.call(this, null, count);
     };
-    const work = async (session: Session, request: Request): Promise<null> => {
+    return this.#add(onRow ? [...values, finish] : values, true, async (session, request) => {
       await session.rows(this.sql, this.#bindings, (row) => {
         count++;
         calls.notify(request, () => onRow?.call(this, null, row));
       });
       this.#cursor = [];
-      return complete(request);
-    };
-    // The package does not complete a statement that it could not compile.
-    return this.#add(args, true, work, (request, { code }) => {
-      if (code !== 'SQLITE_ERROR' && code !== 'SQLITE_MISUSE') complete(request);
+      return [null];
     });
   }
 
   /** Ends the use of the statement. Later calls fail with `SQLITE_MISUSE`. */
   finalize(callback?: (this: Statement, error?: Sqlite3Error) => void): Database {
+    // `close` does not require it, so it may also come afterwards.
+    if (this.#calls.session === null && !callback) return this.#calls.database as Database;
     this.#add(callback ? [callback] : [], false, () => {
       this.#state = 'finalized';
       this.#cursor = null;
@@ -199,7 +200,6 @@ export class Statement extends Emitter {
     args: readonly unknown[],
     executes: boolean,
     work: (session: Session, request: Request) => ReturnType<Request['work']>,
-    onFailure?: (request: Request, error: Sqlite3Error) => void,
   ): this {
     const [values, callback] = splitCallback(args);
     // Programs pass an optional callback on even if it is undefined.
@@ -208,12 +208,11 @@ export class Statement extends Emitter {
     const calls = this.#calls;
     const request: Request = {
       ...(this.#use === 'prepared'
-        ? { overtakes: calls.current !== null && !this.#lastCall?.isHeld }
+        ? { isOfStatement: true, overtakes: calls.current !== null && !this.#lastCall?.isHeld }
         : this.#placeOfDatabaseCall()),
       ...(executes && { sql: this.sql }),
       target: this,
       callback,
-      onFailure: (error) => onFailure?.(request, error as Sqlite3Error),
       work: (session) => {
         // The callback of `prepare` got the error.
         if (this.#state === 'invalid' && !callback) return null;
