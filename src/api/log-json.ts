@@ -48,6 +48,7 @@ function entryJson(entry: LogEntry, values: boolean): string {
     return `${head},"membership":${JSON.stringify(membershipOf(membership))}}`;
   }
   if (kind === 'level') return `${head},"level":${entry.level}}`;
+  if (kind === 'engine') return `${head},"engine":${JSON.stringify(entry.engine)}}`;
   if (kind === 'empty') return `${head}}`;
   let shown = '';
   for (const command of commands) {

@@ -71,6 +71,22 @@ ${URL_DETAILS}`,
     examples: ['quorlite cluster transfer', 'quorlite cluster transfer 2 http://10.0.0.1:4001'],
     run: transfer,
   },
+  {
+    name: 'engine',
+    summary: 'Switch the cluster to another SQL engine that all members have',
+    words: 'ENGINE [URL…]',
+    maxWords: MAX_WORDS,
+    flags: { 'dry-run': CHANGE_FLAGS['dry-run']!, ...CONNECTION_FLAGS },
+    details: `ENGINE is a name from quorlite cluster status, or its start, such as sqlite or sqlite/3.54.1. Restart every member
+with that engine in --extra-engines first.
+
+${URL_DETAILS}`,
+    examples: [
+      'quorlite cluster engine sqlite --dry-run',
+      'quorlite cluster engine sqlite/3.54.1 http://10.0.0.1:4001',
+    ],
+    run: switchEngine,
+  },
 ];
 
 export const clusterCommand: Command = {
@@ -204,6 +220,24 @@ async function transfer(invocation: Invocation): Promise<number> {
   return ExitCode.ok;
 }
 
+async function switchEngine(invocation: Invocation): Promise<number> {
+  const { flags, output, words } = invocation;
+  const [engine, ...urls] = words;
+  if (engine === undefined || engine.includes(':'))
+    throw new UsageError('the engine is missing', 'quorlite cluster engine ENGINE');
+  const target = targetOf(invocation, urls);
+  const dryRun = flags.on('dry-run');
+  const after = await changeCluster(target, (client) =>
+    client.cluster.switchEngine(engine, { ...options(target), dryRun }),
+  );
+  if (!dryRun) printStatus(after, output);
+  else
+    output.result({ dryRun }, () =>
+      output.line('dry run: the switch would be accepted; nothing was changed'),
+    );
+  return ExitCode.ok;
+}
+
 /** Retries until the timeout while another change is in progress or a member is catching up. */
 function changeCluster(
   target: Target,
@@ -241,6 +275,7 @@ function printStatus(clusterStatus: ClusterStatus, output: Output): void {
     if (clusterStatus.waiting !== '') output.line(output.paint('warn', clusterStatus.waiting));
     const features = featureLine(clusterStatus);
     if (features !== '') output.line(features);
+    for (const line of engineLines(clusterStatus)) output.line(line);
     if (clusterStatus.backup !== undefined) output.line(healthLine(clusterStatus.backup, output));
     const rows = clusterStatus.members.map((member) => memberRow(member, output));
     const columns = [
@@ -268,6 +303,21 @@ function featureLine({ features }: ClusterStatus): string {
   const { level, newest, waiting } = features;
   if (level >= newest) return `feature level ${level}`;
   return `feature level ${level}; ${newest} ${waiting === '' ? 'will be enabled shortly' : waiting}`;
+}
+
+/** A cluster with a single engine has no choice to report, unless a reachable member lacks it. */
+function engineLines({ engines, members }: ClusterStatus): string[] {
+  if (engines === undefined) return [];
+  const { current, available, waiting } = engines;
+  const isLacking = available.some(({ missingOn }) =>
+    members.some(({ id, reachable }) => reachable && missingOn.includes(id)),
+  );
+  if (available.length < 2 && !isLacking) return [];
+  const lines = available.map(({ name, missingOn }) => {
+    const missing = missingOn.length === 0 ? '' : `; missing on node ${missingOn.join(', ')}`;
+    return `engine ${name} ${name === current ? 'in force' : 'available'}${missing}`;
+  });
+  return waiting === '' ? lines : [...lines, waiting];
 }
 
 function memberRow(member: MemberStatus, output: Output): string[] {

@@ -56,6 +56,7 @@ export const proxyCommand: Command = {
       ...NODE_FLAGS['engine']!,
       help: "SQL engine of the read replica; must match the cluster's",
     },
+    'extra-engines': NODE_FLAGS['extra-engines']!,
     limits: {
       ...NODE_FLAGS['limits']!,
       help: 'Proxy limits (maxConnections, maxBodyBytes, headersMs, shutdownMs); others apply to the read replica',
@@ -82,6 +83,7 @@ async function run(invocation: Invocation): Promise<number> {
   const metrics = metricsAt === undefined ? undefined : addressOf('metrics', metricsAt);
   const config = flagLayer({
     engine: flags.text('engine'),
+    extraEngines: flags.text('extra-engines'),
     limits: flags.text('limits'),
     log: flags.text('log'),
   }).values as NodeConfig;

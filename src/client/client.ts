@@ -126,6 +126,11 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
         if (to !== undefined) checkMember(to);
         return driver.admin({ op: 'transfer', to }, callLimits(options));
       },
+      switchEngine: async (engine, options) => {
+        if (typeof engine !== 'string') throw badRequest('an engine name must be a string');
+        const { dryRun } = memberFlags(options);
+        return driver.admin({ op: 'switchEngine', engine, dryRun }, callLimits(options));
+      },
     },
     statements: {
       list: async (options) => driver.statements({}, callLimits(options)),

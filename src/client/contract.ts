@@ -470,6 +470,14 @@ export interface Client extends ChangeFeed, Topics {
     demote(id: number, options?: MemberOptions): Promise<ClusterStatus>;
     /** Transfers leadership to node `to`, or by default to the most up-to-date voter. */
     transfer(to?: number, options?: CallOptions): Promise<ClusterStatus>;
+    /**
+     * Switches the cluster to another SQL engine, named like `sqlite` or `sqlite/3.54.1`. Fails with `CONFLICT` unless
+     * every member is reachable and has it, and with `NOT_SUPPORTED` if it cannot use the schema. Requires feature level 3.
+     *
+     * @example
+     * await db.cluster.switchEngine('sqlite', { dryRun: true });
+     */
+    switchEngine(engine: string, options?: Omit<MemberOptions, 'force'>): Promise<ClusterStatus>;
   };
   /** The statements that are running in the cluster. Requires admin rights. */
   readonly statements: {

@@ -67,7 +67,14 @@ export const KEY_SYNTAX: { readonly [K in ConfigKey]: KeySyntax } = {
     ...verbatim('durable|interval:200ms|os'),
     help: 'When the log is synced to disk: before a write is acknowledged, periodically, or by the OS',
   },
-  engine: { ...verbatim('sqlite|sqljs'), help: 'SQL engine; must be the same on all nodes' },
+  engine: {
+    ...verbatim('sqlite|sqljs|FILE.wasm'),
+    help: 'SQL engine of a new cluster; must be the same on all nodes',
+  },
+  extraEngines: {
+    ...list('ENGINE,…', (text) => text),
+    help: 'Other SQL engines that the node can run, for an engine switch or for older data',
+  },
   secretRaft: { ...SECRET, help: 'Shared secret with which nodes authenticate each other' },
   secretApi: { ...SECRET, help: 'API secret, which grants full admin access' },
   secretApiAlternate: { ...SECRET, help: 'Second API secret, accepted while secretApi is rotated' },

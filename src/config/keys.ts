@@ -21,6 +21,14 @@ export const MAX_NODE_ID = 999_999_999;
 
 const DAY_MS = 86_400_000;
 
+/** Their names must fit in a hello. */
+const MAX_EXTRA_ENGINES = 8;
+
+function checkEngine(value: unknown): string | null {
+  if (typeof value === 'string' && value.endsWith('.wasm')) return null;
+  return orObject(oneOf(['sqlite', 'sqljs']))(value);
+}
+
 /** The validator of each key, in documentation order. */
 export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   id: checkId,
@@ -31,7 +39,11 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   dataDir: checkText,
   storage: oneOf(['file', 'memory']),
   sync: checkSync,
-  engine: orObject(oneOf(['sqlite', 'sqljs'])),
+  engine: checkEngine,
+  extraEngines: (value) =>
+    Array.isArray(value) && value.length > MAX_EXTRA_ENGINES
+      ? `must have at most ${MAX_EXTRA_ENGINES} entries`
+      : listOf(checkEngine)(value),
   secretRaft: checkSecret,
   secretApi: checkSecret,
   secretApiAlternate: checkSecret,

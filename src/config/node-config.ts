@@ -9,6 +9,9 @@ import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig } from './jwt-config.ts';
 import type { TlsConfig } from './tls-config.ts';
 
+/** A SQL engine: a name, an engine object, or the path (in a browser, the URL) of another official `sqlite3.wasm`. */
+export type EngineSource = 'sqlite' | 'sqljs' | `${string}.wasm` | Engine;
+
 /**
  * Configuration of a node. Every key is optional, and has the same name in a TOML file. Invalid values are rejected
  * with `CONFIG_INVALID`.
@@ -51,8 +54,13 @@ export interface NodeConfig {
    * majority of nodes loses power at the same time.
    */
   readonly sync?: 'durable' | 'os' | `interval:${number}ms` | undefined;
-  /** SQL engine; must be the same on all nodes. Default: `'sqlite'`. */
-  readonly engine?: 'sqlite' | 'sqljs' | Engine | undefined;
+  /**
+   * The SQL engine of a new cluster, which must be the same on all its nodes. A running cluster upgrades to it once it is
+   * a newer build of the cluster's engine on every member. Default: `'sqlite'`.
+   */
+  readonly engine?: EngineSource | undefined;
+  /** Other engines that the node can run: the one that the cluster will switch to, or the one that wrote older data. */
+  readonly extraEngines?: readonly EngineSource[] | undefined;
   /**
    * Shared secret with which nodes authenticate each other, of at least 16 characters. `file:PATH` and `env:NAME` read
    * it from a file or an environment variable.

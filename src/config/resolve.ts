@@ -72,6 +72,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     storage: config.storage ?? 'file',
     sync: resolveSync(config.sync ?? 'durable'),
     engine: config.engine ?? 'sqlite',
+    extraEngines: config.extraEngines ?? [],
     secretRaft,
     secretApi,
     secretApiAlternate,

@@ -1,6 +1,5 @@
 /** Types of a validated configuration. */
 
-import type { Engine } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
@@ -11,6 +10,7 @@ import type { Origins } from './config-error.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig, ResolvedJwt } from './jwt-config.ts';
 import type { NodeLimits } from './limits.ts';
+import type { EngineSource } from './node-config.ts';
 import type { ResolvedTls } from './tls-config.ts';
 
 export interface ConfiguredNode {
@@ -41,7 +41,8 @@ export interface ResolvedConfig {
   readonly dataDir: string;
   readonly storage: 'file' | 'memory';
   readonly sync: SyncMode;
-  readonly engine: 'sqlite' | 'sqljs' | Engine;
+  readonly engine: EngineSource;
+  readonly extraEngines: readonly EngineSource[];
   /** The secrets, with `file:` and `env:` references resolved. */
   readonly secretRaft: string | null;
   readonly secretApi: string | null;

@@ -62,7 +62,9 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'tls':
       return resolved.tls ? redactedTls(resolved.tls) : null;
     case 'engine':
-      return typeof resolved.engine === 'string' ? resolved.engine : resolved.engine.id.name;
+      return engineText(resolved.engine);
+    case 'extraEngines':
+      return resolved.extraEngines.map(engineText);
     case 'observe':
       return resolved.observe?.urls ?? null;
     case 'console':
@@ -72,4 +74,8 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     default:
       return resolved[key as Exclude<keyof NodeConfig, 'nodes'>];
   }
+}
+
+function engineText(engine: ResolvedConfig['engine']): string {
+  return typeof engine === 'string' ? engine : engine.id.name;
 }

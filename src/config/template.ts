@@ -22,6 +22,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   storage: '"file"',
   sync: '"durable"',
   engine: '"sqlite"',
+  extraEngines: '["sqljs"]',
   secretApiAlternate: '"file:secret-api-new"',
   tls: '"auto"',
   jwt: '{ jwksUrl = "https://id.example.com/jwks", issuer = "https://id.example.com", audience = "db" }',

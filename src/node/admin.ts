@@ -1,15 +1,17 @@
 /**
- * Administrative requests: add, remove, promote or demote a member, and transfer leadership. Any
+ * Administrative requests: add, remove, promote or demote a member, transfer leadership, and switch engines. Any
  * node accepts them, forwards them to the leader, and retries after a leader change. Deadlines are
  * monotonic times, and nothing is proposed after its deadline.
  */
 import type { Raft } from '../raft/contract.ts';
 import { bestSuccessor } from '../raft/successor.ts';
+import { selectsEngine } from '../state-machine/engines.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { DEMOTES_FROM_LEVEL } from '../wire/membership.ts';
 import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
 import type { NodeInside } from './inside.ts';
+import { cannotSwitch, type EngineSwitch } from './members/engine-switch.ts';
 import { levelsOf } from './members/feature-levels.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './members/majority.ts';
 import {
@@ -33,8 +35,13 @@ const MAX_POLLS = 100;
 
 type Done = (error: QuorliteError | null) => void;
 
+type AdminNode = NodeInside & {
+  readonly membership: MembershipManager;
+  readonly engines: EngineSwitch;
+};
+
 export class Admin {
-  readonly #node: NodeInside & { readonly membership: MembershipManager };
+  readonly #node: AdminNode;
   /** Leadership transfers that wait for the next leader. */
   #onLeaderChange: ((leader: ReplicaId) => void)[] = [];
   /** Pending requests of this node. */
@@ -43,7 +50,7 @@ export class Admin {
   readonly #transfers = new Set<Done>();
   #stopped: QuorliteError | null = null;
 
-  constructor(node: NodeInside & { readonly membership: MembershipManager }) {
+  constructor(node: AdminNode) {
     this.#node = node;
   }
 
@@ -78,7 +85,7 @@ export class Admin {
     };
     const cancel = this.#after(timeoutMs, () => {
       const what =
-        'the membership change timed out; steps that the leader has already proposed may still take effect';
+        'the change timed out; steps that the leader has already proposed may still take effect';
       finish(new QuorliteError('TIMEOUT', what, { outcome: 'unknown' }));
     });
     if (this.#stopped) {
@@ -116,7 +123,8 @@ export class Admin {
     if (role === 'leader') this.lead(request, deadline, retry);
     else if (request.op === 'transfer' || !hello || levelsOf(hello)[1] >= DEMOTES_FROM_LEVEL) {
       this.#forward(leader, request, deadline, retry);
-    } else this.#forwardToOlder(leader, request, deadline, retry);
+    } else if (request.op === 'switchEngine') done(cannotSwitch());
+    else this.#forwardToOlder(leader, request, deadline, retry);
   }
 
   #forward(leader: ReplicaId, request: AdminRequest, deadline: number, done: Done): void {
@@ -206,6 +214,10 @@ export class Admin {
     }
     if (request.op === 'transfer') {
       this.#transfer(request.to, deadline, done);
+      return;
+    }
+    if (request.op === 'switchEngine') {
+      this.#node.engines.request(request.engine, request.dryRun === true, deadline, done);
       return;
     }
     const waiter = { deadline, checkedSince: request.force ? undefined : this.#node.now(), done };
@@ -327,6 +339,7 @@ function isInForce(request: AdminRequest, status: ClusterStatus, term: number): 
     const { leader } = status;
     return leader !== null && (leader === request.to || status.term > term);
   }
+  if (request.op === 'switchEngine') return selectsEngine(request.engine, status.engines!.current);
   const member = status.members.find(({ id }) => id === request.id);
   if (request.op === 'removeMember') return member === undefined || status.node === request.id;
   if (request.op === 'demote') return member?.voter !== true;

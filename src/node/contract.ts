@@ -181,6 +181,20 @@ export interface FeatureStatus {
   readonly waiting: string;
 }
 
+/** The SQL engines of the cluster. Each is named `name/version/hash`. */
+export interface EngineStatus {
+  /** The engine in force. */
+  readonly current: string;
+  /** The engine in force and all others that a member has. Observers report none. */
+  readonly available: readonly {
+    readonly name: string;
+    /** The ids of the members that lack it or are unreachable. A switch requires that there are none. */
+    readonly missingOn: readonly number[];
+  }[];
+  /** What prevents the upgrade to the engine that the reporting node is configured with, or an empty string. */
+  readonly waiting: string;
+}
+
 /** The state of the cluster as seen by one node. */
 export interface ClusterStatus {
   /** The cluster id, as 14 hexadecimal digits. Empty before bootstrap. */
@@ -215,6 +229,8 @@ export interface ClusterStatus {
   readonly numbers?: NumberBinding | null | undefined;
   /** The feature level. Nodes of release 0.1 omit it. */
   readonly features?: FeatureStatus | undefined;
+  /** The SQL engines. Nodes before release 0.3 omit them. */
+  readonly engines?: EngineStatus | undefined;
   /** The state of the backups. Absent if the node has no `backup` option. */
   readonly backup?: BackupStatus | undefined;
   /** True while a long write runs or is being applied, and other writes wait for it. Otherwise absent. */
@@ -260,9 +276,10 @@ export type MemberRequest = MemberChangeFlags &
     | { readonly op: 'demote'; readonly id: number }
   );
 
-/** A membership change or leadership transfer. Any node accepts it and forwards it to the leader. */
+/** A membership change, leadership transfer or engine switch. Any node accepts it and forwards it to the leader. */
 export type AdminRequest =
   | MemberRequest
+  | { readonly op: 'switchEngine'; readonly engine: string; readonly dryRun?: boolean | undefined }
   | { readonly op: 'transfer'; readonly to?: number | undefined };
 
 /** Selects a range of the log. */
@@ -294,7 +311,7 @@ export interface LogCommand {
 export interface LogEntry {
   readonly index: LogIndex;
   readonly term: Term;
-  readonly kind: 'empty' | 'commands' | 'membership' | 'level';
+  readonly kind: 'empty' | 'commands' | 'membership' | 'level' | 'engine';
   /** Size of the whole record. */
   readonly bytes: number;
   readonly slow: boolean;
@@ -306,6 +323,8 @@ export interface LogEntry {
   readonly membership: MembershipEntry | null;
   /** The new feature level, for entries of kind `level`. */
   readonly level?: number | undefined;
+  /** The new engine, for entries of kind `engine`. */
+  readonly engine?: string | undefined;
 }
 
 /** A range of a node's log. */

@@ -13,6 +13,7 @@ import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus, NodeService } from './contract.ts';
 import { CpuLimit } from './members/cpu-limit.ts';
+import { EngineSwitch } from './members/engine-switch.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
 import { HibernatingLearners } from './members/hibernation.ts';
 import { Invitations } from './members/invitations.ts';
@@ -76,6 +77,7 @@ export class Node implements NodeParts {
   readonly #statistics = new PlannerStatistics(this);
   readonly admin: Admin = new Admin(this);
   readonly features: FeatureLevels = new FeatureLevels(this);
+  readonly engines: EngineSwitch;
   readonly cpuLimit: CpuLimit = new CpuLimit(this);
   #membership: MembershipManager | null = null;
   readonly requests: PeerRequests;
@@ -125,7 +127,7 @@ export class Node implements NodeParts {
       log: storage.log,
       stateMachine: recovered.stateMachine,
       start: recovered.start,
-      threads: openThreadPool(options),
+      threads: openThreadPool(options, () => this.replica.stateMachine.engine),
       hooks: this.#hooks(),
     });
     this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica, this.disk);
@@ -139,6 +141,7 @@ export class Node implements NodeParts {
     this.sleepers = new HibernatingLearners(this);
     this.lostMajority = new LostMajority(this);
     this.checkpointer = new Checkpointer(this);
+    this.engines = new EngineSwitch(this);
     this.joining = new Joining(this);
     this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
     this.backups = options.openBackups?.(this);
@@ -346,7 +349,7 @@ export class Node implements NodeParts {
     if (state.role !== 'leader') {
       this.peering?.sender.stop();
       this.#membership?.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
-    }
+    } else this.engines.lead();
     if (state.leader !== 0) {
       this.#refusal = '';
       this.admin.leaderKnown(state.leader);
@@ -469,6 +472,7 @@ export class Node implements NodeParts {
       this.options.sendWebhooks?.(this);
     }
     if (this.pristine) return;
+    this.engines.step();
     this.checkpointer.consider();
     this.reclaimer.consider(this.disk.isFull);
     this.#statistics.step();

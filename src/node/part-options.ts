@@ -3,9 +3,9 @@
  * storage and transport.
  */
 
-import type { Engine } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
+import type { HeldEngines } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Probes } from '../telemetry/monitor.ts';
 import type { Transport } from '../transport/contract.ts';
@@ -20,7 +20,7 @@ export interface TrialJournal {
   end(id: number): void;
 }
 
-export interface PartOptions {
+export interface PartOptions extends HeldEngines {
   readonly node: number;
   /** The URL at which peers reach this node. */
   readonly url: string;
@@ -40,7 +40,6 @@ export interface PartOptions {
   readonly platform: Platform;
   readonly logger: Logger;
   readonly monitor?: Probes | undefined;
-  readonly engine: Engine;
   /** Memory that this runtime can give the engine for one transaction. Unlimited by default. */
   readonly engineBytes?: number | undefined;
   /** The CPU time after which the platform resets this node. Unlimited if 0 or absent. */

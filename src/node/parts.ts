@@ -6,6 +6,7 @@
 import type { Admin } from './admin.ts';
 import type { NodeService } from './contract.ts';
 import type { CpuLimit } from './members/cpu-limit.ts';
+import type { EngineSwitch } from './members/engine-switch.ts';
 import type { FeatureLevels } from './members/feature-levels.ts';
 import type { HibernatingLearners } from './members/hibernation.ts';
 import type { Joining } from './members/joining.ts';
@@ -28,6 +29,7 @@ export interface NodeParts extends ConnectedNode {
   readonly reclaimer: Reclaimer;
   readonly admin: Admin;
   readonly features: FeatureLevels;
+  readonly engines: EngineSwitch;
   readonly cpuLimit: CpuLimit;
   readonly membership: MembershipManager;
   /** Returns the volatile caches, and starts them on first use. Throws if the node has stopped. */

@@ -32,8 +32,9 @@ export interface ObserverOptions {
   readonly platform: Platform;
   /** Opens connections to the nodes. */
   readonly runtime: ClientRuntime;
-  /** Must match the cluster's engine. */
+  /** This or one of `extraEngines` must be the cluster's engine. */
   readonly engine: Engine;
+  readonly extraEngines?: readonly Engine[] | undefined;
   readonly storage: ObserverStorage;
   readonly limits: NodeLimits;
   readonly logger: Logger;

@@ -2,10 +2,11 @@
  * An observer's stored state: its identity and checkpoints. All of it can be fetched from the
  * cluster again.
  */
-import { engineOf } from '../node/members/engine-name.ts';
+
 import { openMachine } from '../node/replica/open-machine.ts';
 import { randomId } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
+import { engineOf } from '../state-machine/engines.ts';
 import type { CheckpointContent, Identity } from '../storage/contract.ts';
 import { OBSERVER_MARKER } from '../storage/observer-marker.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -33,15 +34,7 @@ export class ObserverStore {
         hint: 'give the observer its own data directory or storage',
       });
     }
-    const own = engineOf(options.engine);
     this.identity = { ...(known ?? this.#newIdentity()), boot: (known?.boot ?? 0) + 1 };
-    // Data written by another engine is unusable.
-    if (known !== null && known.engine !== own) {
-      this.#options.logger.warn(
-        'local data was written by another engine: discarding it and resynchronizing',
-      );
-      this.identity = { ...this.identity, cluster: 0, engine: own };
-    }
     store.save(this.identity);
   }
 

@@ -4,13 +4,13 @@
  * which bounds its memory. `service.ts` handles reads and writes.
  */
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
-import { engineOf } from '../node/members/engine-name.ts';
 import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { exceedsCpu, isLongEntry } from '../state-machine/cpu-budget.ts';
+import { engineNames, engineOf, needsEngine } from '../state-machine/engines.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import type { Entry, LogIndex } from '../wire/entry.ts';
@@ -143,7 +143,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
       history: this.history(),
       index,
       term,
-      engine: engineOf(this.#options.engine),
+      engine: engineOf(this.machine.engine),
       credit: FEED_CREDIT_BYTES,
       wakeMs: this.#options.wakeMs,
       ...this.#resync.request(this.machine, this.applier.isBetweenEntries),
@@ -166,7 +166,15 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.applier.clear();
     this.#expected = null;
     this.#resync.lost(error);
+    if (code === 'ENGINE_MISMATCH') this.#offerNextEngine();
     this.#deps.changed();
+  }
+
+  /** A node before release 0.3 accepts only an observer that names its engine. */
+  #offerNextEngine(): void {
+    if (this.machine.applied.index > 0 || !this.applier.isBetweenEntries) return;
+    const names = engineNames(this.#options);
+    this.machine.useEngine(names[(names.indexOf(this.machine.engineName) + 1) % names.length]!);
   }
 
   hint(hint: LeaderHint): void {
@@ -235,8 +243,16 @@ export class Observer implements FeedersEvents, ApplierDeps {
     return this.#stopped || this.#resync.incoming !== null;
   }
 
-  /** A long write that was not tried under this observer's CPU limit is fetched as pages instead. */
+  /** An entry of an engine that this observer lacks, or a long write beyond its CPU limit, is fetched as pages instead. */
   admits(entry: Entry): boolean {
+    if (this.machine.lacksEngine && needsEngine(entry)) {
+      this.logger.info('an entry needs another engine: requesting a snapshot', {
+        index: entry.index,
+        engine: this.machine.engineName,
+      });
+      this.#askForSnapshot();
+      return false;
+    }
     const { cpuMs = 0 } = this.#options;
     if (!exceedsCpu(this.machine.settings()['cpuMs']!, cpuMs) || !isLongEntry(entry)) return true;
     this.logger.info('a long write might exceed the CPU limit: requesting a snapshot', {

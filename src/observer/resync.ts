@@ -2,8 +2,9 @@
  * Resynchronizes an observer from a snapshot, when entries are compacted or its database has
  * diverged. It tracks the kind of the next request, its base checkpoint, and the incoming snapshot.
  */
-import { engineOf } from '../node/members/engine-name.ts';
+
 import type { StateMachine } from '../state-machine/contract.ts';
+import { findEngine, missingEngine } from '../state-machine/engines.ts';
 import { OBSERVED_SECTIONS } from '../state-machine/modules.ts';
 import { must } from '../wire/assert.ts';
 import { malformed } from '../wire/bytes.ts';
@@ -104,11 +105,9 @@ export class Resync {
   begin(snapshot: FeedSnapshot): void {
     if (this.#intake !== null) throw malformed('a second snapshot');
     const { engine, platform, storage, logger } = this.#options;
-    if (snapshot.engine !== engineOf(engine)) {
-      throw new QuorliteError(
-        'ENGINE_MISMATCH',
-        `the snapshot was written by engine ${snapshot.engine}`,
-      );
+    // Without the engine, every later write would need another snapshot.
+    if (findEngine(this.#options, snapshot.engine) === undefined) {
+      throw missingEngine('the cluster', snapshot.engine, this.#options);
     }
     const { index, pages } = snapshot;
     logger.info('receiving snapshot', { index, pages: pages.length, of: snapshot.pageCount });

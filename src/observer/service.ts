@@ -110,7 +110,7 @@ class Service implements ObserverService, ObserverDeps {
       limits,
       electionMs: ELECTION_MS,
       applyWaiters: observer.waiters,
-      threads: openThreadPool(options),
+      threads: openThreadPool(options, () => observer.machine.engine),
       stateMachine: () => observer.machine,
       now,
       wake: () => {},
@@ -603,6 +603,7 @@ function observerStatus(observer: Observer): ClusterStatus {
     waiting: observer.waiting(),
     dates: knownDateForm(machine.applied.index, machine.settings()),
     numbers: knownNumberBinding(machine.applied.index, machine.settings()),
+    engines: { current: machine.engineName, available: [], waiting: '' },
     features: { level: machine.level, newest: FEATURE_LEVELS[1], waiting: '' },
   };
 }

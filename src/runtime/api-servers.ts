@@ -1,6 +1,5 @@
 /** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
 
-import type { Engine } from '../../wasm/engine.ts';
 import { NodeGate } from '../api/access/authentication.ts';
 import { ApiSecrets } from '../api/access/credentials/api-secrets.ts';
 import { Audit } from '../api/access/guard/audit.ts';
@@ -15,7 +14,6 @@ import { proofsOfSecrets } from '../api/stream/token-proofs.ts';
 import { createEmbeddedClient } from '../client/embedded.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
-import { engineOf } from '../node/members/engine-name.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Monitor } from '../telemetry/monitor.ts';
@@ -34,7 +32,6 @@ export interface ApiServersOptions {
   readonly logger: Logger;
   readonly monitor?: Monitor;
   readonly operations?: Operations;
-  readonly engine: Engine;
   readonly service: NodeService;
   readonly originPolicy: OriginPolicy;
   /** Present if the runtime can reload `resolved`. */
@@ -50,7 +47,7 @@ export interface ApiServersOptions {
 }
 
 export function openApiServers(parts: ApiServersOptions): ApiServers {
-  const { resolved, platform, logger, engine, service } = parts;
+  const { resolved, platform, logger, service } = parts;
   const { limits } = resolved;
   const secrets = new ApiSecrets(resolved);
   if (parts.reloader) parts.reloader.applied = () => secrets.update(resolved);
@@ -67,7 +64,13 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
   });
   const app = createApi({
     service,
-    about: { version: VERSION, engine: engineOf(engine), runtime: platform.runtime },
+    about: {
+      version: VERSION,
+      get engine() {
+        return service.status().engines?.current;
+      },
+      runtime: platform.runtime,
+    },
     gate,
     origins: parts.originPolicy,
     basePath: parts.basePath,

@@ -30,8 +30,14 @@ import type { PendingRead } from './pending-read.ts';
 import type { ClusterSettings } from './settings.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
 
-export interface StateMachineOptions {
+/** The SQL engines of a node. The log decides which one is in force. */
+export interface HeldEngines {
+  /** The engine of a new cluster. It also serves reads while the node lacks the engine in force. */
   readonly engine: Engine;
+  readonly extraEngines?: readonly Engine[] | undefined;
+}
+
+export interface StateMachineOptions extends HeldEngines {
   /** The newest checkpoint, or null to start empty. It is read during `open` and may be closed afterwards. */
   readonly checkpoint: CheckpointContent | null;
   /** The clock and randomness that SQL sees in reads. Log entries carry their own. */
@@ -179,8 +185,14 @@ export interface StateMachine {
   databaseHash(): string;
   /** Cluster settings in force. */
   settings(): { readonly [name: string]: number };
-  /** The engine in force. Ask again after each applied entry, because a log entry can switch it. */
+  /** The engine in force, or a substitute if `lacksEngine`. A log entry can switch it. */
   readonly engine: Engine;
+  /** The name of the engine in force. */
+  readonly engineName: string;
+  /** Whether this node lacks that engine. It can then serve reads, but an entry with SQL fails with `ENGINE_MISMATCH`. */
+  readonly lacksEngine: boolean;
+  /** Puts an engine in force without a log entry: before the first entry, or at the start of a new cluster's history. */
+  useEngine(name: string): void;
   /** Feature level in force (`wire/feature-level.ts`). */
   readonly level: number;
   /**

@@ -20,8 +20,8 @@ import { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { PageStore } from '../../wasm/page-store.ts';
 import type { CheckpointContent, CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../wire/assert.ts';
+import { decodeEngineChange } from '../wire/engine-change.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
 import type { SqlValue } from '../wire/value.ts';
@@ -30,6 +30,7 @@ import { Checkpoints, pagesOf, restoreModules } from './checkpoint.ts';
 import type {
   DetachedRead,
   FrozenState,
+  HeldEngines,
   OutcomeListener,
   PageStorage,
   ReadCursor,
@@ -43,6 +44,7 @@ import type { EntryThread } from './database/offload.ts';
 import { inProcessThread } from './database/offload-worker.ts';
 import { TableMarks } from './database/table-marks.ts';
 import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
+import { engineOf, findEngine, missingEngine, needsEngine } from './engines.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
 import { Keys } from './idempotency-keys.ts';
 import { Modules } from './modules.ts';
@@ -55,19 +57,8 @@ import type { StateModule } from './state-module.ts';
 import { type ApplyScheduler, Pace, type Sliced } from './time-slicing.ts';
 import { validateOperation } from './validate.ts';
 
-/**
- * Opens a state machine, empty or from a checkpoint. Throws `CORRUPT` for an inconsistent
- * checkpoint, and `ENGINE_MISMATCH` if another engine wrote it.
- */
+/** Opens a state machine, empty or from a checkpoint of any engine. Throws `CORRUPT` for an inconsistent checkpoint. */
 export function openStateMachine(options: StateMachineOptions): StateMachine {
-  const { engine, checkpoint } = options;
-  const own = engineName(engine);
-  if (checkpoint !== null && checkpoint.meta.engine !== own) {
-    throw new QuorliteError(
-      'ENGINE_MISMATCH',
-      `the checkpoint was written by ${checkpoint.meta.engine}, but this node runs ${own}`,
-    );
-  }
   const store = openPageStore(options);
   try {
     return new ReplicatedStateMachine(options, store);
@@ -77,13 +68,11 @@ export function openStateMachine(options: StateMachineOptions): StateMachine {
   }
 }
 
-/** The engine's identity, as checkpoints record it. */
-function engineName({ id }: Engine): string {
-  return `${id.name}/${id.version}/${id.hash}`;
-}
-
 class ReplicatedStateMachine implements StateMachine {
-  readonly #engine: Engine;
+  engine: Engine;
+  engineName: string;
+  lacksEngine = false;
+  readonly #held: HeldEngines;
   readonly #store: PageStore;
   readonly #settings = new Settings();
   readonly #tables = new TableMarks();
@@ -121,11 +110,13 @@ class ReplicatedStateMachine implements StateMachine {
   readonly #waiters: ((open: boolean) => void)[] = [];
 
   constructor(options: StateMachineOptions, store: PageStore) {
-    const { engine, checkpoint, pages, turns, thread } = options;
+    const { engine, extraEngines, checkpoint, pages, turns, thread } = options;
     this.#turns = turns ?? null;
     this.#pace = new Pace(this.#turns);
     this.#thread = thread;
-    this.#engine = engine;
+    this.#held = { engine, extraEngines };
+    this.engine = engine;
+    this.engineName = engineOf(engine);
     this.#store = store;
     const settings = () => this.#settings.current;
     const kept = new RetainedResults();
@@ -153,6 +144,7 @@ class ReplicatedStateMachine implements StateMachine {
     this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
     if (checkpoint === null) return;
     const { index, term, wall, elapsed } = checkpoint.meta;
+    this.useEngine(checkpoint.meta.engine);
     this.#index = index;
     this.#term = term;
     this.#wall = wall;
@@ -192,10 +184,6 @@ class ReplicatedStateMachine implements StateMachine {
     return this.#settings.current;
   }
 
-  get engine(): Engine {
-    return this.#engine;
-  }
-
   get level(): number {
     return this.#settings.level;
   }
@@ -219,7 +207,7 @@ class ReplicatedStateMachine implements StateMachine {
     if (this.#failure !== null) throw this.#failure;
     const { index } = entry;
     assert(index === this.#index + 1, () => `${index} is applied after ${this.#index}`);
-    if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
+    if (entry.kind !== EntryKind.commands || this.lacksEngine) this.#reconfigure(entry);
     const admission = this.#admission;
     if (entry.kind !== EntryKind.commands || !admission.open(entry)) return;
 
@@ -245,7 +233,7 @@ class ReplicatedStateMachine implements StateMachine {
         database: this.#database,
         reads: this.#reads,
         checkpoints: this.#checkpoints,
-        engine: this.#engine,
+        engine: this.engine,
         pace: this.#pace,
         store: this.#store,
       });
@@ -274,7 +262,7 @@ class ReplicatedStateMachine implements StateMachine {
       done({ error: this.acting.refusal(request.body[0]!)!, steps: 0 });
       return () => {};
     }
-    const thread = this.hasThread ? this.#thread! : inProcessThread(this.#engine, this.#turns);
+    const thread = this.hasThread ? this.#thread! : inProcessThread(this.engine, this.#turns);
     const trial = new Trial(thread, this.#store, request, done);
     this.#trial = trial;
     this.#database.reopen();
@@ -295,6 +283,29 @@ class ReplicatedStateMachine implements StateMachine {
     const ofNew = now + Math.min(sessionMs, keyMs);
     // Checking early is harmless, and the margin absorbs rounding.
     this.#expiryAt = Math.min(ofExisting, ofNew) - 1;
+  }
+
+  /** Applies a `level` or `engine` entry, and refuses an entry whose engine this node lacks. */
+  #reconfigure(entry: Entry): void {
+    if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
+    else if (entry.kind === EntryKind.engine) {
+      const { to, schemaAt } = decodeEngineChange(entryPayload(entry));
+      if (this.#tables.schemaChangedAt <= schemaAt) this.useEngine(to);
+    } else if (needsEngine(entry)) {
+      throw missingEngine(`log entry ${entry.index}`, this.engineName, this.#held);
+    }
+  }
+
+  useEngine(name: string): void {
+    if (name === this.engineName) return;
+    const engine = findEngine(this.#held, name);
+    this.engineName = name;
+    this.lacksEngine = engine === undefined;
+    this.engine = engine ?? this.engine;
+    // The leader would otherwise adopt pages that the old engine wrote.
+    this.#trial?.discard();
+    this.#database.useEngine(this.engine);
+    this.#reads.pool.useEngine(this.engine);
   }
 
   #raiseLevel(entry: Entry): void {
@@ -393,7 +404,7 @@ class ReplicatedStateMachine implements StateMachine {
       term: this.#term,
       pageCount: this.#store.pageCount,
       pageHash: this.#store.hash(),
-      engine: engineName(this.#engine),
+      engine: this.engineName,
       wall: this.#wall,
       elapsed: this.#elapsed,
     };
@@ -413,7 +424,7 @@ class ReplicatedStateMachine implements StateMachine {
 
   openExport(): DatabaseExport {
     const pages = this.acting?.pause?.pages || undefined;
-    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.#engine, pages);
+    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.engine, pages);
   }
 
   dirtyBytes(): number {

@@ -37,8 +37,13 @@ export interface Hello {
   readonly index: number;
   /** True when its storage holds no membership entry. */
   readonly pristine: boolean;
-  /** Engine id: name/version/hash. */
+  /**
+   * The engine with which its cluster's log starts, as name/version/hash. Releases before 0.3 cannot switch engines, and
+   * reject a peer that names another than their own.
+   */
   readonly engine: string;
+  /** The engines that it has, starting with its option `engine`. Absent: only `engine`. */
+  readonly engines?: readonly string[] | undefined;
   /** The range of supported protocol versions. */
   readonly protocol: readonly [number, number];
   /** The node ids in its configuration. */

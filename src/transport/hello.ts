@@ -41,8 +41,12 @@ export function encodeHello(hello: Hello): Uint8Array {
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
   // Earlier releases ignore trailing bytes.
-  if (hello.spareBytes !== undefined || hello.cpuMs) out.f64(hello.spareBytes ?? Number.NaN);
-  if (hello.cpuMs) out.f64(hello.cpuMs);
+  const { engines = [] } = hello;
+  const hasCpu = hello.cpuMs || engines.length > 0;
+  if (hello.spareBytes !== undefined || hasCpu) out.f64(hello.spareBytes ?? Number.NaN);
+  if (hasCpu) out.f64(hello.cpuMs ?? 0);
+  if (engines.length > 0) out.uint(engines.length);
+  for (const engine of engines) out.text(engine);
   return out.take();
 }
 
@@ -61,16 +65,17 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const index = input.uint();
   const engine = input.text();
   const protocol = [input.uint(), input.uint()] as const;
-  const nodes = readList(input);
+  const nodes = readList(input, () => input.uint());
   const engineBytes = input.uint();
   const wakeMs = input.uint();
-  const lineage = readList(input);
+  const lineage = readList(input, () => input.uint());
   const isFirstRelease = input.remaining === 0;
   const levels = isFirstRelease ? FIRST_LEVELS : ([input.uint(), input.uint()] as const);
   const note = isFirstRelease ? '' : input.text();
   const messageBytes = isFirstRelease ? 0 : input.uint();
   const spareBytes = input.remaining >= 8 ? input.f64() : Number.NaN;
   const cpuMs = input.remaining >= 8 ? input.f64() : 0;
+  const engines = input.remaining > 0 ? readList(input, () => input.text()) : [];
   return {
     cluster,
     replica,
@@ -91,6 +96,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(wakeMs > 0 && { wakeMs }),
     ...(lineage.length > 0 && { lineage }),
     ...(levels[1] > FIRST_LEVELS[1] && { levels }),
+    ...(engines.length > 0 && { engines }),
     ...(note !== '' && { note }),
     ...(messageBytes > 0 && { messageBytes }),
     ...(Number.isSafeInteger(spareBytes) && { spareBytes }),
@@ -99,8 +105,8 @@ export function decodeHello(bytes: Uint8Array): Hello {
 }
 
 /** The count is checked before any allocation. */
-function readList(input: ByteReader): readonly number[] {
+function readList<T>(input: ByteReader, read: () => T): readonly T[] {
   const count = input.uint();
   if (count > input.remaining) throw new QuorliteError('BAD_REQUEST', 'truncated hello');
-  return Array.from({ length: count }, () => input.uint());
+  return Array.from({ length: count }, read);
 }

@@ -39,6 +39,8 @@ export const EntryKind = {
   membership: 2,
   /** Raises the feature level above 1. Releases without feature levels stop at this entry. */
   level: 3,
+  /** Switches the SQL engine. From feature level 3. */
+  engine: 4,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
@@ -114,7 +116,7 @@ export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
   if (view.getUint32(4, true) !== crc32c(record, 8)) throw corrupt('a record fails its checksum');
   if (version !== ENTRY_VERSION) throw corrupt(`a record has format version ${version}`);
   const kind = view.getUint8(24);
-  if (kind > EntryKind.level) {
+  if (kind > EntryKind.engine) {
     throw new QuorliteError('NOT_SUPPORTED', `the log has an entry of the unknown kind ${kind}`, {
       outcome: 'unknown',
       hint: 'a newer release wrote it; upgrade this node',

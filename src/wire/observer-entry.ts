@@ -43,7 +43,7 @@ export type IsSkipped = (ordinal: number) => boolean;
 
 export function executedEntry(entry: Entry, isSkipped: IsSkipped): Entry {
   const { term, index, kind, bytes } = entry;
-  if (kind === EntryKind.level) return entry;
+  if (kind === EntryKind.level || kind === EntryKind.engine) return entry;
   if (kind !== EntryKind.commands) return makeEntry(term, index, EntryKind.empty);
   const payload = bytes.length - ENTRY_HEADER_BYTES;
   if (payload < BATCH_HEADER_BYTES) return makeEntry(term, index, EntryKind.empty);

@@ -5,7 +5,6 @@
 
 import { expect, test } from 'vitest';
 import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
-import { engineOf } from '../../src/node/members/engine-name.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { founded, others } from '../kit/cluster-setup.ts';
@@ -25,7 +24,7 @@ function ask(cluster: VirtualCluster, id: number): { answer: string | null | und
         node: id,
         url: urlOf(id),
         nodes: new Map(Array.from({ length: size }, (_, i) => [i + 1, urlOf(i + 1)])),
-        engine: engineOf(engineUnderTest()),
+        engine: engineUnderTest(),
         electionMs: ELECTION_MS,
         identity: null,
         platform,

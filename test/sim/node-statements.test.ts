@@ -23,7 +23,7 @@ const NOT_APPLIED = { code: 'ABORTED', outcome: 'not-applied' };
 /** Three nodes whose apply threads take two seconds per entry, with a client that stays at each. */
 async function start(seed: string, options: ServedClusterOptions = {}) {
   const delays = { pick: () => 1000 } as unknown as Random;
-  const openApplyThread = virtualThreads(engineUnderTest(), delays);
+  const openApplyThread = virtualThreads([engineUnderTest()], delays);
   const { cluster, pass } = runningCluster(seed, { openApplyThread, ...options });
   const leader = cluster.leader()!.id;
   const [follower, third] = others(cluster, leader) as [number, number];

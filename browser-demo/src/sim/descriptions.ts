@@ -126,6 +126,8 @@ export function entryText(entry: Entry): string {
       return 'membership change';
     case EntryKind.level:
       return `feature level ${decodeLevelChange(entryPayload(entry)).level}`;
+    case EntryKind.engine:
+      return 'engine switch';
     case EntryKind.commands:
       return commandsText(entry);
   }

@@ -1,5 +1,5 @@
 /**
- * `/v1/cluster`: status, membership changes and leadership transfer. A change responds once it has
+ * `/v1/cluster`: status, membership changes, leadership transfer and engine switch. A change responds once it has
  * taken effect.
  */
 import { parseNodeUrl } from '../../config/address.ts';
@@ -19,6 +19,7 @@ import { described, flag, integer, object, oneOf, refuse, type Shape, text } fro
 /** Timeout multiplier for changes, because a new member must catch up first. */
 const TIMEOUT_FACTOR = 6;
 const MAX_URL_LENGTH = 2048;
+const MAX_ENGINE_LENGTH = 256;
 
 const nodeId = integer('Node ID', 1);
 
@@ -75,6 +76,18 @@ const transferBody: Shape<TransferBody> = object<TransferBody>(
   [],
 );
 
+interface EngineBody extends Omit<ChangeBody, 'force'> {
+  readonly engine: string;
+}
+const engineBody: Shape<EngineBody> = object<EngineBody>(
+  {
+    engine: text('Name of the engine, such as sqlite or sqlite/3.54.1', 1, MAX_ENGINE_LENGTH),
+    dryRun: CHANGE_FIELDS.dryRun,
+    timeoutMs: timeoutShape,
+  },
+  ['engine'],
+);
+
 const role = { type: 'string', enum: ['leader', 'follower', 'learner', 'candidate', 'unknown'] };
 
 const clusterSchema = described('ClusterStatus', {
@@ -117,6 +130,28 @@ const clusterSchema = described('ClusterStatus', {
         level: { type: 'integer', description: 'Active feature level' },
         newest: { type: 'integer', description: 'Highest feature level that this node supports' },
         waiting: { type: 'string', description: 'Reason why the level has not been raised yet' },
+      },
+    },
+    engines: {
+      type: 'object',
+      description: 'SQL engines, each named name/version/hash',
+      properties: {
+        current: { type: 'string', description: 'The engine in force' },
+        available: {
+          type: 'array',
+          items: {
+            type: 'object',
+            properties: {
+              name: { type: 'string' },
+              missingOn: {
+                type: 'array',
+                items: { type: 'integer' },
+                description: 'IDs of the members that lack it or are unreachable',
+              },
+            },
+          },
+        },
+        waiting: { type: 'string', description: 'Reason why the engine has not been upgraded yet' },
       },
     },
     members: {
@@ -263,5 +298,17 @@ export const clusterRoutes: readonly AnyRoute[] = [
     bodyOptional: true,
     response: clusterSchema,
     handle: (call) => change(call, { op: 'transfer', to: call.body.to }, call.body.timeoutMs),
+  }),
+  route<EngineBody>({
+    method: 'POST',
+    path: '/v1/cluster/engine',
+    summary: 'Switch the cluster to another SQL engine that all members have',
+    access: 'admin',
+    body: engineBody,
+    response: clusterSchema,
+    handle(call) {
+      const { engine, timeoutMs } = call.body;
+      return change(call, { op: 'switchEngine', engine, ...flagsOf(call.body) }, timeoutMs);
+    },
   }),
 ];

@@ -57,7 +57,8 @@ const logSchema = indexedSchema('LogAnswer', ['entries', 'first', 'last', 'commi
       properties: {
         index: { type: 'integer' },
         term: { type: 'integer' },
-        kind: { type: 'string', enum: ['empty', 'commands', 'membership', 'level'] },
+        kind: { type: 'string', enum: ['empty', 'commands', 'membership', 'level', 'engine'] },
+        engine: { type: 'string', description: 'The new SQL engine' },
         bytes: { type: 'integer', description: 'Size of the log record' },
         slow: { type: 'boolean' },
         wallMs: {

@@ -93,6 +93,7 @@ const ADMIN_FIELDS = {
   promote: ['op', 'id', 'force', 'dryRun'],
   demote: ['op', 'id', 'force', 'dryRun'],
   transfer: ['op', 'to'],
+  switchEngine: ['op', 'engine', 'dryRun'],
 } as const;
 
 function readAdmin(argument: JsonObject): AdminRequest {
@@ -106,7 +107,6 @@ function readAdmin(argument: JsonObject): AdminRequest {
   if (op === 'transfer') {
     return { op, to: argument['to'] === undefined ? undefined : nodeId(argument['to']) };
   }
-  const id = nodeId(argument['id']);
   const flags: { force?: true; dryRun?: true } = {};
   for (const name of ['force', 'dryRun'] as const) {
     if (argument[name] === true) flags[name] = true;
@@ -114,6 +114,12 @@ function readAdmin(argument: JsonObject): AdminRequest {
       throw new QuorliteError('BAD_REQUEST', `${name} must be true or false`);
     }
   }
+  if (op === 'switchEngine') {
+    const { engine } = argument;
+    if (typeof engine === 'string') return { op, engine, ...flags };
+    throw new QuorliteError('BAD_REQUEST', 'engine must be a string');
+  }
+  const id = nodeId(argument['id']);
   if (op === 'removeMember' || op === 'promote' || op === 'demote') return { op, id, ...flags };
   const { url, voter } = argument;
   if (typeof url !== 'string' || url === '') {

@@ -6,6 +6,7 @@
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
+import { SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { FeedPart, type ObserveRequest } from '../../wire/observe.ts';
@@ -60,7 +61,7 @@ class FeedStream implements StartedRequest {
     this.#credit = Math.min(observe.credit, requests.context.limits.streamCreditBytes);
     this.#sent = observe.index;
     this.#snapshotWanted = observe.snapshot;
-    checkObserver(observe, source);
+    checkObserver(observe, source, level);
   }
 
   start(): void {
@@ -213,9 +214,11 @@ class FeedStream implements StartedRequest {
    * decide yet.
    */
   #checkLogMatch(): boolean {
-    const { index, term } = this.#observe;
+    const { index, term, engine } = this.#observe;
     if (index > this.#source.applied().index) return false;
-    this.#logMatches = index === 0 || this.#source.termAt(index) === term;
+    // Checkpoints and switches name their engines, but the first entry does not.
+    this.#logMatches =
+      index === 0 ? engine === this.#source.firstEngine : this.#source.termAt(index) === term;
     if (!this.#logMatches) this.#sendBehind();
     return this.#logMatches;
   }
@@ -259,13 +262,13 @@ function requireObserverLevel(newest: number, level: number): void {
   );
 }
 
-/** Rejects an observer of another cluster or with another engine. */
-function checkObserver(observe: ObserveRequest, source: FeedSource): void {
+/** Rejects an observer of another cluster. One of release 0.3 or newer checks the engine itself. */
+function checkObserver(observe: ObserveRequest, source: FeedSource, level: number): void {
   const history = source.history();
   if (history === '') {
     throw new QuorliteError('NOT_READY', 'this node has not joined a cluster yet');
   }
-  if (observe.engine !== source.engine) {
+  if (level < SWITCHES_FROM_LEVEL && observe.engine !== source.engine) {
     throw new QuorliteError(
       'ENGINE_MISMATCH',
       `the observer runs ${observe.engine}, but this node runs ${source.engine}`,

@@ -9,6 +9,7 @@ import { beginLog, settled, successorIdentity } from '../../node/recovery/succes
 import { formatId } from '../../node/reports/format-id.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { replaceMissingEngine } from '../../state-machine/engines.ts';
 import type { RecordModule } from '../../state-machine/module-contract.ts';
 import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -40,6 +41,7 @@ export async function bootstrapFromReplay(
 ): Promise<string> {
   const { machine, snapshots, report } = replayed;
   const { node, url, platform, log } = options;
+  replaceMissingEngine(machine);
   await fastForward(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
   if (machine.level > 1) renewModules(machine, first.index);

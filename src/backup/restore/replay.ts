@@ -4,7 +4,6 @@
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { formatBytes } from '../../config/units.ts';
-import { engineOf } from '../../node/members/engine-name.ts';
 import { settled } from '../../node/recovery/successor-cluster.ts';
 import { type OpenMachineOptions, openMachine } from '../../node/replica/open-machine.ts';
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
@@ -179,8 +178,7 @@ class Replay {
   }
 
   async #open(base: Base): Promise<void> {
-    const { engine, folder, prefix } = this.#options;
-    if (base.engine !== engineOf(engine)) throw otherEngine(base.engine, engineOf(engine));
+    const { folder, prefix } = this.#options;
     await this.#clear();
     requireFreeSpace(folder, base.bytes * (this.#options.sharesDisk ? 2 : 1));
     const snapshots = createSnapshotStore({ folder, prefix });
@@ -267,9 +265,11 @@ class Replay {
       if (good.index < end.index)
         throw damaged(`${base.chain}/log`, `ends before index ${end.index}`);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      const lacksEngine = error instanceof QuorliteError && error.code === 'ENGINE_MISMATCH';
+      if (!lacksEngine && !isDamage(error)) throw error;
       const hint = `everything up to ${formatPosition(good)} can be restored: --index ${good.index}`;
-      throw amendError(error, { hint });
+      const remedy = lacksEngine ? 'add that engine with --extra-engines; without it, ' : '';
+      throw amendError(error as QuorliteError, { hint: remedy + hint });
     }
   }
 
@@ -330,14 +330,4 @@ export function noBackup(
   return new QuorliteError('NOT_FOUND', `there is no backup${whose} in ${store.label}`, {
     hint: name && `pass the parent directory, and add --cluster ${name}`,
   });
-}
-
-function otherEngine(written: string, own: string): QuorliteError {
-  return new QuorliteError(
-    'ENGINE_MISMATCH',
-    `the backup was written by ${written}, but this engine is ${own}`,
-    {
-      hint: 'restore it with that engine (--engine); export and import move data between engines',
-    },
-  );
 }

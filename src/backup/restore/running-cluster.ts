@@ -10,6 +10,7 @@ import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
+import { requireSchema } from '../../state-machine/engines.ts';
 import { reword } from '../../state-machine/rewording.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -77,6 +78,8 @@ export async function replaceWith(
   node: RestoringNode,
   replayed: State,
 ): Promise<RestoreResult> {
+  // `requireCompatible` has checked the schema on the cluster's engine.
+  replayed.machine.useEngine(node.replica.stateMachine.engineName);
   await fastForward(replayed.machine, options.platform.clock.wallMs());
   return new Replacement(options, node, replayed).run();
 }
@@ -105,6 +108,7 @@ function requireCompatible(restored: StateMachine, current: StateMachine): void 
       hint: `run quorlite settings numberBinding=${binding} first, or ${hint}`,
     });
   }
+  requireSchema(restored, current.engine);
   const pages = restored.stats()['pages']!;
   if (pages > maxPageCount!) throw tooLarge(pages, 'the cluster setting maxPageCount');
 }
@@ -162,6 +166,8 @@ class Replacement {
       await settled((done) => this.#node.replica.reads.whenFresh(fresh, done));
       const undo = await this.#node.secure(this.#since);
       await this.#stageAll();
+      // The engine may have been switched since the first check.
+      requireSchema(this.#replayed.machine, this.#node.replica.stateMachine.engine);
       await this.#node.recordUndo?.(undo);
       return undo;
     } catch (error) {

@@ -20,6 +20,7 @@ import type { DevTls } from './tls.ts';
 const SHARED: readonly ConfigKey[] = [
   'sync',
   'engine',
+  'extraEngines',
   'origins',
   'console',
   'heartbeatMs',

@@ -100,7 +100,8 @@ function connectionFix({ code, message, hint }: QuorliteError): string | undefin
 async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {
   const findings: Finding[] = [checkRuntime(), checkMemory(), await checkClock()];
   const config = readConfig(() => loadConfig(flags, env).resolved, findings);
-  findings.push(await checkEngine(config.engine));
+  for (const engine of [config.engine, ...config.extraEngines])
+    findings.push(await checkEngine(engine));
   findings.push(...checkDisk(config.dataDir, config.sync.mode));
   findings.push(...(await checkPorts(config)), ...(await checkPeers(config)));
   findings.push(...(await checkBackups(config)));

@@ -1,6 +1,5 @@
 /** `quorlite doctor` checks for the machine: runtime, memory, clock, engine, ports and peers. */
 import { totalmem } from 'node:os';
-import type { Engine } from '../../../wasm/engine.ts';
 import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
 import { formatBytes } from '../../config/units.ts';
@@ -68,7 +67,7 @@ export async function checkClock(): Promise<Finding> {
     : finding('clock', 'ok', now);
 }
 
-export async function checkEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Finding> {
+export async function checkEngine(engine: ResolvedConfig['engine']): Promise<Finding> {
   try {
     const begin = performance.now();
     const { id } = await loadEngine(engine);

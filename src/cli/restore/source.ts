@@ -10,7 +10,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { RestorePoint, VerifyRequest } from '../../node/restore-contract.ts';
 import { createServerCodec, openServerStore } from '../../runtime/servers/backup-store.ts';
 import { readSecret } from '../../runtime/servers/config.ts';
-import { loadEngine } from '../../runtime/servers/engine.ts';
+import { loadEngines } from '../../runtime/servers/engine.ts';
 import { openNodeFolder } from '../../runtime/servers/files.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
 import { speedUpBytes } from '../../runtime/servers/storage.ts';
@@ -23,7 +23,7 @@ import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import { UsageError } from '../usage.ts';
 
 const PROGRESS_MS = 2000;
-const SHOWN = ['config', 'data-dir', 'engine'];
+const SHOWN = ['config', 'data-dir', 'engine', 'extra-engines'];
 
 export const SOURCE_FLAGS: FlagSpecs = {
   from: {
@@ -108,7 +108,7 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
     limits,
     store: openServerStore(from, { ...backup, patienceMs: flags.integer('timeout') }),
     codec: await createServerCodec({ identities: key === undefined ? [] : parseIdentities(key) }),
-    engine: await loadEngine(resolved.engine),
+    ...(await loadEngines(resolved)),
     platform: createNodePlatform(),
     logger: createLogger({
       level: 'warn',

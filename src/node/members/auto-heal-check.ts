@@ -8,6 +8,7 @@
  * configuration, and the voters that elected it hold all committed entries.
  */
 import { type Platform, randomId } from '../../platform/contract.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
 import { type Hello, Lane, type Peer, type Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -17,6 +18,7 @@ import { readFrame, requestFrame } from '../peers/frames.ts';
 import { PROTOCOL } from '../peers/hello.ts';
 import { PeerRequests } from '../peers/requests.ts';
 import { formatId } from '../reports/format-id.ts';
+import { helloEngines } from './engine-switch.ts';
 
 /** Election timeouts for which one leader must keep its majority. */
 const STABLE_ELECTIONS = 2;
@@ -25,12 +27,11 @@ const TIMEOUT_ELECTIONS = 20;
 /** Status requests per election timeout. */
 const POLLS_PER_ELECTION = 4;
 
-export interface QuorumCheckOptions {
+export interface QuorumCheckOptions extends HeldEngines {
   readonly node: number;
   readonly url: string;
   /** URLs of the configured members, by node id. */
   readonly nodes: ReadonlyMap<number, string>;
-  readonly engine: string;
   readonly electionMs: number;
   /** The identity of the damaged storage, or null if that is lost too. */
   readonly identity: Identity | null;
@@ -74,7 +75,7 @@ class QuorumCheck {
 
   ask(): void {
     const { transport, nodes } = this.#options;
-    const hello = anonymousHello(this.#options);
+    const hello = anonymousHello(this.#options, this.#options.identity);
     transport.start({
       hello: () => hello,
       admit: () => null,
@@ -166,8 +167,9 @@ class QuorumCheck {
 /** The hello of an unknown learner, so that no peer bootstraps a cluster with it. */
 export function anonymousHello(
   options: Omit<QuorumCheckOptions, 'identity' | 'electionMs'>,
+  identity?: Identity | null,
 ): Hello {
-  const { node, url, nodes, engine, platform } = options;
+  const { node, url, nodes, platform } = options;
   return {
     cluster: 0,
     replica: randomId(platform.entropy),
@@ -178,7 +180,7 @@ export function anonymousHello(
     sync: 'durable',
     index: 0,
     pristine: true,
-    engine,
+    ...helloEngines(options, identity),
     protocol: PROTOCOL,
     nodes: [...nodes.keys()].sort((a, b) => a - b),
     role: 'learner',

@@ -60,8 +60,11 @@ export class FeatureLevels {
 
   /** Proposes an upgrade if one is possible. Called periodically on the leader. */
   step(): void {
-    const { raft } = this.#node.replica;
-    if (!raft.ready) return;
+    if (this.#node.replica.raft.ready) this.raise();
+  }
+
+  /** Like `step`, for a sole member that has just become leader. */
+  raise(): void {
     const level = this.#common();
     if (level === null || level <= this.coming || this.#isMembershipChanging()) return;
     const payload = encodeLevelChange({ level, founding: false, onServers: this.#isOnServers() });

@@ -18,6 +18,7 @@ import {
 import type { MemberRequest } from '../contract.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
+import type { EngineSwitch } from './engine-switch.ts';
 import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
 import type { HibernatingLearners } from './hibernation.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.ts';
@@ -29,6 +30,7 @@ export const UNCONFIRMED = 'timed out waiting for a majority of the voters to re
 
 type ManagerNode = ConnectedNode & {
   readonly features: FeatureLevels;
+  readonly engines: EngineSwitch;
   readonly sleepers: HibernatingLearners;
 };
 
@@ -269,7 +271,7 @@ export class MembershipManager {
     return !isAlone || replica.stateMachine.applied.index >= this.#sealedAt;
   }
 
-  /** Checked until the change is proposed, because the level may rise in the meantime (rule C8). */
+  /** Checked until the change is proposed, because the level or engine may change in the meantime (rule C8). */
   #tooOld(
     { member, proposed }: Task,
     advertised: LevelRange | undefined,
@@ -279,7 +281,9 @@ export class MembershipManager {
     const hello = peers.connected(member.replica)?.peer.hello;
     const levels = hello ? levelsOf(hello) : advertised;
     const refusal = levels && levelRefusal(features.coming, member.node, levels);
-    return refusal ? new QuorliteError('NOT_SUPPORTED', refusal) : undefined;
+    return refusal
+      ? new QuorliteError('NOT_SUPPORTED', refusal)
+      : this.#node.engines.joinRefusal(member);
   }
 
   #notJoined(task: Task): QuorliteError {
@@ -382,6 +386,7 @@ export class MembershipManager {
     // learner immediately.
     const replaces = !voter && lost.every(({ replica }) => !voters.includes(replica));
     if (!known(raft, member.replica)) {
+      if (!this.#node.engines.canReplay(member)) return null;
       return [this.#asLearner(member), ...(replaces ? lost.map(removal) : [])];
     }
     if (!voter || !caughtUp(raft, member.replica)) return null;

@@ -4,11 +4,10 @@ import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 
 /** Provides applied entries and snapshots, both stripped of data that observers do not receive. */
 export interface FeedSource {
-  /**
-   * Name, version and hash of the engine, joined by `/`. Another engine would produce different
-   * pages.
-   */
+  /** The engine in force: name, version and hash, joined by `/`. Another engine would produce different pages. */
   readonly engine: string;
+  /** The engine with which the log starts. */
+  readonly firstEngine: string;
   /** The current feature level. */
   readonly level: number;
   /** The cluster id as clients see it; '' before bootstrap. */

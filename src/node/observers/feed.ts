@@ -9,14 +9,12 @@ import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { executedEntry } from '../../wire/observer-entry.ts';
 import type { NodeInside } from '../inside.ts';
-import { engineOf } from '../members/engine-name.ts';
 import { formatId } from '../reports/format-id.ts';
 import type { FeedSource } from './feed-contract.ts';
 
 const MAX_CACHE_BYTES = 4 * 1024 * 1024;
 
 export class NodeFeed implements FeedSource {
-  readonly engine: string;
   readonly #node: NodeInside;
   /** Stripped entries, oldest first. */
   readonly #cache = new Map<LogIndex, Entry>();
@@ -26,7 +24,14 @@ export class NodeFeed implements FeedSource {
 
   constructor(node: NodeInside) {
     this.#node = node;
-    this.engine = engineOf(node.options.engine);
+  }
+
+  get engine(): string {
+    return this.#state.engineName;
+  }
+
+  get firstEngine(): string {
+    return this.#node.identity.engine!;
   }
 
   get level(): number {

@@ -5,7 +5,7 @@
 import type { Hello } from '../../transport/contract.ts';
 import type { NodeInside } from '../inside.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
-import { engineOf } from '../members/engine-name.ts';
+import { engineRefusal, helloEngines } from '../members/engine-switch.ts';
 import { type FeatureLevels, levelRefusal, ownLevels } from '../members/feature-levels.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 
@@ -27,7 +27,7 @@ export function ownHello(node: ConnectedNode): Hello {
     sync: storage.sync.mode,
     index: node.replica.raft.lastIndex,
     pristine: node.pristine,
-    engine: engineOf(node.options.engine),
+    ...helloEngines(node.options, node.identity),
     protocol: PROTOCOL,
     nodes: [...nodes.keys()].sort((a, b) => a - b),
     role,
@@ -54,12 +54,8 @@ export function refusalOf(
   node: ConnectedNode & { readonly features: FeatureLevels },
   hello: Hello,
 ): string | null {
-  const engine = engineOf(node.options.engine);
-  if (hello.engine !== engine) {
-    const same = hello.engine.split('/')[0] === engine.split('/')[0];
-    const fix = same ? 'run the same release on all nodes' : 'use the same engine on all nodes';
-    return `ENGINE_MISMATCH: node ${hello.node} runs ${hello.engine}, but this node runs ${engine}: ${fix}`;
-  }
+  const mismatch = engineRefusal(node, hello);
+  if (mismatch !== null) return mismatch;
   if (hello.node === node.options.node) {
     return `CONFIG_INVALID: both nodes have the id ${hello.node}: give one of them another id`;
   }

@@ -136,7 +136,7 @@ export class PeerTraffic {
         return;
       case 'snapshotBegin':
         // A new node's first frame may be a snapshot, if the log it needs was compacted.
-        if (!this.#accepts(frame.cluster)) return;
+        if (!this.#accepts(frame.cluster, from)) return;
         installer.begin(from, frame.transfer, frame.manifest);
         return;
       case 'snapshotChunk':
@@ -150,7 +150,7 @@ export class PeerTraffic {
   #consensus(from: ReplicaId, frame: NodeFrame & { kind: 'raft' }, bytes: number): void {
     const node = this.#node;
     const { message, cluster } = frame;
-    if (message.from !== from || message.to !== node.self || !this.#accepts(cluster)) return;
+    if (message.from !== from || message.to !== node.self || !this.#accepts(cluster, from)) return;
     const peer = node.peers.connected(from);
     if (peer) {
       peer.theirSentAt = frame.sentAt;
@@ -180,13 +180,17 @@ export class PeerTraffic {
   }
 
   /** A pristine node accepts the cluster that it promised to bootstrap or asked to join. */
-  #accepts(cluster: number): boolean {
+  #accepts(cluster: number, from: ReplicaId): boolean {
     const node = this.#node;
     if (cluster === node.identity.cluster) return true;
     if (!node.pristine || cluster === 0) return false;
     const promised = readPromise(node.identity)?.cluster;
     if (promised !== cluster && node.joinedCluster !== cluster) return false;
-    return node.memory.save({ ...node.identity, cluster });
+    // The cluster's log may start with another engine than this node is configured with.
+    const engine = node.peers.connected(from)?.peer.hello.engine;
+    if (engine === undefined) return false;
+    node.replica.stateMachine.useEngine(engine);
+    return node.memory.save({ ...node.identity, cluster, engine });
   }
 
   /**

@@ -27,6 +27,7 @@ const IDLE_MS = 10_000;
 
 export interface ThreadPoolOptions {
   readonly limits: NodeLimits;
+  /** The engine in force. It is read for each read. */
   readonly engine: EngineParts;
   readonly logger: Logger;
   now(): number;
@@ -39,6 +40,7 @@ interface Job {
 }
 
 interface Member {
+  readonly engine: EngineParts;
   readonly thread: ReaderThread;
   job: Job | null;
   idleSince: number;
@@ -159,6 +161,7 @@ export class ThreadPool {
           free: () => this.#freed(member),
           ended: (error) => this.#ended(member, error),
         }),
+        engine,
         job: null,
         idleSince: now(),
         ranLarge: false,
@@ -177,6 +180,10 @@ export class ThreadPool {
     const { job } = member;
     if (job === null || job.over) {
       this.#freed(member);
+      return;
+    }
+    if (member.engine !== this.#options.engine) {
+      this.#replace(member, job);
       return;
     }
     const { request, events } = job.read;
@@ -200,6 +207,15 @@ export class ThreadPool {
       this.#finish(job, asQuorliteError(error, 'not-applied'), columns);
       this.#freed(member);
     }
+  }
+
+  /** Gives a read to a new thread, because the engine was switched. */
+  #replace(old: Member, job: Job): void {
+    old.thread.close();
+    this.#members = this.#members.filter((other) => other !== old);
+    const member = this.#spawn();
+    if (member === null) this.#waiting.add(job);
+    else Object.assign(member, { job, ranLarge: old.ranLarge });
   }
 
   #finish(job: Job, error: QuorliteError | null, columns: readonly Column[]): void {

@@ -9,6 +9,7 @@
  */
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { replaceMissingEngine } from '../../state-machine/engines.ts';
 import type { Identity, LogStore, SalvagedLog } from '../../storage/contract.ts';
 import { must } from '../../wire/assert.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../../wire/entry.ts';
@@ -106,6 +107,7 @@ export async function openClusterRecovery(
   };
   try {
     for (const entry of keptEntries(remains, options.before)) await applied(stateMachine, entry);
+    replaceMissingEngine(stateMachine);
     const report: ClusterRecoveryReport = {
       node: options.node,
       clusterId: formatId(identity?.cluster ?? 0),
@@ -128,7 +130,7 @@ function readRemains(options: ClusterRecoveryOptions): Remains {
   try {
     // A missing identity, or one without a cluster, may mean that the real one was lost.
     if ((options.storage.identity.load()?.cluster ?? 0) === 0) throw lostIdentity();
-    const { identity, stateMachine, start } = recover(options);
+    const { identity, stateMachine, start } = recover(options, false);
     return {
       identity,
       stateMachine,
@@ -180,7 +182,8 @@ async function applied(stateMachine: StateMachine, entry: Entry): Promise<void> 
     await settled((done) => stateMachine.apply(entry, null, done));
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
-    throw new QuorliteError('CORRUPT', `index ${entry.index} cannot be applied: ${message}`, {
+    const code = stateMachine.lacksEngine ? 'ENGINE_MISMATCH' : 'CORRUPT';
+    throw new QuorliteError(code, `index ${entry.index} cannot be applied: ${message}`, {
       outcome: 'unknown',
       cause: error,
       hint: `--before ${entry.index} discards this entry and all later entries`,

@@ -1,25 +1,31 @@
 /**
  * Startup recovery: builds a replica's initial state from storage. It rejects storage that is
- * damaged, was written by another engine, or belongs to an observer.
+ * damaged, needs another engine, or belongs to an observer.
  */
-import type { Engine } from '../../../wasm/engine.ts';
 import type { PageBacking } from '../../../wasm/page-store.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { randomId } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { RaftStart } from '../../raft/contract.ts';
-import type { PageStorage, StateMachine } from '../../state-machine/contract.ts';
+import type { HeldEngines, PageStorage, StateMachine } from '../../state-machine/contract.ts';
+import {
+  engineOf,
+  findEngine,
+  isUpgrade,
+  missingEngine,
+  needsEngine,
+} from '../../state-machine/engines.ts';
 import type {
   Identity,
   IdentityStore,
   LogStore,
-  RecoveredLog,
   SnapshotStore,
   SyncMode,
 } from '../../storage/contract.ts';
 import { OBSERVER_MARKER } from '../../storage/observer-marker.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import { decodeEngineChange, SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
 import {
   type Entry,
   EntryKind,
@@ -30,7 +36,6 @@ import {
 import { QuorliteError } from '../../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
-import { engineOf } from '../members/engine-name.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import type { Timing } from '../replica/timing.ts';
@@ -89,7 +94,7 @@ interface OpenedIdentity {
  */
 function openIdentity(
   loaded: Identity | null,
-  { storage, platform, engine }: RecoverOptions,
+  { storage, platform }: RecoverOptions,
 ): OpenedIdentity {
   const known = loaded ?? pristineIdentity(platform);
   if (known.promise === OBSERVER_MARKER) {
@@ -99,8 +104,6 @@ function openIdentity(
   }
   const recovering = lostBoot(known, platform);
   const identity: Identity = {
-    // A new identity records this engine. `checkEngine` verifies an existing record.
-    engine: engineOf(engine),
     ...known,
     boot: known.boot + 1,
     lineage: [randomId(platform.entropy), ...known.lineage].slice(0, LINEAGE_BOOTS),
@@ -146,14 +149,14 @@ export function intactBoot(
   return { osBootId, relaxed: sync.mode !== 'durable' };
 }
 
-export interface RecoverOptions {
+export interface RecoverOptions extends HeldEngines {
   /** This node's id in `nodes`. */
   readonly node: number;
   /** Every configured member, this node included. */
   readonly nodes?: ReadonlyMap<number, string> | undefined;
   readonly platform: Platform;
   readonly storage: NodeStorage;
-  readonly engine: Engine;
+  readonly featureLevel?: number | undefined;
   readonly limits: NodeLimits;
   readonly timing: Timing;
   readonly logger: Logger;
@@ -164,10 +167,12 @@ export interface RecoverOptions {
  * Reads and reconciles the checkpoint and the log. On failure, closes the log and throws
  * `DamagedStorage`.
  */
-export function recover(options: RecoverOptions): Recovered {
+export function recover(options: RecoverOptions, checksEngines: boolean = true): Recovered {
   const read = readStorage(options);
   try {
-    return recoverFrom(read, options);
+    const recovered = recoverFrom(read, options);
+    if (checksEngines && !recovered.pristine) checkEngines(recovered, options);
+    return recovered;
   } catch (error) {
     options.storage.log.close(() => {});
     throw error;
@@ -179,7 +184,7 @@ interface ReadStorage extends ReconciledStorage {
 }
 
 function readStorage(options: RecoverOptions): ReadStorage {
-  const { storage, engine, logger } = options;
+  const { storage, logger } = options;
   let known: Identity | null = null;
   try {
     known = storage.identity.load();
@@ -187,7 +192,6 @@ function readStorage(options: RecoverOptions): ReadStorage {
     // A cluster member must already have a log.
     const found = storage.log.open(opened.identity.cluster !== 0);
     try {
-      checkEngine(opened.identity, engine, found);
       return { opened, ...reconcileStorage(opened.identity, found, storage, logger) };
     } catch (error) {
       storage.log.close(() => {});
@@ -201,12 +205,13 @@ function readStorage(options: RecoverOptions): ReadStorage {
 function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverOptions): Recovered {
   const { platform, limits, timing, logger } = options;
   const meta = checkpoint?.meta ?? null;
-  const identity = settleIdentity(opened, options);
+  const identity = settleIdentity(opened, options, meta?.engine);
   const membership = meta?.membership ?? EMPTY_MEMBERSHIP;
   checkNodeId(options.node, identity.replica, membership, log.entries);
   if (log.torn) logger.warn('discarded an incomplete write at the end of the log');
   const stateMachine = openMachine(options, checkpoint, true);
   checkpoint?.close();
+  if (meta === null) stateMachine.useEngine(identity.engine!);
   const pristine = meta === null && log.entries.length === 0;
   const seed = new Uint8Array(4);
   platform.entropy.fill(seed);
@@ -234,30 +239,44 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
 }
 
 /**
- * Rejects a log that another engine has applied, because a replayed command could give a different
- * result than was acknowledged. Checkpoints record the engine too, but there may be none yet.
+ * Rejects storage that needs an engine which this node lacks, because a replayed command could give a different result
+ * than was acknowledged. A sole member with nothing to replay needs no outdated build: it upgrades before its first write.
  */
-function checkEngine({ engine: known }: Identity, engine: Engine, log: RecoveredLog): void {
-  const own = engineOf(engine);
-  const pristine = log.entries.length === 0 && log.compacted.index === 0;
-  if (known === undefined || known === own || pristine) return;
-  throw new QuorliteError(
-    'ENGINE_MISMATCH',
-    `this data directory was written by the engine ${known}, but this node runs ${own}`,
-    { hint: 'start the node with that engine, or with an empty data directory' },
-  );
+function checkEngines({ stateMachine, start }: Recovered, options: RecoverOptions): void {
+  let name = stateMachine.engineName;
+  let isHeld = !stateMachine.lacksEngine;
+  let isAlone = start.membership.members.length === 1;
+  let isReplayable = true;
+  for (const entry of start.entries.filter(({ index }) => index > start.applied.index)) {
+    isReplayable = isHeld || !needsEngine(entry);
+    if (!isReplayable) break;
+    isAlone &&= entry.kind !== EntryKind.membership;
+    if (entry.kind !== EntryKind.engine) continue;
+    name = decodeEngineChange(entryPayload(entry)).to;
+    isHeld = findEngine(options, name) !== undefined;
+  }
+  const canUpgrade =
+    isAlone &&
+    name === stateMachine.engineName &&
+    isUpgrade(name, engineOf(options.engine)) &&
+    Math.max(stateMachine.level, options.featureLevel ?? Infinity) >= SWITCHES_FROM_LEVEL;
+  if (isReplayable && (isHeld || canUpgrade)) return;
+  stateMachine.close();
+  throw missingEngine('this data directory', name, options);
 }
 
 /**
  * Opening the log synced it, so unsynced writes from the current OS boot are now safe. Records
- * that, and the engine that will apply the log.
+ * that, and the engine with which the log starts.
  */
 function settleIdentity(
   { identity, recovering }: OpenedIdentity,
   { storage, platform, engine }: RecoverOptions,
+  ofCheckpoint: string | undefined,
 ): Identity {
   const whole = intactBoot(storage, platform);
-  const noted = engineOf(engine);
+  const recorded = identity.cluster === 0 ? undefined : (identity.engine ?? ofCheckpoint);
+  const noted = recorded ?? engineOf(engine);
   const settles = !recovering && whole.relaxed !== identity.relaxed;
   if (!settles && identity.engine === noted) return identity;
   const settled = { ...identity, ...(settles ? whole : {}), engine: noted };

@@ -22,6 +22,7 @@ const IDLE_MS = 10_000;
 const SPACE_MS = 500;
 
 export interface ApplyThreadOptions {
+  /** The engine in force. It is read for each task. */
   readonly engine: EngineParts;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -46,6 +47,7 @@ interface Task {
 }
 
 interface Running {
+  readonly engine: EngineParts;
   readonly thread: ReaderThread;
   readonly slot: PageSlot;
   readonly outbox: SharedArrayBuffer;
@@ -89,6 +91,9 @@ class ApplyThread implements EntryThread {
   #take(task: Task): void {
     this.#task = task;
     this.#stopTimer();
+    // A transaction's view stays on its engine until the next opening.
+    const continuesView = 'statement' in task.work && task.work.opening === null;
+    if (this.#running?.engine !== this.#options.engine && !continuesView) this.#end();
     if (this.#running === null) this.#start();
     else this.#begin(this.#running);
   }
@@ -104,7 +109,7 @@ class ApplyThread implements EntryThread {
       });
       const outbox = new SharedArrayBuffer(OUTBOX_BYTES);
       const fresh = { isReady: false, epoch: null, batches: 0, hasWritten: false };
-      this.#running = { thread, slot, outbox, ...fresh };
+      this.#running = { engine, thread, slot, outbox, ...fresh };
       this.#send({ op: 'load-applier', engine, control: slot.control, slot: slot.slot, outbox });
     } catch (error) {
       this.#fail(error as Error);

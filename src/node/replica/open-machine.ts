@@ -6,15 +6,15 @@ import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import type { PageStorage, StateMachine } from '../../state-machine/contract.ts';
+import type { HeldEngines, PageStorage, StateMachine } from '../../state-machine/contract.ts';
 import type { EntryThread } from '../../state-machine/database/offload.ts';
+import { runsInThreads } from '../../state-machine/engines.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
 import type { CheckpointContent, SnapshotStore } from '../../storage/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { OpenApplyThread } from './apply-thread.ts';
 
-export interface OpenMachineOptions {
-  readonly engine: Engine;
+export interface OpenMachineOptions extends HeldEngines {
   readonly platform: Platform;
   readonly limits: NodeLimits;
   readonly logger: Logger;
@@ -38,9 +38,10 @@ export function openMachine(
   checkpoint: CheckpointContent | null,
   sliced: boolean,
 ): StateMachine {
-  const { engine, platform, limits, storage } = options;
-  return openStateMachine({
+  const { engine, extraEngines, platform, limits, storage } = options;
+  const machine: StateMachine = openStateMachine({
     engine,
+    extraEngines,
     checkpoint,
     readHost: {
       wallMs: () => platform.clock.wallMs(),
@@ -56,25 +57,31 @@ export function openMachine(
           soon: (run) => platform.timers.soon(run),
         }
       : undefined,
-    thread: sliced ? threadOf(options) : undefined,
+    thread: sliced ? threadOf(options, () => machine.engine) : undefined,
   });
+  return machine;
 }
 
 /** The thread starts on first use. Undefined if threads are unavailable. */
-export function threadOf({
-  engine: { parts },
-  platform: { clock, timers },
-  limits,
-  logger,
-  openApplyThread,
-  storage,
-}: OpenMachineOptions): EntryThread | undefined {
-  if (parts === undefined || limits.readerThreads === 0) return undefined;
+export function threadOf(
+  options: OpenMachineOptions,
+  inForce: () => Engine,
+): EntryThread | undefined {
+  const { platform, limits, logger, openApplyThread, storage } = options;
+  if (!runsInThreads(options) || limits.readerThreads === 0) return undefined;
   // At a quarter of the reserve, `DiskGuard` has already paused replication and reported the cause.
   const hasSpace = (): boolean =>
     limits.pageCacheBytes === 0 ||
     (storage.folder?.freeBytes?.() ?? Number.POSITIVE_INFINITY) >= limits.minFreeBytes / 4;
-  return openApplyThread?.({ engine: parts, clock, timers, logger, hasSpace });
+  return openApplyThread?.({
+    get engine() {
+      return inForce().parts!;
+    },
+    clock: platform.clock,
+    timers: platform.timers,
+    logger,
+    hasSpace,
+  });
 }
 
 /** The backing for pages that exceed the cache; undefined if all pages stay in memory. */

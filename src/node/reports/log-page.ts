@@ -3,6 +3,7 @@ import { holdsSecrets } from '../../modules/operations.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
+import { decodeEngineChange } from '../../wire/engine-change.ts';
 import { type Entry, EntryKind, entryIsSlow, entryPayload } from '../../wire/entry.ts';
 import { decodeLevelChange } from '../../wire/feature-level.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
@@ -16,7 +17,7 @@ const MAX_SEARCH_BYTES = 1024 * 1024;
 /** Maximum commands decoded per entry of a listing. */
 const MAX_COMMANDS = 100;
 
-const KINDS = ['empty', 'commands', 'membership', 'level'] as const;
+const KINDS = ['empty', 'commands', 'membership', 'level', 'engine'] as const;
 
 export interface LogSource {
   readonly raft: Raft;
@@ -73,6 +74,9 @@ export function describeEntry(entry: Entry, maxCommands: number = MAX_COMMANDS):
   }
   if (kind === EntryKind.level) {
     return { ...common, level: decodeLevelChange(entryPayload(entry)).level };
+  }
+  if (kind === EntryKind.engine) {
+    return { ...common, engine: decodeEngineChange(entryPayload(entry)).to };
   }
   return kind === EntryKind.empty ? common : { ...common, ...readCommands(entry, maxCommands) };
 }

@@ -33,6 +33,7 @@ export function clusterStatus(node: NodeParts): ClusterStatus {
     dates: knownDateForm(stateMachine.applied.index, stateMachine.settings()),
     numbers: knownNumberBinding(stateMachine.applied.index, stateMachine.settings()),
     features: node.features.status(),
+    engines: node.engines.status(),
     ...(node.replica.awaitsLongWrite && { longWrite: true }),
     ...(node.backups && { backup: node.backups.status() }),
   };

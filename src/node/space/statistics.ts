@@ -119,11 +119,11 @@ export class PlannerStatistics {
 
   /** Number of tables with an index that need ANALYZE. */
   #staleTables(): number {
-    const { options, replica } = this.#node;
+    const { replica } = this.#node;
     const settings = replica.stateMachine.settings() as ClusterSettings;
     const pages = replica.stateMachine.scratch();
     try {
-      const writer = options.engine.openWriter(pages, HOST, engineLimits(settings));
+      const writer = replica.stateMachine.engine.openWriter(pages, HOST, engineLimits(settings));
       try {
         const worthwhile = new Set(firstColumn(writer, WORTHWHILE));
         const listed = writer.privileged(() => firstColumn(writer, DRY_RUN));

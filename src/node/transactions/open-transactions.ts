@@ -64,8 +64,9 @@ export class OpenTransactions {
     this.#node = node;
     this.#ended = ended;
     this.lock = new WriteLock(node.replica, (run) => node.options.platform.timers.soon(run));
-    this.#writing = new Views(node.options);
-    this.#reading = new Views(node.options);
+    const engine = () => node.replica.stateMachine.engine;
+    this.#writing = new Views(node.options, engine);
+    this.#reading = new Views(node.options, engine);
     this.#ids = new RowIds(node);
     this.#floor = node.replica.raft.lastIndex;
     const sizes = { size: node.options.limits.maxPendingBytes, limit: 'maxPendingBytes' } as const;
@@ -75,9 +76,8 @@ export class OpenTransactions {
 
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   get hasLongWrites(): boolean {
-    return (
-      this.#node.replica.stateMachine.level > 2 && this.#node.options.engine.capabilities.stepLimit
-    );
+    const { level, engine } = this.#node.replica.stateMachine;
+    return level > 2 && engine.capabilities.stepLimit;
   }
 
   begin(transaction: Transaction): void {

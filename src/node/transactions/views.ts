@@ -3,6 +3,8 @@
  * own view, and all other transactions share one. When that view switches, a concurrent transaction keeps
  * its writes in its own pages. Long statements move to a thread if the runtime has threads.
  */
+
+import type { Engine } from '../../../wasm/engine.ts';
 import type { EntryThread } from '../../state-machine/database/offload.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import { type IdSource, type Left, View } from '../../state-machine/interactive/view.ts';
@@ -39,15 +41,18 @@ function* keeping(running: Sliced<ViewResult>, keep: Done): Sliced<void> {
 /** One view, which runs one statement at a time. */
 class Lane {
   readonly #options: PartOptions;
+  readonly #inForce: () => Engine;
   /** The thread that hosts the view; undefined for the main thread. */
   readonly #thread: EntryThread | undefined;
   readonly #queue = new Map<Transaction, Job>();
   #pace!: Pace;
   #view!: View;
+  #engine!: Engine;
   /** The transaction whose statements the view has run. */
   #current: Transaction | null = null;
 
-  constructor(options: PartOptions, thread?: EntryThread) {
+  constructor(options: PartOptions, inForce: () => Engine, thread?: EntryThread) {
+    this.#inForce = inForce;
     this.#options = options;
     this.#thread = thread;
     this.#renew();
@@ -56,7 +61,8 @@ class Lane {
   #renew(): void {
     const { clock, timers } = this.#options.platform;
     this.#pace = new Pace({ now: () => clock.monotonicMs(), soon: (run) => timers.soon(run) });
-    this.#view = new View(this.#options.engine, this.#pace);
+    this.#engine = this.#inForce();
+    this.#view = new View(this.#engine, this.#pace);
   }
 
   run(transaction: Transaction, job: Job): void {
@@ -71,6 +77,11 @@ class Lane {
     this.#queue.delete(transaction);
     if (transaction !== this.#current) this.#suspend();
     const isOpen = transaction === this.#current && !this.#view.isEvicted;
+    // A transaction stays on its engine while the view has it. Replicas compare its results at commit.
+    if (!isOpen && this.#engine !== this.#inForce()) {
+      this.#view.close();
+      this.#renew();
+    }
     const opening = isOpen ? null : this.#opening(transaction, mayLeave);
     this.#current = transaction;
     const work = { opening, statement };
@@ -187,10 +198,10 @@ export class Views {
   readonly #local: Lane;
   readonly #threaded: Lane;
 
-  constructor(options: PartOptions) {
-    this.#thread = threadOf(options);
-    this.#local = new Lane(options);
-    this.#threaded = new Lane(options, this.#thread);
+  constructor(options: PartOptions, inForce: () => Engine) {
+    this.#thread = threadOf(options, inForce);
+    this.#local = new Lane(options, inForce);
+    this.#threaded = new Lane(options, inForce, this.#thread);
   }
 
   /** `done` is never called after `leave`, and never with `takesLong`. */

@@ -4,10 +4,13 @@
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
+import { download, loading } from '../../../wasm/load/fetch-module.ts';
+import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
 import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
+import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
@@ -15,6 +18,7 @@ import { openObserver } from '../../observer/service.ts';
 import { type OfflineService, openOffline } from '../../offline/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
@@ -50,7 +54,10 @@ export interface HostedNode extends Lifecycle {
  * The caller must hold the storage's lock. Rejects with `STORAGE_FAILED`, `CORRUPT` or
  * `NOT_SUPPORTED`.
  */
-export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Promise<HostedNode> {
+export async function runNode(
+  config: ResolvedBrowserConfig,
+  engines: HeldEngines,
+): Promise<HostedNode> {
   const resolved = config.node;
   const platform = createBrowserPlatform();
   const logger = openLog(resolved, platform, {
@@ -61,7 +68,7 @@ export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Pr
   const tabs = createTabLinks(platform.entropy);
   try {
     const openThreads = openBrowserThreads();
-    const parts = { config, platform, logger, engine, openThreads, storage, tabs };
+    const parts = { config, platform, logger, engines, openThreads, storage, tabs };
     const openCore = resolved.observe === null ? openMember : openObserverCore;
     return hostedNode(parts, openCore(parts));
   } catch (error) {
@@ -109,12 +116,23 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
 }
 
 /** Rejects with `NOT_READY` if a download fails, or with `NOT_SUPPORTED`. */
-export async function loadEngine({
-  node: { engine },
-  wasm,
-}: ResolvedBrowserConfig): Promise<Engine> {
+export async function loadEngines({ node, wasm }: ResolvedBrowserConfig): Promise<HeldEngines> {
+  let official: Promise<Engine> | undefined;
+  const load = (source: EngineSource): Promise<Engine> =>
+    loadEngine(source, () => (official ??= fetchSqliteEngine(wasm)));
+  const [engine, ...extraEngines] = await Promise.all(
+    [node.engine, ...node.extraEngines].map(load),
+  );
+  return { engine: engine!, extraEngines };
+}
+
+async function loadEngine(engine: EngineSource, official: () => Promise<Engine>): Promise<Engine> {
   if (typeof engine === 'object') return engine;
-  if (engine === 'sqlite') return fetchSqliteEngine(wasm);
+  if (engine === 'sqlite') return official();
+  if (engine !== 'sqljs') {
+    const [base, bytes] = await Promise.all([official(), loading(engine, () => download(engine))]);
+    return loadOtherBuild(base, engine, async () => new Uint8Array(bytes));
+  }
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
     hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
   });
@@ -124,7 +142,7 @@ interface CoreParts {
   readonly config: ResolvedBrowserConfig;
   readonly platform: Platform;
   readonly logger: Logger;
-  readonly engine: Engine;
+  readonly engines: HeldEngines;
   readonly openThreads: OpenThreads | undefined;
   readonly storage: OpenedStorage;
   /** Closed by the caller. */
@@ -141,7 +159,7 @@ interface Core {
 }
 
 function openMember(parts: CoreParts): Core {
-  const { config, platform, logger, engine, openThreads, storage, tabs } = parts;
+  const { config, platform, logger, engines, openThreads, storage, tabs } = parts;
   const { node: resolved, links: custom } = config;
   const url = resolved.advertise;
   const accept = acceptGated(storage, (link, remote) => transport.accept(link, remote));
@@ -159,7 +177,7 @@ function openMember(parts: CoreParts): Core {
     nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),
     platform,
     logger,
-    engine,
+    ...engines,
     storage,
     transport,
     openThreads,
@@ -172,12 +190,12 @@ function openMember(parts: CoreParts): Core {
 }
 
 function openObserverCore(parts: CoreParts): Core {
-  const { config, platform, tabs, engine, storage, logger, openThreads } = parts;
+  const { config, platform, tabs, engines, storage, logger, openThreads } = parts;
   const service = openObserver({
     ...observerSettings(config.node),
     platform,
     runtime: browserClientRuntime(tabs, platform),
-    engine,
+    ...engines,
     storage,
     logger,
     openThreads,

@@ -2,24 +2,22 @@
  * Auto-heal at startup: moves corrupt data aside and rejoins as a new replica, if the other nodes
  * do not need that data.
  */
-import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
-import { engineOf } from '../../node/members/engine-name.ts';
 import type { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { moveAside } from './move-aside.ts';
 import type { DiskFolder, OpenStorage } from './storage.ts';
 
-export interface HealOptions {
+export interface HealOptions extends HeldEngines {
   readonly resolved: ResolvedConfig;
   readonly url: string;
   readonly platform: Platform;
   readonly logger: Logger;
-  readonly engine: Engine;
   /** Creates a transport without starting it. */
   openTransport(): Promise<Transport>;
 }
@@ -48,7 +46,7 @@ async function askPeers(
   options: HealOptions,
   { identity }: DamagedStorage,
 ): Promise<string | null> {
-  const { resolved, url, platform, engine } = options;
+  const { resolved, url, platform, engine, extraEngines } = options;
   const transport = await options.openTransport();
   return new Promise((resolve) => {
     checkQuorumWithout(
@@ -56,7 +54,8 @@ async function askPeers(
         node: resolved.id,
         url,
         nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),
-        engine: engineOf(engine),
+        engine,
+        extraEngines,
         electionMs: resolved.electionMs,
         identity,
         platform,

@@ -1,5 +1,6 @@
-/** Loads the SQL engine that a configuration names: `sqlite`, `sqljs` or an object. */
+/** Loads the SQL engine that a configuration names: `sqlite`, `sqljs`, a file or an object. */
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import type { Engine } from '../../../wasm/engine.ts';
 import { withFastReadsWhenWarm } from '../../../wasm/fast/engine.ts';
 import {
@@ -8,6 +9,9 @@ import {
   type SqliteFiles,
   trampolinesPath,
 } from '../../../wasm/load/node.ts';
+import type { EngineSource } from '../../config/node-config.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
 /**
@@ -15,11 +19,16 @@ import { QuorliteError } from '../../wire/error.ts';
  * that bundlers do not follow, so that bundles do not contain two engines. A bundle must pass it as
  * an object.
  */
-export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Engine> {
+export async function loadEngine(engine: EngineSource): Promise<Engine> {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') {
     const files = existsSync(trampolinesPath()) ? undefined : await embeddedSqlite();
     return withFastReadsWhenWarm(await loadAnySqliteEngine(files), loadFastModule);
+  }
+  if (engine !== 'sqljs') {
+    const { loadOtherBuild } = await import('../../../wasm/load/other-build.ts');
+    const build = await loadOtherBuild(await loadEngine('sqlite'), engine, () => readFile(engine));
+    return withFastReadsWhenWarm(build, loadFastModule);
   }
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
   const address = new URL(`../../../wasm/load/sqljs-node.${extension}`, import.meta.url).href;
@@ -34,6 +43,11 @@ export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<E
       hint: "in a bundle, pass the engine object: import { sqljs } from 'quorlite/sqljs'",
     });
   }
+}
+
+export async function loadEngines(config: ResolvedConfig): Promise<HeldEngines> {
+  const engine = await loadEngine(config.engine);
+  return { engine, extraEngines: await Promise.all(config.extraEngines.map(loadEngine)) };
 }
 
 /** A single-file bundle has SQLite embedded. */

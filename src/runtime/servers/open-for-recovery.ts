@@ -10,7 +10,7 @@ import { salvageLog } from '../../storage/file-log/salvage.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { loadEngine } from './engine.ts';
+import { loadEngines } from './engine.ts';
 import { linkAside } from './move-aside.ts';
 import { createNodePlatform } from './platform.ts';
 import { openStorage } from './storage.ts';
@@ -36,7 +36,7 @@ export async function openFolderForRecovery(
     );
   }
   const platform = createNodePlatform();
-  const engine = await loadEngine(resolved.engine);
+  const engines = await loadEngines(resolved);
   const storage = await openStorage(resolved, platform);
   const { disk } = storage;
   try {
@@ -51,7 +51,7 @@ export async function openFolderForRecovery(
         keep: (reason) => linkAside(disk.folder, reason),
         freshLog: () => disk.freshLog(),
       },
-      engine,
+      ...engines,
       limits: resolved.limits,
       timing: timing(resolved),
       logger: silentLogger,

@@ -21,6 +21,7 @@ export interface ObserverParts {
   readonly platform: Platform;
   readonly logger: Logger;
   readonly engine: Engine;
+  readonly extraEngines?: readonly Engine[] | undefined;
   readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
   readonly offline?: boolean | undefined;
   readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
@@ -33,13 +34,14 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
   readonly offline?: ServerOffline | undefined;
 }> {
   const offlineCode = parts.offline ? await import('./open-offline.ts') : null;
-  const { driver, resolved, platform, logger, engine, storage } = parts;
+  const { driver, resolved, platform, logger, engine, extraEngines, storage } = parts;
   const runtime = observerRuntime(platform, findWebSocket());
   const core = openObserver({
     ...observerSettings(resolved),
     platform,
     runtime: { ...runtime, dial: driver.dialCluster ?? runtime.dial },
     engine,
+    extraEngines,
     storage,
     logger,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),

@@ -10,7 +10,6 @@ import { type ReplayOptions, replay } from '../../backup/restore/replay.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { configError } from '../../config/config-error.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { engineOf } from '../../node/members/engine-name.ts';
 import { findExistingCluster } from '../../node/members/find-cluster.ts';
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { FileError, type FileFolder } from '../../platform/files.ts';
@@ -122,6 +121,7 @@ async function build(
       tokens: tokensOf(size, options.withTokens, options.howToKeepTokens),
     };
   } catch (error) {
+    if (error instanceof QuorliteError && error.code === 'NOT_SUPPORTED') throw error;
     if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
     throw new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
   } finally {
@@ -188,7 +188,6 @@ export async function whyNotRestore(
       node: resolved.id,
       nodes,
       partners,
-      engine: engineOf(options.engine),
       transport: await openTransport(),
       waiting: (reason: string) => logger.warn('not restoring yet', { reason }),
     };

@@ -20,6 +20,7 @@ import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
@@ -30,7 +31,7 @@ import { createLifecycle } from '../shutdown.ts';
 import { heal } from './auto-heal.ts';
 import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
-import { loadEngine } from './engine.ts';
+import { loadEngines } from './engine.ts';
 import { loadImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
@@ -69,16 +70,16 @@ async function startUp(
   const common = { resolved, platform, logger, monitor, reloader, offline: config.offline };
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
-  const engine = await loadEngine(resolved.engine);
+  const engines = await loadEngines(resolved);
   const storage = await openStorage(
     resolved,
     platform,
-    checksPages(resolved, engine),
+    checksPages(resolved, engines.engine),
     monitor.syncs,
   );
   const servers: NodeServer[] = [];
   try {
-    return await compose({ ...common, driver, engine, storage, servers, backups });
+    return await compose({ ...common, ...engines, driver, storage, servers, backups });
   } catch (error) {
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
@@ -92,9 +93,8 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
   return inPlace && engine.pageHash !== undefined;
 }
 
-interface Parts extends OperationsOptions {
+interface Parts extends OperationsOptions, HeldEngines {
   readonly driver: ServerDriver;
-  readonly engine: Engine;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
   readonly offline: boolean | undefined;
@@ -286,7 +286,7 @@ async function openMember(parts: Parts, url: string): Promise<Core> {
 }
 
 async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Promise<Core> {
-  const { driver, resolved, platform, logger, engine } = parts;
+  const { driver, resolved, platform, logger, engine, extraEngines } = parts;
   const transport = await openTransport(parts);
   const core = openNode({
     sendWebhooks,
@@ -300,6 +300,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     platform,
     logger,
     engine,
+    extraEngines,
     server: true,
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,

@@ -2,6 +2,7 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
+import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
@@ -9,6 +10,7 @@ import type { TrialJournal } from '../../node/part-options.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { HeldEngines } from '../../state-machine/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { openRowBacking, type RowStorage } from '../../storage/page-backing/rows.ts';
@@ -98,17 +100,27 @@ export function openObject(
   resolved: ResolvedConfig,
   storage: ObjectStorage,
   ownsAlarm: boolean = false,
-): { platform: Platform; logger: Logger; monitor: Monitor; engine: Engine; storage: NodeStorage } {
+): HeldEngines & { platform: Platform; logger: Logger; monitor: Monitor; storage: NodeStorage } {
   const platform = createWorkerdPlatform(storage, ownsAlarm ? resolved.cpuMs : 0);
   const logger = openLog(resolved, platform, {
     format: 'json',
     write: (line) => globalThis.console.log(line),
     fields: { node: resolved.id },
   });
-  const engine = pooledEngine(platform.clock.countEngine(engineOf(resolved)));
+  const load = (source: EngineSource): Engine =>
+    pooledEngine(platform.clock.countEngine(engineOf(source)));
+  const engine = load(resolved.engine);
+  const extraEngines = resolved.extraEngines.map(load);
   const monitor = openMonitor(resolved, platform);
   const rows = platform.clock.countStorage(storage.sql);
-  return { platform, logger, monitor, engine, storage: openObjectStorage(rows, resolved, engine) };
+  return {
+    platform,
+    logger,
+    monitor,
+    engine,
+    extraEngines,
+    storage: openObjectStorage(rows, resolved, engine),
+  };
 }
 
 /** The log, identity, checkpoints and evicted pages are all stored as rows. */
@@ -147,7 +159,7 @@ function openTrialJournal(sql: RowStorage, cpuMs: number): TrialJournal {
   };
 }
 
-function engineOf({ engine }: ResolvedConfig): Engine {
+function engineOf(engine: EngineSource): Engine {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return loadModuleEngine();
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {

@@ -2,7 +2,6 @@
  * Serves a member or observer in a Durable Object: HTTP and WebSocket handling, activity tracking
  * for hibernation, and catching up after a wake.
  */
-import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import { MAIN_PATH } from '../../api/database-name.ts';
 import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
@@ -66,7 +65,6 @@ export interface ObjectServerOptions {
   readonly platform: Platform;
   readonly logger: Logger;
   readonly monitor: Monitor;
-  readonly engine: Engine;
   /** The member or observer. */
   readonly core: NodeService;
   /** Accepts peer connections; null for an observer. */

@@ -138,7 +138,7 @@ export class Cluster implements MachineDeps {
         limits: { ...DEFAULT_LIMITS, ...limits },
         logger: loggerOf(name, this.run.log),
         openBackups: this.#parts.openBackups,
-        openApplyThread: hasThread ? virtualThreads(this.#parts.engine, delays) : undefined,
+        openApplyThread: hasThread ? virtualThreads([this.#parts.engine], delays) : undefined,
       },
     };
   }

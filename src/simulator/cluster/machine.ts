@@ -4,7 +4,6 @@
  */
 
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
-import { engineOf } from '../../node/members/engine-name.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
@@ -143,7 +142,8 @@ export class Machine {
       node: id,
       url: urlOf(id),
       nodes: new Map(given.configured.map((node) => [node, urlOf(node)])),
-      engine: engineOf(given.engine),
+      engine: given.engine,
+      extraEngines: given.options.extraEngines,
       electionMs: given.options.electionMs!,
       identity,
       platform: this.process.platform,

@@ -10,9 +10,10 @@ import { inProcessThread } from '../../state-machine/database/offload-worker.ts'
 /** Up to about an election timeout for a trial. Committed entries are faster, or followers would never catch up. */
 const DELAYS_MS = { trial: [0, 1, 5, 30, 120, 400], entry: [0, 0, 1, 5, 10, 80] } as const;
 
-export function virtualThreads(engine: Engine, random: Random): OpenApplyThread {
-  return ({ timers }) => {
-    const thread = inProcessThread(engine, null);
+export function virtualThreads(engines: readonly Engine[], random: Random): OpenApplyThread {
+  return (options) => {
+    const { timers } = options;
+    const threads = new Map(engines.map((engine) => [engine.parts, inProcessThread(engine, null)]));
     let stop: (() => void) | null = null;
 
     function later(delaysMs: readonly number[], run: () => void, discard?: () => void): void {
@@ -28,8 +29,9 @@ export function virtualThreads(engine: Engine, random: Random): OpenApplyThread 
     }
 
     return {
-      ...thread,
+      ...threads.get(engines[0]!.parts)!,
       run(work, store, done, progress) {
+        const thread = threads.get(options.engine)!;
         // Only a trial reports its progress.
         const delaysMs = progress ? DELAYS_MS.trial : DELAYS_MS.entry;
         const ran: typeof done = (...result) =>

@@ -87,7 +87,7 @@ export class Database {
   /** Set once a command of this entry is deferred. Later ones are postponed, which keeps each session's order. */
   #hasDeferred = false;
   /** False for an engine without limits, which runs every write directly. */
-  readonly #hasLimits: boolean;
+  #hasLimits: boolean;
   readonly #thread: EntryThread | undefined;
   /** The store's epoch before the entry. */
   #epoch = 0;
@@ -590,6 +590,12 @@ export class Database {
     } finally {
       this.mostSteps = Math.max(this.mostSteps, writer.endCommand().steps);
     }
+  }
+
+  /** Takes effect from the next entry. */
+  useEngine(engine: Engine): void {
+    this.#hasLimits = engine.capabilities.stepLimit;
+    this.#transaction.useEngine(engine);
   }
 
   /** Drops the writer, because pages are changed directly in the store. */

@@ -62,7 +62,7 @@ export class EntryTransaction {
   /** Between entries, a pool may evict the writer. That is like a restart, so no result changes. */
   readonly claim: InstanceClaim = { use: 'idle' };
   #writer: Writer | null = null;
-  readonly #engine: Engine;
+  #engine: Engine;
   readonly #store: PageStore;
   readonly #context: CommandContext;
   /** Reruns one command and discards its result. Throws the command's SQL errors. */
@@ -110,6 +110,11 @@ export class EntryTransaction {
     this.#settings = settings;
     this.#writer?.setLimits(engineLimits(settings, this.#context.level));
     this.#pageLimit = 0;
+  }
+
+  useEngine(engine: Engine): void {
+    this.dropInstance();
+    this.#engine = engine;
   }
 
   /** Switches between the ordinary writer and the spilling writer of a long command. */

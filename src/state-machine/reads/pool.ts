@@ -42,7 +42,7 @@ export interface TakenReader {
 }
 
 export class ReaderPool {
-  readonly #engine: Engine;
+  #engine: Engine;
   readonly #store: PageStore;
   readonly #options: ReaderOptions;
   #lease: Lease | null = null;
@@ -95,6 +95,12 @@ export class ReaderPool {
     lease.retired = true;
     if (lease === this.#lease) this.#lease = null;
     closeUnused(lease);
+  }
+
+  /** Open cursors finish on the old engine. */
+  useEngine(engine: Engine): void {
+    this.retire();
+    this.#engine = engine;
   }
 
   memoryBytes(): number {

@@ -116,7 +116,7 @@ export interface LoggedMembership {
 export interface LoggedEntry {
   readonly index: number;
   readonly term: number;
-  readonly kind: 'empty' | 'commands' | 'membership' | 'level';
+  readonly kind: 'empty' | 'commands' | 'membership' | 'level' | 'engine';
   readonly bytes: number;
   readonly slow: boolean;
   readonly wallMs?: number;
@@ -125,6 +125,8 @@ export interface LoggedEntry {
   readonly membership?: LoggedMembership;
   /** The new feature level. */
   readonly level?: number;
+  /** The new SQL engine. */
+  readonly engine?: string;
 }
 
 /** `GET /v1/log`. */

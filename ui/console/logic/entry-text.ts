@@ -7,6 +7,7 @@ export function entryTitle(entry: LoggedEntry): string {
   const { kind, membership, commands = [], commandCount = 0 } = entry;
   if (kind === 'empty') return 'new leader term';
   if (kind === 'level') return `feature level set to ${entry.level}`;
+  if (kind === 'engine') return `engine switched to ${entry.engine}`;
   if (membership !== undefined) return membershipText(membership);
   const first = commands[0];
   if (first === undefined) return 'no commands';

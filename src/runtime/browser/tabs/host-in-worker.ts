@@ -1,5 +1,6 @@
 /** Runs the node in a dedicated worker, and forwards calls and events. */
 import { configError } from '../../../config/config-error.ts';
+import type { EngineSource } from '../../../config/node-config.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import type { TokenFunction } from '../../../wire/token-format.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
@@ -142,16 +143,27 @@ function notLoaded(script: string | URL | undefined): QuorliteError {
 
 /** Converts the configuration to cloneable data. */
 function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
-  for (const key of ['engine', 'log'] as const) {
-    if (typeof config[key] !== 'object') continue;
+  for (const key of ['engine', 'extraEngines', 'log'] as const) {
+    if (![config[key]].flat().some((value) => typeof value === 'object')) continue;
     throw configError(key, 'is an object, which cannot be sent to a worker', {
       hint: 'start the node in your own worker, or in this page with inWorker: false',
     });
   }
-  const { wasm, worker: _, inWorker: __, links: ___, ...rest } = config;
+  const { wasm, worker: _, inWorker: __, links: ___, ...given } = config;
+  const rest = {
+    ...given,
+    ...(given.engine && { engine: absolute(given.engine) }),
+    ...(Array.isArray(given.extraEngines) && { extraEngines: given.extraEngines.map(absolute) }),
+  };
   if (wasm === undefined) return rest;
   if (typeof wasm === 'string') {
     return { ...rest, wasm: new URL(wasm, globalThis.location?.href).href };
   }
   return { ...rest, wasm: { hot: String(wasm.hot), trampolines: String(wasm.trampolines) } };
+}
+
+/** The worker would resolve a relative URL against its own script. */
+function absolute(engine: EngineSource): EngineSource {
+  const isUrl = typeof engine === 'string' && engine.endsWith('.wasm');
+  return isUrl ? (new URL(engine, globalThis.location?.href).href as EngineSource) : engine;
 }

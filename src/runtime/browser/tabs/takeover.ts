@@ -3,14 +3,14 @@
  * load the engine and queue for the lock. When the running tab closes, the next one starts the node
  * from the same storage.
  */
-import type { Engine } from '../../../../wasm/engine.ts';
 import { FileError } from '../../../platform/files.ts';
+import type { HeldEngines } from '../../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
 import { portLink, refusePort } from '../links/message-link.ts';
 import { createTabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
-import { type HostedNode, loadEngine, runNode } from '../run-node.ts';
+import { type HostedNode, loadEngines, runNode } from '../run-node.ts';
 import { nodeAddress, nodeLockName } from '../storage/locations.ts';
 import { SiteData } from '../storage/site-data.ts';
 
@@ -60,7 +60,7 @@ export function contendForNode(config: ResolvedBrowserConfig, events: ContenderE
 interface Queued {
   readonly data: SiteData;
   readonly probe: OwnerProbe;
-  readonly loading: Promise<Engine>;
+  readonly loading: Promise<HeldEngines>;
 }
 
 class LockContender implements Contender {
@@ -98,7 +98,7 @@ class LockContender implements Contender {
   async #contend(): Promise<void> {
     const { storage } = this.#config;
     const { locks } = globalThis.navigator ?? {};
-    const loading = loadEngine(this.#config);
+    const loading = loadEngines(this.#config);
     // A failure is handled where the promise is awaited.
     loading.catch(() => {});
     // Memory storage is not shared. Without Web Locks, only the storage's own locking applies.
@@ -148,12 +148,12 @@ class LockContender implements Contender {
    */
   async #runWhenFree({ data, probe, loading }: Queued): Promise<void> {
     probe.ask();
-    const engine = await loading;
+    const engines = await loading;
     // A lock from before the clearing says nothing about which tab has the new files.
     if (await data.isCleared()) throw new DataCleared();
     while (!this.#lifetime.signal.aborted) {
       try {
-        if (!probe.runsElsewhere) return await this.#run(engine, probe);
+        if (!probe.runsElsewhere) return await this.#run(engines, probe);
       } catch (error) {
         if (!isLocked(error)) throw error;
       }
@@ -163,9 +163,9 @@ class LockContender implements Contender {
     }
   }
 
-  async #run(engine: Engine, probe?: OwnerProbe): Promise<void> {
+  async #run(engines: HeldEngines, probe?: OwnerProbe): Promise<void> {
     if (this.#lifetime.signal.aborted) return;
-    const node = await runNode(this.#config, engine);
+    const node = await runNode(this.#config, engines);
     this.node = node;
     probe?.runs();
     const tabs = createTabLinks(createBrowserPlatform().entropy);

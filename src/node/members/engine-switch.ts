@@ -1,0 +1,329 @@
+/**
+ * Switches the cluster to another SQL engine (decision 0050). The leader proposes the switch when every member,
+ * including learners, has that engine and it can use the schema. An operator asks for it, except for an upgrade to the
+ * engine that all members are configured with.
+ */
+import type { HeldEngines } from '../../state-machine/contract.ts';
+import {
+  engineNames,
+  engineOf,
+  findEngine,
+  isUpgrade,
+  schemaProblem,
+  selectsEngine,
+} from '../../state-machine/engines.ts';
+import type { Identity } from '../../storage/contract.ts';
+import type { Hello } from '../../transport/contract.ts';
+import {
+  decodeEngineChange,
+  encodeEngineChange,
+  SWITCHES_FROM_LEVEL,
+} from '../../wire/engine-change.ts';
+import { EntryKind, entryPayload, type LogIndex, makeEntry } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { releaseOf } from '../../wire/feature-level.ts';
+import type { MemberInfo } from '../../wire/membership.ts';
+import type { EngineStatus } from '../contract.ts';
+import type { NodeInside } from '../inside.ts';
+import type { Checkpointer } from '../snapshots/checkpointer.ts';
+import type { FeatureLevels } from './feature-levels.ts';
+import type { HibernatingLearners } from './hibernation.ts';
+
+/** Delay before a request is tried again, while the leader cannot propose it. */
+const RETRY_MS = 50;
+/** Delay before the log is compacted again, after a checkpoint has failed. */
+const COMPACT_RETRY_MS = 30_000;
+
+type Done = (error: QuorliteError | null) => void;
+
+type Parts = NodeInside & {
+  readonly sleepers: HibernatingLearners;
+  readonly checkpointer: Checkpointer;
+  readonly features: FeatureLevels;
+};
+
+/** The engine fields of a node's hello. With a single engine, they are those of release 0.2. */
+export function helloEngines(
+  held: HeldEngines,
+  identity?: Identity | null,
+): Pick<Hello, 'engine' | 'engines'> {
+  const engines = engineNames(held);
+  const engine = identity?.engine ?? engines[0]!;
+  return engines.join() === engine ? { engine } : { engine, engines };
+}
+
+function enginesOf({ engine, engines = [engine] }: Hello): readonly string[] {
+  return engines;
+}
+
+/**
+ * Why a new node cannot bootstrap a cluster with this one, or join it; otherwise null. A member is never rejected for
+ * its engines, because this node may be the one that lags behind a switch.
+ */
+export function engineRefusal(node: NodeInside, hello: Hello): string | null {
+  if (!hello.pristine) return null;
+  const own = node.replica.stateMachine.engineName;
+  const theirs = node.pristine ? [hello.engine] : enginesOf(hello);
+  if (theirs.includes(own)) return null;
+  const isSameName = hello.engine.split('/')[0] === own.split('/')[0];
+  const fix = isSameName ? 'run the same release on all nodes' : 'use the same engine on all nodes';
+  return `ENGINE_MISMATCH: node ${hello.node} runs ${theirs.join(' and ')}, but this node runs ${own}: ${fix}`;
+}
+
+export function cannotSwitch(): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `switching the engine requires feature level ${SWITCHES_FROM_LEVEL}: run ${releaseOf(SWITCHES_FROM_LEVEL)} on all members. Nothing was changed`,
+  );
+}
+
+export class EngineSwitch {
+  readonly #node: Parts;
+  /** The engine in force at the last `step`. */
+  #seen: string;
+  /** The log may hold entries of an earlier engine up to this index. */
+  #switchedBy: LogIndex;
+  #compactAt = 0;
+  /** The result of the last schema check. */
+  #checked: { readonly key: string; readonly problem: string | null } | null = null;
+
+  constructor(node: Parts) {
+    this.#node = node;
+    const { stateMachine, start } = node.replica;
+    this.#seen = stateMachine.engineName;
+    this.#switchedBy = start.entries.findLast(({ kind }) => kind === EntryKind.engine)?.index ?? 0;
+  }
+
+  /** Called periodically on every member. */
+  step(): void {
+    const { replica, options } = this.#node;
+    const { engineName, applied } = replica.stateMachine;
+    if (engineName !== this.#seen) {
+      options.logger.info('engine changed', { from: this.#seen, to: engineName });
+      this.#seen = engineName;
+      this.#switchedBy = applied.index;
+    }
+    this.#compact();
+    if (replica.raft.role !== 'leader') return;
+    const to = engineOf(options.engine);
+    if (!isUpgrade(engineName, to) || this.#upgradeObstacle(to) !== '' || this.#isBusy) return;
+    if (this.#schemaProblem(to) === null) this.#propose(to);
+  }
+
+  /** Drops the entries of earlier engines, so that neither a restart nor a new member needs them. */
+  #compact(): void {
+    const { replica, checkpointer } = this.#node;
+    const isDue =
+      replica.raft.firstIndex <= this.#switchedBy &&
+      replica.stateMachine.applied.index >= this.#switchedBy;
+    if (!isDue || checkpointer.running || this.#node.now() < this.#compactAt) return;
+    // The log reaches back to the second-newest checkpoint, so this takes two calls.
+    checkpointer.repeat((error) => {
+      if (error) this.#compactAt = this.#node.now() + COMPACT_RETRY_MS;
+    });
+  }
+
+  /**
+   * Called when this node becomes leader. A sole member may have started without the engine in force
+   * (`recovery/recover.ts`), and then switches before it accepts a write.
+   */
+  lead(): void {
+    const { replica, options, features } = this.#node;
+    const { lacksEngine, engineName } = replica.stateMachine;
+    const to = engineOf(options.engine);
+    const isAlone = replica.raft.membership.members.length === 1;
+    if (!lacksEngine || !isAlone || !isUpgrade(engineName, to) || this.#coming !== engineName)
+      return;
+    features.raise();
+    this.#propose(to);
+  }
+
+  /** Runs an operator's request on the leader. `deadline` is monotonic. */
+  request(selector: string, dryRun: boolean, deadline: number, done: Done): void {
+    const { replica, options } = this.#node;
+    const again = (): void => this.request(selector, dryRun, deadline, done);
+    if (replica.stopped || replica.raft.role !== 'leader') {
+      done(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
+      return;
+    }
+    const isLate = this.#node.now() + RETRY_MS >= deadline;
+    if (this.#isBusy) {
+      const what = 'the leader was busy with another change until the timeout; nothing was changed';
+      if (isLate) done(new QuorliteError('TIMEOUT', what));
+      else options.platform.timers.after(RETRY_MS, again);
+      return;
+    }
+    const to = this.#select(selector);
+    if (typeof to !== 'string' || to === replica.stateMachine.engineName) {
+      done(typeof to === 'string' ? null : to);
+      return;
+    }
+    const refusal = this.#refusal(to);
+    if (refusal !== null || dryRun) {
+      done(refusal);
+      return;
+    }
+    const index = this.#propose(to);
+    const retry = (): void => {
+      if (isLate) done(new QuorliteError('TIMEOUT', 'the switch timed out; nothing was changed'));
+      else options.platform.timers.after(RETRY_MS, again);
+    };
+    if (index === null) retry();
+    // The entry has no effect after a schema change, and a new leader may have replaced it.
+    else
+      replica.applyWaiters.wait(index, () =>
+        replica.stateMachine.engineName === to ? done(null) : retry(),
+      );
+  }
+
+  #select(selector: string): string | QuorliteError {
+    const known = this.#known();
+    const selected = known.filter((name) => selectsEngine(selector, name));
+    if (selected.length === 1) return selected[0]!;
+    const [code, what] =
+      selected.length === 0
+        ? (['NOT_FOUND', 'no reachable member has that engine'] as const)
+        : (['BAD_REQUEST', 'several engines have that name: add the version'] as const);
+    return new QuorliteError(
+      code,
+      `${what}. Nothing was changed. The members have ${known.join(', ')}`,
+    );
+  }
+
+  #refusal(to: string): QuorliteError | null {
+    if (this.#node.replica.stateMachine.level < SWITCHES_FROM_LEVEL) return cannotSwitch();
+    const refuse = (code: QuorliteError['code'], why: string): QuorliteError =>
+      new QuorliteError(code, `cannot switch to ${to}: ${why}. Nothing was changed`, {
+        retryable: false,
+      });
+    const lacking = this.#membersWithout((engines) => engines.includes(to));
+    if (lacking.length > 0) {
+      const who = this.#describe(lacking, 'lacks it');
+      return refuse('CONFLICT', `${who}; start every member with that engine in extraEngines`);
+    }
+    const configured = engineOf(this.#node.options.engine);
+    if (isUpgrade(to, configured) && this.#upgradeObstacle(configured) === '') {
+      const why = `the cluster would upgrade to ${configured} again; set the option engine of a member to the older build first`;
+      return refuse('CONFLICT', why);
+    }
+    const problem = this.#schemaProblem(to);
+    return problem === null ? null : refuse('NOT_SUPPORTED', problem);
+  }
+
+  /** Why the cluster cannot upgrade to `to`, apart from its schema; otherwise ''. */
+  #upgradeObstacle(to: string): string {
+    if (this.#node.replica.stateMachine.level < SWITCHES_FROM_LEVEL) {
+      return `feature level ${SWITCHES_FROM_LEVEL} is not in force`;
+    }
+    const others = this.#membersWithout(([configured]) => configured === to);
+    return this.#describe(others, 'is configured with another engine');
+  }
+
+  #schemaProblem(to: string): string | null {
+    const { options, replica } = this.#node;
+    const key = this.#schemaKey(to);
+    if (this.#checked?.key !== key) {
+      const problem = schemaProblem(replica.stateMachine, findEngine(options, to)!);
+      this.#checked = { key, problem: problem && `it cannot use ${problem}` };
+    }
+    return this.#checked.problem;
+  }
+
+  #schemaKey(to: string): string {
+    return `${to} ${this.#node.replica.stateMachine.schema!.changedAt()}`;
+  }
+
+  /** A member that an unapplied change adds has not been checked for the engine. */
+  get #isBusy(): boolean {
+    const { raft, applying } = this.#node.replica;
+    const isChange = (kind: EntryKind): boolean =>
+      kind === EntryKind.membership || kind === EntryKind.engine;
+    return !raft.ready || applying || this.#unapplied().some(({ kind }) => isChange(kind));
+  }
+
+  #unapplied() {
+    const { raft, stateMachine } = this.#node.replica;
+    const from = Math.max(raft.firstIndex, stateMachine.applied.index + 1);
+    return raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
+  }
+
+  /** The engine in force, or the one that an unapplied entry switches to. */
+  get #coming(): string {
+    const entry = this.#unapplied().findLast(({ kind }) => kind === EntryKind.engine);
+    const { engineName } = this.#node.replica.stateMachine;
+    return entry ? decodeEngineChange(entryPayload(entry)).to : engineName;
+  }
+
+  #propose(to: string): LogIndex | null {
+    const { replica, options } = this.#node;
+    const { engineName: from, schema } = replica.stateMachine;
+    const payload = encodeEngineChange({ from, to, schemaAt: schema!.changedAt() });
+    const { bytes } = makeEntry(0, 0, EntryKind.engine, payload);
+    const entry = replica.withRaft((core) => core.propose(bytes, EntryKind.engine));
+    if (typeof entry === 'string') return null;
+    options.logger.info('switching engine', { from, to, index: entry.index });
+    return entry.index;
+  }
+
+  /** Whether a node that wants to join has every engine that the leader's log needs. If not, it waits for a compaction. */
+  canReplay({ replica: id }: MemberInfo): boolean {
+    const { raft } = this.#node.replica;
+    const hello = this.#node.peers.connected(id)?.peer.hello;
+    return raft
+      .entries(raft.firstIndex, raft.lastIndex, Number.POSITIVE_INFINITY)
+      .filter(({ kind }) => kind === EntryKind.engine)
+      .map((entry) => decodeEngineChange(entryPayload(entry)))
+      .every(({ from, to }) => hello && [from, to].every((one) => enginesOf(hello).includes(one)));
+  }
+
+  /** Why a node cannot join, although it was admitted before a switch; otherwise undefined. */
+  joinRefusal({ replica, node }: MemberInfo): QuorliteError | undefined {
+    const engines = this.#enginesOf(replica);
+    const needed = this.#coming;
+    if (engines === undefined || engines.includes(needed)) return undefined;
+    const what = `the cluster runs ${needed}, but node ${node} lacks it: add it to extraEngines there`;
+    return new QuorliteError('ENGINE_MISMATCH', what);
+  }
+
+  status(): EngineStatus {
+    const current = this.#node.replica.stateMachine.engineName;
+    const available = this.#known().map((name) => ({
+      name,
+      missingOn: this.#membersWithout((engines) => engines.includes(name)).map(({ node }) => node),
+    }));
+    const to = engineOf(this.#node.options.engine);
+    const problem = this.#checked?.key === this.#schemaKey(to) ? this.#checked.problem : null;
+    const obstacle = isUpgrade(current, to) ? this.#upgradeObstacle(to) || problem : null;
+    return { current, available, waiting: obstacle ? `not upgrading to ${to}: ${obstacle}` : '' };
+  }
+
+  /** The engine in force, and those that some member is known to have. */
+  #known(): string[] {
+    const { stateMachine, raft } = this.#node.replica;
+    const held = raft.membership.members.flatMap(({ replica }) => this.#enginesOf(replica) ?? []);
+    return [...new Set([stateMachine.engineName, ...held])];
+  }
+
+  /** The members whose engines fail `test` or are unknown, by node id. */
+  #membersWithout(test: (engines: readonly string[]) => boolean): MemberInfo[] {
+    return this.#node.replica.raft.membership.members
+      .filter(({ replica }) => !test(this.#enginesOf(replica) ?? []))
+      .sort((a, b) => a.node - b.node);
+  }
+
+  #describe(members: readonly MemberInfo[], fault: string): string {
+    return members
+      .map(
+        ({ replica, node }) =>
+          `node ${node} ${this.#enginesOf(replica) ? fault : 'is unreachable'}`,
+      )
+      .join(', ');
+  }
+
+  #enginesOf(replica: number): readonly string[] | undefined {
+    const { self, options, peers, sleepers } = this.#node;
+    if (replica === self) return engineNames(options);
+    const hello = peers.connected(replica)?.peer.hello ?? sleepers.helloOf(replica);
+    return hello && enginesOf(hello);
+  }
+}
