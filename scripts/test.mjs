@@ -36,10 +36,10 @@ const TIERS = {
     },
   },
   integration: {
-    packages: ['test/runtimes', 'test/operations'],
+    packages: ['test/runtimes', 'test/engines', 'test/operations'],
     checks: { 'types of test/operations': [TSC, '-p', 'test/operations'] },
   },
-  runtimes: { packages: ['test/runtimes'] },
+  runtimes: { packages: ['test/runtimes', 'test/engines'] },
   compat: {
     packages: [
       'test/runtimes',

@@ -14,6 +14,7 @@ import { reconcileMembers } from './cluster/operator.ts';
 import { Violation, type Workload } from './contract.ts';
 import { clockJump } from './faults/clocks.ts';
 import type { Fault, FaultContext } from './faults/contract.ts';
+import { engineSwitch, twinOf } from './faults/engines.ts';
 import { churn, rejoinInitialMachines } from './faults/members.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { FAULTS } from './faults/registry.ts';
@@ -99,14 +100,14 @@ class Scenario {
     this.#options = options;
     this.#bucket = swarm.backups ? new Bucket(run) : null;
     this.#cluster = new Cluster(run, swarm, {
-      engine: options.engine,
+      engines: options.faults.includes(engineSwitch)
+        ? [options.engine, twinOf(options.engine)]
+        : [options.engine],
       release: swarm.upgrade ? (options.earlierRelease ?? heldAt(swarm.upgradeFrom)) : thisRelease,
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
-    this.#observer = swarm.observer
-      ? new ObserverMachine(this.#cluster, this.#invariants, options.engine)
-      : null;
+    this.#observer = swarm.observer ? new ObserverMachine(this.#cluster, this.#invariants) : null;
     watchDurability(this.#cluster);
     watchAdmission(this.#cluster);
     this.#load = new WorkloadRunner(this.#cluster, {

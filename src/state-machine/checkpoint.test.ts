@@ -59,14 +59,19 @@ describe('checkpoints', () => {
     restored.close();
   });
 
-  it('of another engine or with unknown sections are refused', () => {
+  it('of another engine can be read but not written, and those with unknown sections are refused', () => {
     const machine = openTestMachine();
     run(machine, 'CREATE TABLE t (x)');
     const content = new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).content();
     const meta = { ...content.meta, engine: 'other/1/00' };
-    expect(() => openTestMachine({ checkpoint: { ...content, meta } })).toThrow(
+    const other = openTestMachine({ checkpoint: { ...content, meta } });
+    const limits = { deadlineMs: 1000, maxRows: 1, maxBytes: 100 };
+    expect(other.readNow({ sql: 'SELECT count(*) FROM t', ...limits })?.rows).toEqual([[0]]);
+    expect(other.freeze!([]).meta.engine).toBe(meta.engine);
+    expect(() => run(other, 'INSERT INTO t VALUES (1)')).toThrow(
       expect.objectContaining({ code: 'ENGINE_MISMATCH' }),
     );
+    other.close();
     const sections = () => ['settings', 'horoscopes'];
     expect(() => openTestMachine({ checkpoint: { ...content, sections } })).toThrow(/horoscopes/);
     machine.close();

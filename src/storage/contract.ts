@@ -38,10 +38,7 @@ export interface Identity {
   /** The bootstrap promise as JSON; '' if none (rule M14). */
   readonly promise: string;
   readonly peers: readonly PeerMemory[];
-  /**
-   * The engine that applied the log (see `CheckpointMeta.engine`). Another engine might produce
-   * different results.
-   */
+  /** The engine with which the cluster's log starts. Checkpoints and `engine` entries name later ones. */
   readonly engine?: string | undefined;
 }
 
@@ -121,7 +118,7 @@ export interface CheckpointMeta {
   readonly membership: Membership;
   readonly pageCount: number;
   readonly pageHash: string;
-  /** The engine that wrote the pages (see `EngineId`): name, version and hash joined by `/`. */
+  /** The engine in force (see `EngineId`): name, version and hash joined by `/`. */
   readonly engine: string;
   /** Replicated clocks at `index`. */
   readonly wall: number;

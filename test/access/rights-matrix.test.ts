@@ -127,6 +127,7 @@ const HTTP: readonly Row[] = [
   ...rows('admin', 'GET /v1/compact'),
   ['admin', 'PATCH /v1/webhooks/x', {}],
   ['admin', 'POST /v1/cluster/transfer', { to: 9 }],
+  ['admin', 'POST /v1/cluster/engine', { engine: 'none' }],
   ['admin', 'POST /leader', { id: '9' }],
   ['read', 'POST /v1/query', { sql: SELECT }],
   ['read', 'POST /v1/live', { sql: SELECT }],

@@ -57,6 +57,8 @@ export interface VirtualClusterOptions {
   readonly featureLevel?: { readonly [node: number]: number };
   /** URLs that nodes advertise instead of their own, as of each start. */
   readonly advertised?: { readonly [node: number]: string };
+  /** The options `engine` and `extraEngines` by node, as of each start. */
+  readonly engines?: { readonly [node: number]: readonly Engine[] };
   /** Wrappers for a node's engine and transport. */
   readonly engine?: (engine: Engine, id: number, runtime: VirtualProcess) => Engine;
   readonly transport?: (transport: Transport, id: number) => Transport;
@@ -109,7 +111,7 @@ export class VirtualCluster {
   #open(id: number, runtime: VirtualProcess): NodeService {
     const given = this.#options;
     const { transport } = given;
-    const engine = engineUnderTest();
+    const [engine = engineUnderTest(), ...extraEngines] = given.engines?.[id] ?? [];
     return openVirtualNode(runtime, {
       node: id,
       configured: given.configured?.[id] ?? Array.from({ length: this.#size }, (_, i) => i + 1),
@@ -120,6 +122,7 @@ export class VirtualCluster {
       transport: transport && ((link) => transport(link, id)),
       options: {
         ...(given.checkpoint && { checkpoint: given.checkpoint }),
+        extraEngines,
         sendWebhooks: given.leading,
         openBackups: given.openBackups,
         openApplyThread: given.openApplyThread,

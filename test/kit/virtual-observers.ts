@@ -10,6 +10,7 @@ import { type Logger, silentLogger } from '../../src/telemetry/logger.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
+import type { Engine } from '../../wasm/engine.ts';
 import { engineUnderTest } from './engine.ts';
 import { clientRuntime, type ServedCluster } from './virtual-clients.ts';
 import { urlOf } from './virtual-cluster.ts';
@@ -21,6 +22,8 @@ export interface VirtualObserverOptions {
   readonly checkpointMs?: number;
   readonly pageCacheBytes?: number;
   readonly logger?: Logger;
+  /** The options `engine` and `extraEngines`, as of each start. */
+  readonly engines?: readonly Engine[];
   /** Sees every message of a node before the observer does. */
   readonly onMessage?: (bytes: Uint8Array) => void;
 }
@@ -117,7 +120,8 @@ function open(runtime: VirtualProcess, options: VirtualObserverOptions): Observe
       ...client,
       dial: (url, events) => client.dial(url, watched(events, options.onMessage)) as Link,
     },
-    engine: engineUnderTest(),
+    engine: options.engines?.[0] ?? engineUnderTest(),
+    extraEngines: options.engines?.slice(1),
     limits: { ...DEFAULT_LIMITS, pageCacheBytes: options.pageCacheBytes ?? 0 },
     logger: options.logger ?? silentLogger,
     checkpoint: { bytes: 8 * 1024 * 1024, ms: checkpointMs },

@@ -39,7 +39,8 @@ test.each([
     }
     const { client: copy } = await site.start(`i${moments[1]!.index}`, undefined, { engine });
     expect(await copy.query('SELECT * FROM t')).toEqual(await db.query('SELECT * FROM t LIMIT 2'));
-    if (engine === 'sqljs') expect((await site.restore('no')).stderr).toContain('ENGINE_MISMATCH');
+    const { stderr } = await site.restore('no', '--dry-run', '--index', moments[1]!.index);
+    expect(stderr.includes('ENGINE_MISMATCH')).toBe(engine === 'sqljs');
   },
 );
 

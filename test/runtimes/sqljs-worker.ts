@@ -10,7 +10,7 @@ import {
 /** The class of its objects. */
 export class OnSqljs extends QuorliteNode {
   override configure(id: number): NodeConfig {
-    return { ...super.configure(id), engine: sqljs };
+    return { ...super.configure(id), engine: sqljs, extraEngines: ['sqlite'] };
   }
 }
 

@@ -31,8 +31,8 @@ import type { HibernatingLearners } from './hibernation.ts';
 
 /** Delay before a request is tried again, while the leader cannot propose it. */
 const RETRY_MS = 50;
-/** Delay before the log is compacted again, after a checkpoint has failed. */
-const COMPACT_RETRY_MS = 30_000;
+/** The longest delay between two attempts to compact the log, which a slow follower or a full disk can prevent. */
+const COMPACT_MAX_MS = 60_000;
 
 type Done = (error: QuorliteError | null) => void;
 
@@ -83,7 +83,7 @@ export class EngineSwitch {
   #seen: string;
   /** The log may hold entries of an earlier engine up to this index. */
   #switchedBy: LogIndex;
-  #compactAt = 0;
+  #compaction = { at: 0, delayMs: RETRY_MS };
   /** The result of the last schema check. */
   #checked: { readonly key: string; readonly problem: string | null } | null = null;
 
@@ -102,6 +102,7 @@ export class EngineSwitch {
       options.logger.info('engine changed', { from: this.#seen, to: engineName });
       this.#seen = engineName;
       this.#switchedBy = applied.index;
+      this.#compaction = { at: 0, delayMs: RETRY_MS };
     }
     this.#compact();
     if (replica.raft.role !== 'leader') return;
@@ -116,10 +117,11 @@ export class EngineSwitch {
     const isDue =
       replica.raft.firstIndex <= this.#switchedBy &&
       replica.stateMachine.applied.index >= this.#switchedBy;
-    if (!isDue || checkpointer.running || this.#node.now() < this.#compactAt) return;
+    if (!isDue || checkpointer.running || this.#node.now() < this.#compaction.at) return;
     // The log reaches back to the second-newest checkpoint, so this takes two calls.
-    checkpointer.repeat((error) => {
-      if (error) this.#compactAt = this.#node.now() + COMPACT_RETRY_MS;
+    checkpointer.repeat(() => {
+      const delayMs = Math.min(2 * this.#compaction.delayMs, COMPACT_MAX_MS);
+      this.#compaction = { at: this.#node.now() + delayMs, delayMs };
     });
   }
 

@@ -15,7 +15,8 @@ const HEARTBEATS = 5;
 const SECRET_API = 'a secret that opens everything';
 
 export interface ClusterParts {
-  readonly engine: Engine;
+  /** The engine of the bootstrap, and any others that nodes and observers hold. */
+  readonly engines: readonly Engine[];
   readonly release: Release;
   readonly openBackups: OpenBackups | undefined;
 }
@@ -27,6 +28,7 @@ export class Cluster implements MachineDeps {
   /** The initial machines, which are the ones that clients know. */
   readonly initialMachines: readonly Machine[];
   readonly receivers: Receivers;
+  readonly engines: readonly Engine[];
   release: Release;
   readonly #parts: ClusterParts;
   readonly #listeners: ((machine: Machine, node: VirtualNode) => void)[] = [];
@@ -36,6 +38,7 @@ export class Cluster implements MachineDeps {
     this.run = run;
     this.swarm = swarm;
     this.release = parts.release;
+    this.engines = parts.engines;
     this.#parts = parts;
     this.receivers = new Receivers(run);
     this.initialMachines = Array.from({ length: swarm.voters + swarm.learners }, (_, at) =>
@@ -125,7 +128,7 @@ export class Cluster implements MachineDeps {
     return {
       node: id,
       configured: known.map((machine) => machine.id),
-      engine: this.#parts.engine,
+      engine: this.engines[0]!,
       sync,
       segmentBytes,
       secretApi: this.secret,
@@ -134,11 +137,12 @@ export class Cluster implements MachineDeps {
         heartbeatMs: electionMs / HEARTBEATS,
         electionMs,
         checkpoint,
+        extraEngines: this.engines.slice(1),
         sendWebhooks: this.receivers.sendWebhooks,
         limits: { ...DEFAULT_LIMITS, ...limits },
         logger: loggerOf(name, this.run.log),
         openBackups: this.#parts.openBackups,
-        openApplyThread: hasThread ? virtualThreads([this.#parts.engine], delays) : undefined,
+        openApplyThread: hasThread ? virtualThreads(this.engines, delays) : undefined,
       },
     };
   }

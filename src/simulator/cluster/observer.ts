@@ -2,7 +2,6 @@
  * The simulated observer (read replica): its faults, and the check that its state matches the
  * cluster's.
  */
-import type { Engine } from '../../../wasm/engine.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { ObserverOptions, ObserverService } from '../../observer/contract.ts';
@@ -66,13 +65,11 @@ export class ObserverMachine {
   /** The applied index of this incarnation at the last check. */
   #index: LogIndex = 0;
 
-  constructor(cluster: Cluster, invariants: Invariants, engine: Engine) {
+  constructor(cluster: Cluster, invariants: Invariants) {
     const { run } = cluster;
     this.#cluster = cluster;
     this.#invariants = invariants;
-    this.#runtime = run.world.createProcess(`n${OBSERVER}`, (runtime) =>
-      this.#open(runtime, engine),
-    );
+    this.#runtime = run.world.createProcess(`n${OBSERVER}`, (runtime) => this.#open(runtime));
     run.always(() => this.#check());
   }
 
@@ -111,11 +108,12 @@ export class ObserverMachine {
     if (fate === 'wipe') this.#runtime.wipe();
   }
 
-  #open(runtime: VirtualRuntime, engine: Engine): void {
-    const { run, swarm, secret } = this.#cluster;
+  #open(runtime: VirtualRuntime): void {
+    const { run, swarm, secret, engines } = this.#cluster;
     const service = openVirtualObserver(runtime, {
       urls: this.#cluster.initialMachines.map(({ id }) => urlOf(id)),
-      engine,
+      engine: engines[0]!,
+      extraEngines: engines.slice(1),
       token: secret ?? null,
       limits: { ...DEFAULT_LIMITS, ...swarm.limits },
       checkpoint: swarm.checkpoint,

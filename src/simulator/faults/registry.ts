@@ -3,6 +3,7 @@ import { CLOCK_FAULTS } from './clocks.ts';
 import type { Fault } from './contract.ts';
 import { DAMAGE_FAULTS } from './damage.ts';
 import { DISK_FAULTS } from './disks.ts';
+import { engineSwitch } from './engines.ts';
 import { MEMBER_FAULTS } from './members.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { PROCESS_FAULTS } from './processes.ts';
@@ -15,4 +16,5 @@ export const FAULTS: readonly Fault[] = [
   ...DAMAGE_FAULTS,
   ...CLOCK_FAULTS,
   ...MEMBER_FAULTS,
+  engineSwitch,
 ];

@@ -60,4 +60,18 @@ export const UPGRADES: readonly Mutant[] = [
       swarm: { upgrade: true, upgradeFrom: 1 },
     }),
   },
+  {
+    name: 'a checkpoint opens on the configured engine',
+    file: 'src/state-machine/state-machine.ts',
+    find: 'this.useEngine(checkpoint.meta.engine);',
+    put: '',
+    runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
+  },
+  {
+    name: 'an engine switch does not reach the writer',
+    file: 'src/state-machine/state-machine.ts',
+    find: 'this.#database.useEngine(this.engine);',
+    put: 'if (this.#index === 0) this.#database.useEngine(this.engine);',
+    runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
+  },
 ];
