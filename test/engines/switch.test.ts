@@ -134,10 +134,10 @@ describe('an operator', () => {
   test.each([
     ['a full-text table', 'CREATE VIRTUAL TABLE x USING fts5(a)', 'DROP TABLE x'],
     ['an R-Tree', 'CREATE VIRTUAL TABLE x USING rtree(id, a, b)', 'DROP TABLE x'],
-    ['a view', 'CREATE VIEW x AS SELECT median(mark) FROM t', 'DROP VIEW x'],
+    ['a view', 'CREATE VIEW x AS SELECT fts5_source_id() FROM t', 'DROP VIEW x'],
     [
       'a trigger',
-      'CREATE TRIGGER x AFTER UPDATE OF mark ON t BEGIN SELECT median(mark) FROM t; END',
+      'CREATE TRIGGER x AFTER UPDATE OF mark ON t BEGIN SELECT fts5_source_id() FROM t; END',
       'DROP TRIGGER x',
     ],
   ])('cannot switch to an engine that cannot use %s', async (_, create, drop) => {

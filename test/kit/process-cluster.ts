@@ -142,7 +142,10 @@ export class NodeProcess {
     if (this.#child) throw new Error(`node ${this.id} runs already`);
     this.#command = command ?? this.#command;
     this.output = '';
-    const own = [...this.#command, 'serve', '--exit-with-parent', ...this.#args, ...args];
+    // The engine of this start replaces the cluster's.
+    const at = args.includes('--engine') ? this.#args.indexOf('--engine') : -1;
+    const fixed = this.#args.filter((_, i) => at < 0 || i < at || i > at + 1);
+    const own = [...this.#command, 'serve', '--exit-with-parent', ...fixed, ...args];
     const [program, ...rest] = [...through, ...own];
     const child = spawn(program!, rest, {
       stdio: ['pipe', 'pipe', 'pipe'],
