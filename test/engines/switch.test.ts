@@ -4,6 +4,8 @@ import type { Client } from '../../src/client/contract.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import { ownHello } from '../../src/node/peers/hello.ts';
 import { loadEngine } from '../../src/runtime/servers/engine.ts';
+import type { Random } from '../../src/runtime/virtual/random.ts';
+import { virtualThreads } from '../../src/simulator/cluster/virtual-thread.ts';
 import { engineOf } from '../../src/state-machine/engines.ts';
 import { decodeHello, encodeHello } from '../../src/transport/hello.ts';
 import { encodeEngineChange } from '../../src/wire/engine-change.ts';
@@ -400,4 +402,23 @@ test('transactions, streams and live queries that are open during a switch conti
   }
   await drive(cluster.world, run());
   cluster.expectMarks(sqljs);
+});
+
+test('a long write whose trial ran on the old engine is tried again on the new one', async () => {
+  // A trial writes its pages after one second, and ends after two.
+  const delays = { pick: () => 1000 } as unknown as Random;
+  const engines = [earlier, sqlite];
+  const cluster = new Switching(engines, { openApplyThread: virtualThreads(engines, delays) });
+  const leader = cluster.elect();
+  const costly = Array.from({ length: 20 }, (_, i) => `instr(zeroblob(${1e6 + i}), x'00')`);
+  const write = cluster.db.execute(`INSERT INTO t SELECT ${MARK} WHERE ${costly.join(' + ')}`);
+  async function switchDuringTrial(): Promise<void> {
+    const { timers } = leader.process.platform;
+    const pass = (ms: number) => new Promise<void>((resolve) => timers.after(ms, resolve));
+    while (!cluster.parts(leader.id).replica.proposals.hasLongWrite) await pass(10);
+    await pass(1500);
+    await cluster.db.cluster.switchEngine(`sqlite/${CURRENT_VERSION}`);
+  }
+  await drive(cluster.world, Promise.all([write, switchDuringTrial()]));
+  cluster.expectMarks(sqlite);
 });

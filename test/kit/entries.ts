@@ -16,6 +16,7 @@ import { ENTRY_SLOW, type Entry, EntryKind, makeEntry, stampEntry } from '../../
 import { encodeLevelChange, FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { type Operation, operationIsSlow, writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome, OperationResult, StatementResult } from '../../src/wire/result.ts';
+import type { Engine } from '../../wasm/engine.ts';
 import { engineUnderTest } from './engine.ts';
 
 /** A command in an entry. Without a session it is internal to the node. */
@@ -90,6 +91,7 @@ export function execute(
 }
 
 export interface TestMachineOptions {
+  readonly extraEngines?: readonly Engine[] | undefined;
   readonly checkpoint?: CheckpointContent | null | undefined;
   readonly maxPageBytes?: number | undefined;
   readonly turns?: ApplyScheduler | undefined;
@@ -100,6 +102,7 @@ export interface TestMachineOptions {
 export function openTestMachine(options: TestMachineOptions = {}): StateMachine {
   return openStateMachine({
     engine: engineUnderTest(),
+    extraEngines: options.extraEngines,
     checkpoint: options.checkpoint ?? null,
     maxPageBytes: options.maxPageBytes ?? 512 * 1024 * 1024,
     readHost: { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => 0 },

@@ -224,7 +224,7 @@ test.each(seeds)(
       path: { latencyMs: swarm.latencyMs },
       disk: { syncMs: swarm.syncMs },
     });
-    const parts = { engine: engineUnderTest(), release: thisRelease, openBackups: undefined };
+    const parts = { engines: [engineUnderTest()], release: thisRelease, openBackups: undefined };
     const cluster = new Cluster(run, swarm, parts);
     new Invariants(cluster);
     const told = () => story(cluster, createRandom(`transactions ${seed}`));

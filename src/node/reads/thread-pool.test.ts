@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { run, TEST_WALL } from '../../../test/kit/entries.ts';
 import { testThreads } from '../../../test/kit/reader-threads.ts';
+import type { Engine } from '../../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
+import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
@@ -18,9 +20,11 @@ const IDLE_MS = 10_000;
 let machine: StateMachine;
 let pool: ThreadPool;
 let clock: { now: number };
+let inForce: Engine;
 
 async function open(readerThreads: number): ReturnType<typeof testThreads> {
   const engine = loadSqliteEngine();
+  inForce = engine;
   clock = { now: 0 };
   const readHost = { wallMs: () => TEST_WALL, monotonicMs: () => clock.now, random() {} };
   machine = openStateMachine({
@@ -33,7 +37,9 @@ async function open(readerThreads: number): ReturnType<typeof testThreads> {
   const threads = await testThreads(5);
   pool = new ThreadPool(threads, {
     limits: { ...DEFAULT_LIMITS, readerThreads },
-    engine: engine.parts!,
+    get engine() {
+      return inForce.parts!;
+    },
     logger: silentLogger,
     now: () => clock.now,
   });
@@ -94,6 +100,17 @@ test('one thread runs successive reads, each on its own snapshot, and exits when
   expect([pool.size, threads.running.length, pool.crashes]).toEqual([0, 0, 0]);
   expect((await read('SELECT max(n) FROM t')).rows).toEqual([[5]]);
   expect(threads.started).toBe(2);
+});
+
+test('a thread is replaced after an engine switch, also while it is starting', async () => {
+  const threads = await open(1);
+  const hasFts5 = "SELECT sqlite_compileoption_used('ENABLE_FTS5')";
+  const first = read(hasFts5);
+  inForce = loadSqljsEngine();
+  expect((await first).rows).toEqual([[0]]);
+  inForce = loadSqliteEngine();
+  expect((await read(hasFts5)).rows).toEqual([[1]]);
+  expect([threads.started, pool.size, pool.crashes]).toEqual([3, 1, 0]);
 });
 
 test('an invalid read fails when it starts, and the thread survives', async () => {

@@ -4,7 +4,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
 import {
   applyNext,
   entryOf,
@@ -14,22 +13,26 @@ import {
 } from '../../../test/kit/entries.ts';
 import { eventsBehind } from '../../../test/kit/feed-reader.ts';
 import { type TestThreads, testThreads } from '../../../test/kit/reader-threads.ts';
+import type { Engine } from '../../../wasm/engine.ts';
+import { loadSqliteEngine } from '../../../wasm/load/node.ts';
+import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
 import { ADD, GET } from '../../modules/counters/operations.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { engineOf } from '../../state-machine/engines.ts';
 import { createLogger } from '../../telemetry/logger.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { applyThreadOver } from './apply-thread.ts';
 
 const { clock, timers } = createNodePlatform();
-const { parts } = engineUnderTest();
 
 let threads: TestThreads;
 /** `threaded` has an apply thread, and `alone` does not. */
 let threaded: StateMachine;
 let alone: StateMachine;
 let events: string[];
+let extraEngines: Engine[] = [];
 
 /** `now` is the main thread's clock. */
 async function open(entry?: URL, now = (): number => clock.monotonicMs()): Promise<void> {
@@ -41,10 +44,17 @@ async function open(entry?: URL, now = (): number => clock.monotonicMs()): Promi
     wallMs: () => 0,
     write: (line) => events.push(JSON.parse(line).event),
   });
-  const thread = applyThreadOver(threads)!({ engine: parts!, clock, timers, logger });
+  const thread = applyThreadOver(threads)!({
+    get engine() {
+      return threaded.engine.parts!;
+    },
+    clock,
+    timers,
+    logger,
+  });
   const turns = { now, soon: (run: () => void) => timers.soon(run) };
-  threaded = openTestMachine({ turns, thread });
-  alone = openTestMachine();
+  threaded = openTestMachine({ turns, thread, extraEngines });
+  alone = openTestMachine({ extraEngines });
 }
 
 afterEach(() => {
@@ -105,6 +115,17 @@ test('a long entry runs in the thread, and later entries see its result', async 
   await apply([execute('INSERT INTO t (name) VALUES (2) RETURNING *')]);
   expect(left()).toBe(before);
   expect(threads.started).toBe(1);
+});
+
+test('the thread is replaced after an engine switch', async () => {
+  extraEngines = [loadSqliteEngine(), loadSqljsEngine()];
+  await open();
+  await apply([execute(CREATE)]);
+  await apply([execute(FILL)]);
+  const other = extraEngines.find((engine) => engine !== alone.engine)!;
+  for (const machine of [threaded, alone]) machine.useEngine(engineOf(other));
+  await apply([execute("UPDATE t SET r = name || sqlite_compileoption_used('ENABLE_FTS5')")]);
+  expect([left(), threads.started]).toEqual([2, 2]);
 });
 
 test('the change feed is the same with a thread, and many captured rows move an entry there', async () => {
