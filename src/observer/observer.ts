@@ -174,7 +174,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   #offerNextEngine(): void {
     if (this.machine.applied.index > 0 || !this.applier.isBetweenEntries) return;
     const names = engineNames(this.#options);
-    this.machine.useEngine(names[(names.indexOf(this.machine.engineName) + 1) % names.length]!);
+    this.machine.setEngine(names[(names.indexOf(this.machine.engineName) + 1) % names.length]!);
   }
 
   hint(hint: LeaderHint): void {

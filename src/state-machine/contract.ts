@@ -192,7 +192,7 @@ export interface StateMachine {
   /** Whether this node lacks that engine. It can then serve reads, but an entry with SQL fails with `ENGINE_MISMATCH`. */
   readonly lacksEngine: boolean;
   /** Puts an engine in force without a log entry: before the first entry, or at the start of a new cluster's history. */
-  useEngine(name: string): void;
+  setEngine(name: string): void;
   /** Feature level in force (`wire/feature-level.ts`). */
   readonly level: number;
   /**

@@ -103,7 +103,7 @@ export function requireSchema(machine: StateMachine, target: Engine): void {
 /** Lets a new cluster start from a state whose engine this node lacks. Throws like `requireSchema`. */
 export function replaceMissingEngine(machine: StateMachine): void {
   requireSchema(machine, machine.engine);
-  machine.useEngine(engineOf(machine.engine));
+  machine.setEngine(engineOf(machine.engine));
 }
 
 /** The statements that fail, and their errors. */

@@ -144,7 +144,7 @@ class ReplicatedStateMachine implements StateMachine {
     this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
     if (checkpoint === null) return;
     const { index, term, wall, elapsed } = checkpoint.meta;
-    this.useEngine(checkpoint.meta.engine);
+    this.setEngine(checkpoint.meta.engine);
     this.#index = index;
     this.#term = term;
     this.#wall = wall;
@@ -290,13 +290,13 @@ class ReplicatedStateMachine implements StateMachine {
     if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
     else if (entry.kind === EntryKind.engine) {
       const { to, schemaAt } = decodeEngineChange(entryPayload(entry));
-      if (this.#tables.schemaChangedAt <= schemaAt) this.useEngine(to);
+      if (this.#tables.schemaChangedAt <= schemaAt) this.setEngine(to);
     } else if (needsEngine(entry)) {
       throw missingEngine(`log entry ${entry.index}`, this.engineName, this.#held);
     }
   }
 
-  useEngine(name: string): void {
+  setEngine(name: string): void {
     if (name === this.engineName) return;
     const engine = findEngine(this.#held, name);
     this.engineName = name;
@@ -304,8 +304,8 @@ class ReplicatedStateMachine implements StateMachine {
     this.engine = engine ?? this.engine;
     // The leader would otherwise adopt pages that the old engine wrote.
     this.#trial?.discard();
-    this.#database.useEngine(this.engine);
-    this.#reads.pool.useEngine(this.engine);
+    this.#database.setEngine(this.engine);
+    this.#reads.pool.setEngine(this.engine);
   }
 
   #raiseLevel(entry: Entry): void {

@@ -79,7 +79,7 @@ export async function replaceWith(
   replayed: State,
 ): Promise<RestoreResult> {
   // `requireCompatible` has checked the schema on the cluster's engine.
-  replayed.machine.useEngine(node.replica.stateMachine.engineName);
+  replayed.machine.setEngine(node.replica.stateMachine.engineName);
   await fastForward(replayed.machine, options.platform.clock.wallMs());
   return new Replacement(options, node, replayed).run();
 }

@@ -189,7 +189,7 @@ export class PeerTraffic {
     // The cluster's log may start with another engine than this node is configured with.
     const engine = node.peers.connected(from)?.peer.hello.engine;
     if (engine === undefined) return false;
-    node.replica.stateMachine.useEngine(engine);
+    node.replica.stateMachine.setEngine(engine);
     return node.memory.save({ ...node.identity, cluster, engine });
   }
 

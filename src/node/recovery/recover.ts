@@ -211,7 +211,7 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
   if (log.torn) logger.warn('discarded an incomplete write at the end of the log');
   const stateMachine = openMachine(options, checkpoint, true);
   checkpoint?.close();
-  if (meta === null) stateMachine.useEngine(identity.engine!);
+  if (meta === null) stateMachine.setEngine(identity.engine!);
   const pristine = meta === null && log.entries.length === 0;
   const seed = new Uint8Array(4);
   platform.entropy.fill(seed);

@@ -123,7 +123,7 @@ test('the thread is replaced after an engine switch', async () => {
   await apply([execute(CREATE)]);
   await apply([execute(FILL)]);
   const other = extraEngines.find((engine) => engine !== alone.engine)!;
-  for (const machine of [threaded, alone]) machine.useEngine(engineOf(other));
+  for (const machine of [threaded, alone]) machine.setEngine(engineOf(other));
   await apply([execute("UPDATE t SET r = name || sqlite_compileoption_used('ENABLE_FTS5')")]);
   expect([left(), threads.started]).toEqual([2, 2]);
 });

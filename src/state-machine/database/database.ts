@@ -593,9 +593,9 @@ export class Database {
   }
 
   /** Takes effect from the next entry. */
-  useEngine(engine: Engine): void {
+  setEngine(engine: Engine): void {
     this.#hasLimits = engine.capabilities.stepLimit;
-    this.#transaction.useEngine(engine);
+    this.#transaction.setEngine(engine);
   }
 
   /** Drops the writer, because pages are changed directly in the store. */

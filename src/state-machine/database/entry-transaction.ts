@@ -112,7 +112,7 @@ export class EntryTransaction {
     this.#pageLimit = 0;
   }
 
-  useEngine(engine: Engine): void {
+  setEngine(engine: Engine): void {
     this.dropInstance();
     this.#engine = engine;
   }

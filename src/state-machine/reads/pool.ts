@@ -98,7 +98,7 @@ export class ReaderPool {
   }
 
   /** Open cursors finish on the old engine. */
-  useEngine(engine: Engine): void {
+  setEngine(engine: Engine): void {
     this.retire();
     this.#engine = engine;
   }

@@ -63,15 +63,15 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'a checkpoint opens on the configured engine',
     file: 'src/state-machine/state-machine.ts',
-    find: 'this.useEngine(checkpoint.meta.engine);',
+    find: 'this.setEngine(checkpoint.meta.engine);',
     put: '',
     runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
   },
   {
     name: 'an engine switch does not reach the writer',
     file: 'src/state-machine/state-machine.ts',
-    find: 'this.#database.useEngine(this.engine);',
-    put: 'if (this.#index === 0) this.#database.useEngine(this.engine);',
+    find: 'this.#database.setEngine(this.engine);',
+    put: 'if (this.#index === 0) this.#database.setEngine(this.engine);',
     runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
   },
 ];
