@@ -1,5 +1,6 @@
 /** Runs one Drizzle query, and maps its rows to the selected fields. */
-import { Column, DrizzleQueryError, fillPlaceholders, type Logger } from 'drizzle-orm';
+import * as orm from 'drizzle-orm';
+import { Column, fillPlaceholders, type Logger } from 'drizzle-orm';
 import type { Cache } from 'drizzle-orm/cache/core';
 import {
   type PreparedQueryConfig,
@@ -14,6 +15,9 @@ import { withBuffers } from '../../runtime/buffers.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
 import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 import { type CachedResult, fromCached, toCached, toCachedValue } from './cached-values.ts';
+import { requireDrizzleExport } from './version.ts';
+
+requireDrizzleExport(orm.DrizzleQueryError, 'quorlite/drizzle');
 
 export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;
 
@@ -113,7 +117,7 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
       return map.call(this, withBuffers(await asked));
     } catch (error) {
       throw isClientError(error)
-        ? new DrizzleQueryError(sql, params, new SqliteError(error))
+        ? new orm.DrizzleQueryError(sql, params, new SqliteError(error))
         : error;
     }
   }
@@ -125,8 +129,8 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
       return fromCached(await this.queryWithCache(sql, params.map(toCachedValue), run));
     } catch (error) {
       // The error must show the caller's parameters, not those of the cache key.
-      throw error instanceof DrizzleQueryError
-        ? new DrizzleQueryError(sql, params, error.cause)
+      throw error instanceof orm.DrizzleQueryError
+        ? new orm.DrizzleQueryError(sql, params, error.cause)
         : error;
     }
   }
