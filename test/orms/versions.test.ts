@@ -1,7 +1,7 @@
 /** The built package beside other versions of the ORMs than those of this repository. */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -28,6 +28,7 @@ function manifestOf(folder: string) {
 
 function install(name: string, folder: string): void {
   const link = join(project.folder, 'node_modules', name);
+  mkdirSync(dirname(link), { recursive: true });
   rmSync(link, { force: true });
   symlinkSync(folder, link);
 }
@@ -59,7 +60,8 @@ beforeAll(() => {
     const filter = (file: string): boolean => !file.endsWith('.map');
     cpSync(join(ROOT, path), join(target, path), { recursive: true, filter });
   }
-  install('ws', join(ROOT, 'node_modules', 'ws'));
+  for (const name of Object.keys(MANIFEST.dependencies))
+    install(name, join(ROOT, 'node_modules', name));
 });
 
 beforeEach(() => project.client.batch('DROP TABLE IF EXISTS pilots'));

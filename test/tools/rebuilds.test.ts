@@ -4,14 +4,15 @@
  * statement for that, so the tool rebuilds the table. The directories beside this file are the tools' projects.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, symlinkSync } from 'node:fs';
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { INSTALL_MS, NO_PYTHON, pythonEnvironment } from '../backup/moto.ts';
+import { INSTALL_MS, NO_PYTHON } from '../backup/moto.ts';
 import { buildGo, NO_GO } from '../kit/go.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { serverRuntime } from '../kit/runtimes.ts';
+import { python, sampleNamed } from './recipes.ts';
 
 const HERE = import.meta.dirname;
 const MODULES = join(HERE, 'node_modules');
@@ -80,10 +81,6 @@ async function expectChildrenKept(tool: Tool): Promise<void> {
   expect(await children()).toEqual([]);
 }
 
-function python(): Promise<NodeJS.ProcessEnv> {
-  return pythonEnvironment(join(HERE, 'requirements.txt'), ['--no-deps']);
-}
-
 describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => {
   const script = () => [[...NODE_24, 'migrate.mjs']];
 
@@ -133,8 +130,11 @@ describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => 
       project: 'django',
       scheme: 'ws',
       env: await python(),
-      // The first step also runs the migrations of Django's own apps, which rebuild several tables.
-      commands: (version) => [[...migrate, 'family', `000${version}`]],
+      commands(version, directory) {
+        writeFileSync(join(directory, 'family', 'base.py'), sampleNamed('mysite/backend/base.py'));
+        // The first step also runs the migrations of Django's own apps, which rebuild several tables.
+        return [[...migrate, 'family', `000${version}`]];
+      },
     });
   });
 

@@ -1,15 +1,10 @@
 /** The recipes of docs/guides/third-party-tools.md, and the limits that the page states. */
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { INSTALL_MS, NO_PYTHON, pythonEnvironment } from '../backup/moto.ts';
+import { INSTALL_MS, NO_PYTHON } from '../backup/moto.ts';
 import { NO_GO } from '../kit/go.ts';
-import { runRecipe } from './recipes.ts';
+import { python, runRecipe } from './recipes.ts';
 
 const PYTHON_NOTE = NO_PYTHON ? ' (needs Python 3 with pip)' : '';
-
-function python(): Promise<NodeJS.ProcessEnv> {
-  return pythonEnvironment(join(import.meta.dirname, 'requirements.txt'), ['--no-deps']);
-}
 
 describe('recipes', { timeout: INSTALL_MS }, () => {
   test('better-auth', async () => {
@@ -29,15 +24,20 @@ describe('recipes', { timeout: INSTALL_MS }, () => {
   });
 
   test('Payload', async () => {
-    const { db, shell } = await runRecipe('Payload');
-    await expect(shell('node app.mjs')).rejects.toThrow('UNIQUE constraint failed: posts.title');
+    const { db, write, shell } = await runRecipe('Payload');
+    write(
+      'duplicate.mjs',
+      `await import('./app.mjs').catch((error) => console.log(error.cause.message));
+      process.exit();`,
+    );
+    expect(await shell('node duplicate.mjs')).toContain('UNIQUE constraint failed: posts.title');
     expect(await db.queryColumn('SELECT title FROM posts')).toEqual(['Hello']);
   });
 
   test('Mastra', async () => {
     const { db, write, shell } = await runRecipe('Mastra');
     expect(await db.queryColumn('SELECT thread_id FROM mastra_messages')).toEqual(['t1']);
-    const source = await shell('head -n 6 app.mjs');
+    const [source] = (await shell('cat app.mjs')).split('const memory');
     write(
       'workflow.mjs',
       `${source}
@@ -52,7 +52,8 @@ describe('recipes', { timeout: INSTALL_MS }, () => {
       console.log(status);
       await mastra.shutdown();`,
     );
-    expect(await shell('node workflow.mjs; node workflow.mjs resume')).toBe('suspended\nsuccess\n');
+    expect(await shell('node workflow.mjs')).toMatch(/^suspended$/m);
+    expect(await shell('node workflow.mjs resume')).toMatch(/^success$/m);
   });
 
   test.skipIf(NO_PYTHON)(`SQLAlchemy and Alembic${PYTHON_NOTE}`, async () => {
@@ -82,6 +83,10 @@ print(browser.get("/admin/auth/user/?q=bob").status_code)
 connection.close()`,
     );
     expect(await shell('python3 admin.py')).toBe('200\n');
+    const byDate = "print(User.objects.filter(date_joined__date='2020-01-01').count())";
+    await expect(shell(`python3 manage.py shell -c "${byDate}"`)).rejects.toThrow(
+      'no such function',
+    );
     await shell('python3 manage.py flush --no-input');
     expect(await names()).toEqual([]);
   });

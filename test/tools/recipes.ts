@@ -5,6 +5,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { pythonEnvironment } from '../backup/moto.ts';
 import { type Block, fencedBlocks } from '../docs/blocks.ts';
 import { isShell, outputMismatch } from '../docs/expected-output.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
@@ -32,6 +33,16 @@ function blocksUnder(heading: string): Block[] {
   const to = lines.findIndex((line, at) => at > from && /^###? /.test(line));
   expect(from, heading).toBeGreaterThan(0);
   return fencedBlocks(PAGE).filter(({ line }) => line > from && line <= to);
+}
+
+/** The sample whose first line is the file name `name`. */
+export function sampleNamed(name: string): string {
+  return fencedBlocks(PAGE).find(({ code }) => FILE_NAME.exec(code)?.[1] === name)!.code;
+}
+
+/** The environment in which `python3` finds the packages of requirements.txt. */
+export function python(): Promise<NodeJS.ProcessEnv> {
+  return pythonEnvironment(join(HERE, 'requirements.txt'), ['--no-deps']);
 }
 
 /** The packages of npm and pip are installed beforehand, from lock files. Their versions must be those of the page. */

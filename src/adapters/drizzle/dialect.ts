@@ -22,9 +22,9 @@ import {
   type SQLiteInsertConfig,
   type SQLiteSelectConfig,
 } from 'drizzle-orm/sqlite-core';
-import { requireDrizzleExport } from './version.ts';
+import { requireDrizzle } from './version.ts';
 
-requireDrizzleExport(core.SQLiteAsyncDialect, 'quorlite/drizzle');
+requireDrizzle('quorlite/drizzle');
 
 /** Members of drizzle's dialect that its types leave out. */
 interface Clauses {

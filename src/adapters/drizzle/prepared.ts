@@ -15,9 +15,6 @@ import { withBuffers } from '../../runtime/buffers.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
 import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 import { type CachedResult, fromCached, toCached, toCachedValue } from './cached-values.ts';
-import { requireDrizzleExport } from './version.ts';
-
-requireDrizzleExport(orm.DrizzleQueryError, 'quorlite/drizzle');
 
 export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;
 

@@ -9,9 +9,9 @@ import type { ArrayResult, Connection, Runner } from '../connection.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 import { type Observers, Prepared, type QueryParts, withObjects } from './prepared.ts';
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
-import { requireDrizzleExport } from './version.ts';
+import { requireDrizzle } from './version.ts';
 
-requireDrizzleExport(core.SQLiteTransaction, 'quorlite/drizzle');
+requireDrizzle('quorlite/drizzle');
 
 /** A Drizzle schema: tables and relations by name. */
 export type Schema = Record<string, unknown>;

@@ -18,9 +18,9 @@ import {
 } from '../connection.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
-import { requireDrizzleExport } from './version.ts';
+import { requireDrizzle } from './version.ts';
 
-requireDrizzleExport(core.refineSqliteCodecs, 'quorlite/drizzle/v1');
+requireDrizzle('quorlite/drizzle/v1');
 
 const OPTIONS = ['relations', 'logger', 'jit', 'paramsInErrors', 'codecs', 'transactionMode'];
 

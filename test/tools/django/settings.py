@@ -4,7 +4,8 @@ SECRET_KEY = "only-for-this-test"
 INSTALLED_APPS = ["django.contrib.contenttypes", "django.contrib.auth", "family"]
 DATABASES = {
     "default": {
-        "ENGINE": "libsql.db.backends.sqlite3",
+        # The test writes the guide's backend to family/base.py.
+        "ENGINE": "family",
         "NAME": f"{os.environ['DATABASE_URL']}?authToken={os.environ['DATABASE_TOKEN']}",
     }
 }
