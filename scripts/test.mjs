@@ -45,6 +45,7 @@ const TIERS = {
       'test/runtimes',
       'test/orms',
       'test/orms/drizzle-1',
+      'test/orms/oldest',
       'test/protocols',
       'test/tools',
       'test/sqlite3',

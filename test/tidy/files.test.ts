@@ -107,7 +107,8 @@ test('pins are exact', () => {
     readonly devDependencies: { readonly [name: string]: string };
   };
   const pins = Object.entries({ ...info.dependencies, ...info.devDependencies });
-  expect(pins.filter(([, version]) => !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version))).toEqual([]);
+  const exact = /^(npm:[\w-]+@)?\d+\.\d+\.\d+(-[\w.]+)?$/;
+  expect(pins.filter(([, version]) => !exact.test(version))).toEqual([]);
 });
 
 function find(source: Source, pattern: RegExp): string[] {
