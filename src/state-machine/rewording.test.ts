@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { applyNext, execute, openTestMachine, raiseLevel, run } from '../../test/kit/entries.ts';
 import { literalsOf } from '../../test/kit/literals.ts';
 import { ROOT, readSource } from '../../test/tidy/source.ts';
+import { CREATE } from '../modules/tokens/operations.ts';
 import { explain } from '../node/reports/explain.ts';
 import { type ErrorCode, QuorliteError } from '../wire/error.ts';
 import type { Operation } from '../wire/operation.ts';
@@ -50,7 +51,13 @@ const TICKS: readonly Operation[] = Array(1100).fill({ op: 'tick' });
 /** Errors that are composed of several literals or follow a prefix: the operations, the stored text and the shown text. */
 const CASES: readonly (readonly [readonly Operation[], string, string])[] = [
   [
-    [call('tokens.create', 'a', '0123456789ab', new Uint8Array(64), '{"rights":["edit"]}')],
+    [
+      {
+        op: 'call',
+        code: CREATE.code,
+        params: ['a', '0123456789ab', new Uint8Array(64), '{"rights":["edit"]}'],
+      },
+    ],
     'rights is a list of one or more of read, write, observe, admin',
     'rights must be a list of one or more of read, write, observe, admin; the edit right requires feature level 3',
   ],

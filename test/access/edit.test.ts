@@ -1,9 +1,21 @@
 /** The `edit` right changes rows and nothing else, and all replicas agree on what it did. */
 import { expect, onTestFinished, test } from 'vitest';
+import type { Caller } from '../../src/api/access/contract.ts';
+import { userOf } from '../../src/api/stream/uploads.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
-import type { ByteWriter } from '../../src/wire/bytes.ts';
-import { writeOperation } from '../../src/wire/operation.ts';
+import { operationBytes } from '../../src/node/writes/encode-command.ts';
+import { ByteReader, type ByteWriter } from '../../src/wire/bytes.ts';
+import { Op, writeOperation } from '../../src/wire/operation.ts';
+import { type CommandOutcome, decodeOutcome } from '../../src/wire/result.ts';
+import {
+  NO_POSITION,
+  OUTCOMES,
+  resultBlob,
+  UPLOAD_HEAD,
+  UPLOADED_WRITES,
+  WRITE_SEED_BYTES,
+} from '../../src/wire/upload.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { Provider } from './jwt-provider.ts';
@@ -95,6 +107,33 @@ test('an edit token writes rows in every way, and changes nothing else; its obse
     });
   expect(await forwarded("INSERT INTO history VALUES ('forwarded')")).toMatchObject({ ok: true });
   expect(await forwarded('DROP TABLE history')).toMatchObject({ error: { code: 'FORBIDDEN' } });
+  // An upload of offline writes, from a device that skips its own checks.
+  const writes = ['DROP TABLE history', 'DELETE FROM tags'].map((sql, i) => ({
+    sequence: i + 1,
+    time: 0,
+    seed: new Uint8Array(WRITE_SEED_BYTES),
+    isRejected: false,
+    body: operationBytes((out) => writeOperation(out, { op: 'execute', sql })),
+  }));
+  function operation(out: ByteWriter): void {
+    out.u8(Op.upload);
+    UPLOAD_HEAD.write(out, {
+      cluster: observer.service.observing().history,
+      user: userOf({ holder: { kind: 'token', name: 'device' } } as Caller),
+      epoch: '',
+      after: NO_POSITION,
+    });
+    UPLOADED_WRITES.write(out, writes);
+  }
+  const upload = await new Promise<CommandOutcome>((resolve) =>
+    observer.service.write({ operation, timeoutMs: 10_000 }, resolve),
+  );
+  if (!upload.ok) throw upload.error;
+  const outcomes = OUTCOMES.read(new ByteReader(resultBlob(upload.result))).map((bytes) =>
+    decodeOutcome(bytes),
+  );
+  expect(outcomes).toMatchObject([{ error: { code: 'FORBIDDEN' } }, { ok: true }]);
+
   observer.converge();
   expect(observer.rows("SELECT 1 FROM history WHERE text = 'forwarded'")).toEqual([[1]]);
   expect(observer.service.observing().counters).toMatchObject({ repairs: 0, snapshots });

@@ -10,7 +10,6 @@ import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
-import type { TokenFunction } from '../../src/wire/token-format.ts';
 import { samples, writeFiles } from '../frameworks/samples.ts';
 import {
   bundleWorker,
@@ -116,7 +115,7 @@ describe.skipIf(MISSING_WORKERD)(
       return db;
     }
 
-    async function observer(tenant: string, token: string | TokenFunction): Promise<Client> {
+    async function observer(tenant: string, token: string): Promise<Client> {
       const observe = [`${worker.url}/db/${tenant}`];
       const node = await startNode({ observe, token, storage: 'memory', log: 'silent' });
       undo.push(() => node.shutdown());
@@ -160,32 +159,51 @@ describe.skipIf(MISSING_WORKERD)(
     });
 
     test("two devices of a user converge while their tokens are renewed, and see no other user's rows", async () => {
+      let isLoginDown = false;
       async function device(user: string) {
         const tokens: string[] = [];
-        const db = await observer(user, async () => {
-          tokens.push(await signIn(user, 3_000));
-          return tokens.at(-1)!;
+        const node = await startNode({
+          observe: [`${worker.url}/db/${user}`],
+          offline: true,
+          storage: 'memory',
+          log: 'silent',
+          async token() {
+            if (isLoginDown) throw new Error('the login route is down');
+            tokens.push(await signIn(user, 3_000));
+            return tokens.at(-1)!;
+          },
         });
+        undo.push(() => node.shutdown());
+        const db = node.client;
         await db.ready({ timeoutMs: 30_000 });
-        const live = db.live<{ text: string }>('SELECT text FROM notes', [], {
-          consistency: 'session',
-        });
+        const live = db.live<{ text: string }>('SELECT text FROM notes');
         await live.next();
         return { user, db, tokens, live };
       }
       const devices = await Promise.all(['dora', 'dora', 'emil'].map(device));
       const statusOf = async (user: string, token: string) =>
         (await worker.get(`/db/${user}/v1/whoami`, token)).status;
+      const confirmations: Promise<unknown>[] = [];
       let rounds = 0;
-      // Until every device has outlived two of its tokens.
-      for (const { user, tokens } of devices) {
-        while (tokens.length < 3 || (await statusOf(user, tokens[1]!)) === 200) {
-          const insert = 'INSERT INTO notes (id, text) VALUES (?, ?)';
-          await Promise.all(devices.map((one) => one.db.execute(insert, [randomUUID(), one.user])));
-          rounds++;
-          await sleep(100);
-        }
+      async function writeOnAll(): Promise<void> {
+        const insert = 'INSERT INTO notes (id, text) VALUES (?, ?)';
+        for (const { db, user } of devices)
+          confirmations.push((await db.execute(insert, [randomUUID(), user])).confirmed);
+        rounds++;
+        await sleep(100);
       }
+      // Until every device has outlived two of its tokens.
+      for (const { user, tokens } of devices)
+        while (tokens.length < 3 || (await statusOf(user, tokens[1]!)) === 200) await writeOnAll();
+      await Promise.all(confirmations);
+
+      // Without a token, writes stay pending.
+      isLoginDown = true;
+      while (devices.some(({ db }) => db.sync.status().online)) await writeOnAll();
+      await writeOnAll();
+      for (const { db } of devices) expect(db.sync.status().pending).toBeGreaterThan(0);
+      isLoginDown = false;
+      await Promise.all(confirmations);
       for (const { user, live } of devices) {
         const expected = Array(user === 'dora' ? 2 * rounds : rounds).fill({ text: user });
         let rows: readonly object[] = [];
