@@ -101,6 +101,7 @@ describe('hellos', () => {
         role: 'voter',
         nodes: [],
       } as const,
+      { ...HELLO, engines: [HELLO.engine, 'sqljs/3.54.1/00'] },
       { ...HELLO, cluster: 0, url: '', sync: 'durable', engine: '' } as const,
     ]) {
       const bytes = encodeHello(hello);

@@ -74,8 +74,9 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const note = isFirstRelease ? '' : input.text();
   const messageBytes = isFirstRelease ? 0 : input.uint();
   const spareBytes = input.remaining >= 8 ? input.f64() : Number.NaN;
-  const cpuMs = input.remaining >= 8 ? input.f64() : 0;
-  const engines = input.remaining > 0 ? readList(input, () => input.text()) : [];
+  const hasCpu = input.remaining >= 8;
+  const cpuMs = hasCpu ? input.f64() : 0;
+  const engines = hasCpu && input.remaining > 0 ? readList(input, () => input.text()) : [];
   return {
     cluster,
     replica,

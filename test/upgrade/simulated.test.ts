@@ -22,7 +22,8 @@ describe.each(RELEASES)('from %s', (commit) => {
     earlierRelease = await releasedNode(commit);
   }, 600_000);
 
-  test.each(SEEDS)(
+  // In seed 0, upgraded nodes announce a second engine to the others, and later switch to it.
+  test.each([0, ...SEEDS])(
     'a rolling upgrade survives faults, seed %i',
     { timeout: 300_000 },
     async (seed) => {
@@ -31,7 +32,12 @@ describe.each(RELEASES)('from %s', (commit) => {
         engine: loadSqliteEngine(),
         kind: 'node',
         workloads: WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret),
-        swarm: { upgrade: true, upgradeFrom, ...(!hasTokens && { access: 'open' }) },
+        swarm: {
+          upgrade: true,
+          upgradeFrom,
+          ...(!hasTokens && { access: 'open' }),
+          ...(seed === 0 && { faults: ['engine-switch'] }),
+        },
         earlierRelease(...given) {
           starts++;
           return earlierRelease(...given);
@@ -40,6 +46,7 @@ describe.each(RELEASES)('from %s', (commit) => {
       expect(failure).toBeNull();
       expect(starts).toBeGreaterThan(0);
       expect(counts['cluster nodes upgraded']).toBeGreaterThan(0);
+      if (seed === 0) expect(counts['fault engine-switch']).toBeGreaterThan(0);
     },
   );
 });
