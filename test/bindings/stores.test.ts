@@ -4,13 +4,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { type App, createApp, effectScope } from 'vue';
 import { drizzle } from '../../src/adapters/drizzle/database.ts';
 import type { LiveQueryOptions, QuorliteSource } from '../../src/bindings/contract.ts';
 import { LiveStore, liveRequest } from '../../src/bindings/live-store.ts';
 import { createProvider, statusOf } from '../../src/bindings/provider.ts';
 import type { Readable } from '../../src/bindings/store.ts';
 import { connect, QuorliteError, startNode } from '../../src/exports/index.ts';
+import { quorlitePlugin, useLiveQuery } from '../../src/exports/vue.ts';
 import { freePorts } from '../kit/process-cluster.ts';
+import { ADD, IDS, withDevice } from '../offline/kit.ts';
 import { spyOn } from './spy.ts';
 
 const WAIT = { interval: 5, timeout: 60_000 };
@@ -68,6 +71,21 @@ test('a query and the status follow a server that starts late, stops and returns
   await reaches(query, { error: null, stale: null });
   await reaches(status, { online: true, lastError: null });
 }, 120_000);
+
+test('an offline node shows pending writes in its queries and its status', async () => {
+  const { device } = await withDevice();
+  const query = subscribed(storeOf(device.node, IDS));
+  const status = subscribed(statusOf(createProvider(device.node.client).get()));
+  await reaches(status, { online: true, pending: 0 });
+  await device.disconnect();
+  await device.node.client.execute(ADD, ['a', 'Water the fern']);
+  await reaches(query, { rows: [{ id: 'a' }], error: null });
+  await reaches(status, { online: false, pending: 1 });
+  // React requires an unchanged status to keep its identity.
+  expect(status.get()).toBe(status.get());
+  device.reconnect();
+  await reaches(status, { online: true, pending: 0 });
+});
 
 test('a source that is unmounted while it opens is closed before the next one opens', async () => {
   const events: string[] = [];
@@ -157,4 +175,21 @@ test('a stopped query cancels its pending retry', async () => {
   unsubscribe();
   await Promise.resolve();
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test('outside a Vue component, a query needs a provider and a browser, and stops with its scope', async () => {
+  const spy = spyOn(node.client);
+  const scope = effectScope();
+  const start = (app: App) =>
+    app.runWithContext(() => scope.run(() => useLiveQuery('SELECT 1 AS n')))!;
+  expect(() => start(createApp({}))).toThrow(expect.objectContaining({ code: 'BAD_REQUEST' }));
+  const app = createApp({}).use(quorlitePlugin, spy.client);
+  const onServer = start(app);
+  vi.stubGlobal('document', {});
+  const inBrowser = start(app);
+  vi.unstubAllGlobals();
+  await expect.poll(() => inBrowser.rows.value, WAIT).toEqual([{ n: 1 }]);
+  expect([onServer.loading.value, spy.calls.length]).toEqual([true, 1]);
+  scope.stop();
+  await expect.poll(() => spy.running.size, WAIT).toBe(0);
 });
