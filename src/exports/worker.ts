@@ -20,7 +20,12 @@ export type {
   ObjectStub,
   WorkerEnvironment,
 } from '../runtime/workerd/contract.ts';
-export { deleteDatabase, forwardToDatabase, type IssueTokenOptions, issueToken } from '../runtime/workerd/databases.ts';
+export {
+  deleteDatabase,
+  forwardToDatabase,
+  type IssueTokenOptions,
+  issueToken,
+} from '../runtime/workerd/databases.ts';
 export { QuorliteNode } from '../runtime/workerd/quorlite-node.ts';
 export { QuorliteObserver } from '../runtime/workerd/quorlite-observer.ts';
 export { createWorker, type WorkerHandler } from '../runtime/workerd/router.ts';
