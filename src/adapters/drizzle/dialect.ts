@@ -22,9 +22,10 @@ import {
   type SQLiteInsertConfig,
   type SQLiteSelectConfig,
 } from 'drizzle-orm/sqlite-core';
+import { npmVersion } from 'drizzle-orm/version';
 import { requireDrizzle } from './version.ts';
 
-requireDrizzle('quorlite/drizzle');
+requireDrizzle('quorlite/drizzle', npmVersion);
 
 /** Members of drizzle's dialect that its types leave out. */
 interface Clauses {

@@ -2,6 +2,7 @@
 import type { ExtractTablesWithRelations, RelationalSchemaConfig } from 'drizzle-orm';
 import type { BatchItem } from 'drizzle-orm/batch';
 import * as core from 'drizzle-orm/sqlite-core';
+import { npmVersion } from 'drizzle-orm/version';
 import type { ExecuteResult } from '../../client/contract.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
@@ -11,7 +12,7 @@ import { type Observers, Prepared, type QueryParts, withObjects } from './prepar
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
 import { requireDrizzle } from './version.ts';
 
-requireDrizzle('quorlite/drizzle');
+requireDrizzle('quorlite/drizzle', npmVersion);
 
 /** A Drizzle schema: tables and relations by name. */
 export type Schema = Record<string, unknown>;

@@ -5,6 +5,7 @@
 import * as orm from 'drizzle-orm-1';
 import type { BatchItem, BatchResponse } from 'drizzle-orm-1/batch';
 import * as core from 'drizzle-orm-1/sqlite-core';
+import { npmVersion } from 'drizzle-orm-1/version';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
@@ -20,7 +21,7 @@ import { throwAsSqlite } from '../sqlite-error.ts';
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
 import { requireDrizzle } from './version.ts';
 
-requireDrizzle('quorlite/drizzle/v1');
+requireDrizzle('quorlite/drizzle/v1', npmVersion);
 
 const OPTIONS = ['relations', 'logger', 'jit', 'paramsInErrors', 'codecs', 'transactionMode'];
 

@@ -2,7 +2,6 @@
  * Reports a driver that does not match the installed drizzle-orm. The drivers use namespace imports for the exports that
  * only their version has, because a missing named import fails before any code runs.
  */
-import { npmVersion } from 'drizzle-orm/version';
 import { QuorliteError } from '../../wire/error.ts';
 
 type Entry = 'quorlite/drizzle' | 'quorlite/drizzle/v1';
@@ -14,7 +13,7 @@ const SUPPORTED: Record<Entry, RegExp> = {
 };
 
 /** Throws `NOT_SUPPORTED`. A module calls it before it extends a class that only some versions have. */
-export function requireDrizzle(path: Entry, version: string = npmVersion): void {
+export function requireDrizzle(path: Entry, version: string): void {
   if (SUPPORTED[path].test(version)) return;
   const paths =
     "'quorlite/drizzle' with 0.44.4 to 0.45, and 'quorlite/drizzle/v1' with 1.0.0-rc.6 or later";
