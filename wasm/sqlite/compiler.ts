@@ -5,6 +5,8 @@
 import { quotedText } from '../../src/wire/sql-names.ts';
 import type { SqlValue } from '../engine.ts';
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
+import { withColumnOption } from '../vector/definition.ts';
+import { parseVectorIndex } from '../vector/index-sql.ts';
 import {
   AUTHORIZER_MASK,
   refuseTempDefinition,
@@ -15,11 +17,9 @@ import {
 import { SQLITE } from './codes.ts';
 import { GENERATED_REFUSAL, lowerLimits } from './compile-limits.ts';
 import { ASK, NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
-import { withColumnOption } from '../vector/definition.ts';
-import { parseVectorIndex } from '../vector/index-sql.ts';
-import { SqlFailure } from './extension.ts';
 import { plainError, readError, refusedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
+import { SqlFailure } from './extension.ts';
 import type { Instance } from './instance.ts';
 import type { Authorized } from './linked-instance.ts';
 import { Script } from './script.ts';

@@ -15,16 +15,19 @@ import { fileURLToPath } from 'node:url';
 
 const TOOLS = 'clang-22 and lld-22 1:22.1.8-1~deb12u1';
 
-/** The stack and static data take the first 64 KiB. `kernels.ts` divides the rest. */
 const FLAGS = [
   '--target=wasm32',
   '-mcpu=mvp',
   '-msimd128',
   '-O2',
+  '-fno-vectorize',
+  '-fno-slp-vectorize',
   '-ffp-contract=off',
   '-nostdlib',
   '--no-wasm-opt',
-  '-Wl,--no-entry,--strip-all,--stack-first,-z,stack-size=16384,--initial-memory=786432',
+  '-Wl,--no-entry,--strip-all',
+  '-Xlinker',
+  '--import-memory=sqlite,memory',
 ];
 
 const source = fileURLToPath(new URL('kernels.c', import.meta.url));

@@ -18,6 +18,8 @@ import { QUERY_HEADER_BYTES } from './scalar-kernels.ts';
 const CODE_DEVIATIONS = 2;
 /** More, because the rounding of the query shifts the estimates of similar rows together. */
 const QUERY_DEVIATIONS = 3;
+/** For the first, rough bound. The share of differing signs estimates the angle divided by π. */
+const SIGN_DEVIATIONS = 2.5;
 /** The best distance between 16 levels for a normal distribution, in standard deviations. */
 const LEVEL_WIDTH = 0.335;
 
@@ -55,16 +57,17 @@ function rotateUnit({ kernels, u8, f32 }: Workspace, vector: Vector): number {
 
 /** The result is valid until the next call. */
 export function codeOf(space: Workspace, vector: Vector): Uint8Array {
-  const { u8, f32, view } = space;
+  const { u8, i32, f32, view } = space;
   const norm = rotateUnit(space, vector);
   const signBytes = bitsOf(vector.dimensions) / 8;
   let sum = 0;
   for (let byte = 0; byte < signBytes; byte++) {
     let signs = 0;
     for (let bit = 0; bit < 8; bit++) {
-      const value = f32[X + 8 * byte + bit]!;
-      signs |= Number(value > 0) << bit;
-      sum += Math.abs(value);
+      // Sets the bit for a positive value, without a branch that the CPU cannot predict.
+      const word = i32[X + 8 * byte + bit]!;
+      signs |= ((-word & ~word) >>> 31) << bit;
+      sum += Math.abs(f32[X + 8 * byte + bit]!);
     }
     u8[AT.code + byte] = signs;
   }
@@ -112,6 +115,8 @@ export function setQuery(space: Workspace, query: Vector, metric: Metric): boole
       QUERY_DEVIATIONS * QUERY_DEVIATIONS * roundingError,
       norm,
       metric === 'cosine' ? cosineFactor : 0,
+      (SIGN_DEVIATIONS * Math.sqrt(bits)) / 2,
+      Math.PI / bits,
     ],
     AT.query / 8,
   );

@@ -2,7 +2,7 @@
 import { SqlFailure } from '../sqlite/extension.ts';
 import { dataBytes, decode, decodeInto, TYPE, typeName, type Vector } from './format.ts';
 import { AT, type Workspace } from './kernels.ts';
-import { countBits } from './scalar-kernels.ts';
+import { countBits, type Kernels } from './scalar-kernels.ts';
 
 export type Metric = 'cosine' | 'l2';
 
@@ -27,15 +27,31 @@ export function distance(space: Workspace, metric: Metric, a: Vector, b: Vector)
   const count = (dimensions + 15) & ~15;
   load(space, a, AT.a, count);
   load(space, b, AT.b, count);
+  const found = floatDistance(space.kernels, metric, AT.a, AT.b, count, space.f64, AT.sums);
+  return found >= 0 ? found : inDoubles(metric, a, b);
+}
+
+/**
+ * The distance of two runs of floats in the memory of `kernels`, or -1 if it needs doubles. `count`
+ * is a multiple of 16, and `sums` is the address of three free doubles in `f64`.
+ */
+export function floatDistance(
+  kernels: Kernels,
+  metric: Metric,
+  a: number,
+  b: number,
+  count: number,
+  f64: Float64Array,
+  sums: number,
+): number {
   if (metric === 'l2') {
-    const sum = space.kernels.squaredDistance(AT.a, AT.b, count);
-    return isPrecise(sum) ? Math.fround(Math.sqrt(sum)) : inDoubles(metric, a, b);
+    const sum = kernels.squaredDistance(a, b, count);
+    return isPrecise(sum) ? Math.fround(Math.sqrt(sum)) : -1;
   }
-  space.kernels.products(AT.a, AT.b, count, AT.sums);
-  const aa = space.f64[AT.sums / 8 + 1]!;
-  const bb = space.f64[AT.sums / 8 + 2]!;
-  if (!isPrecise(aa) || !isPrecise(bb)) return inDoubles(metric, a, b);
-  return cosineDistance(space.f64[AT.sums / 8]!, aa, bb);
+  kernels.products(a, b, count, sums);
+  const aa = f64[(sums >> 3) + 1]!;
+  const bb = f64[(sums >> 3) + 2]!;
+  return isPrecise(aa) && isPrecise(bb) ? cosineDistance(f64[sums >> 3]!, aa, bb) : -1;
 }
 
 function isPrecise(sum: number): boolean {

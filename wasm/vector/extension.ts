@@ -10,9 +10,10 @@ import {
 } from '../sqlite/table-functions.ts';
 import { codeBytes, codeOf } from './code.ts';
 import { LEADING_MAX } from './definition.ts';
-import { distance, type Metric } from './distance.ts';
+import { distance, floatDistance, type Metric } from './distance.ts';
 import {
   convert,
+  DIMENSIONS_MAX,
   fromBlob,
   type Shape,
   shapeOfColumn,
@@ -22,7 +23,7 @@ import {
   type VectorType,
 } from './format.ts';
 import { COLUMN_OPTION, INDEX_FUNCTION } from './index-sql.ts';
-import { workspace } from './kernels.ts';
+import { kernelsOn, workspace } from './kernels.ts';
 import type { Neighbor } from './ranking.ts';
 import { checkShape, search } from './search.ts';
 import { keyOf, outOfMemory, setResult, textOf, VALUE, vectorOf } from './values.ts';
@@ -110,7 +111,41 @@ function measurement(linked: LinkedInstance, metric: Metric): SqlFunction {
     return vector;
   }
 
+  let length = 0;
+
+  /** The address of a blob or of parsed text, or 0. Sets `length` to its bytes. */
+  function addressOf(context: Pointer, argv: Pointer, index: number): Pointer {
+    const { x } = instance;
+    const value = argument(linked, argv, index);
+    if (x.sqlite3_value_type(value) === VALUE.BLOB) {
+      length = x.sqlite3_value_bytes(value);
+      return x.sqlite3_value_blob(value);
+    }
+    const kept = destructor === 0 ? 0 : x.sqlite3_get_auxdata(context, index);
+    if (kept === 0) return 0;
+    length = instance.i32[kept >> 2]!;
+    return kept + 4;
+  }
+
+  /** Measures float32 vectors that need no padding where they are. Otherwise returns -1. */
+  function inPlace(context: Pointer, argv: Pointer): number {
+    const a = addressOf(context, argv, 0);
+    const bytes = length;
+    const b = addressOf(context, argv, 1);
+    if (a === 0 || b === 0 || length !== bytes || bytes % 64 > 0) return -1;
+    const kernels = kernelsOn(instance);
+    if (kernels === null || bytes > 4 * DIMENSIONS_MAX) return -1;
+    return floatDistance(kernels, metric, a, b, bytes >> 2, instance.f64, instance.scratch);
+  }
+
   return (context, _, argv) => {
+    // Result and charge are the same as below.
+    const found = inPlace(context, argv);
+    if (found >= 0) {
+      spend(linked, length >> 4);
+      instance.x.sqlite3_result_double(context, found);
+      return;
+    }
     let a = operand(context, argv, 0);
     const b = operand(context, argv, 1);
     // Growing the memory detaches a view of it. Getting the view again costs no steps.

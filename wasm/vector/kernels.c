@@ -2,15 +2,15 @@
  * The inner loops of vector distances and of the vector index, in WebAssembly SIMD. `build.mjs` compiles this file.
  *
  * Results are stored and replicated, so the order of every floating-point operation is frozen, and there is no relaxed
- * SIMD or fused multiply-add. `scalar-kernels.ts` must give the same bits. The module has its own memory, and the caller
- * passes all addresses (`kernels.ts`).
+ * SIMD or fused multiply-add. `scalar-kernels.ts` must give the same bits. The module also runs on SQLite's memory, so it
+ * must have no stack and no static data, which a test checks. The caller passes all addresses.
  */
 #include <stdint.h>
 
 #define EXPORT(name) __attribute__((export_name(#name))) name
 #define INLINE static inline __attribute__((always_inline))
 
-typedef float Lanes __attribute__((vector_size(16)));
+typedef float Lanes __attribute__((vector_size(16), aligned(1)));
 typedef uint32_t Words __attribute__((vector_size(16)));
 
 /* ---- distances. `count` is a multiple of 16, and each of 16 partial sums takes every 16th component. */
@@ -90,6 +90,8 @@ void EXPORT(rotate)(Lanes *x, int count) {
     flipSigns((Words *)x, count, round * count + 1);
     hadamard(part, block);
     shrink(part, block, block);
+    /* Mixing the halves of a whole block would undo the last stage of the transform. */
+    if (block == count) continue;
     butterflies(x, count / 4, count / 8);
     shrink(x, count, 2);
   }
@@ -99,7 +101,7 @@ void EXPORT(rotate)(Lanes *x, int count) {
 
 /* Written by `setQuery` in `code.ts`. */
 typedef struct {
-  double bits, unit, codeVariance, queryVariance, norm, cosineFactor;
+  double bits, unit, codeVariance, queryVariance, norm, cosineFactor, signMargin, anglePerSign;
   /* For each 64 components, four words with one bit of their 4-bit values, the lowest first. */
   uint64_t planes[];
 } Query;
@@ -107,30 +109,44 @@ typedef struct {
 typedef uint64_t __attribute__((aligned(1))) Bits;
 typedef float __attribute__((aligned(1))) Float;
 
-INLINE double lowerBound(const Query *query, const uint8_t *code, int words) {
-  const Bits *signs = (const Bits *)code;
-  const uint64_t *planes = query->planes;
-  uint64_t differing = 0;
-  for (int i = 0; i < words; i++, planes += 4) {
-    uint64_t word = signs[i];
-    differing += __builtin_popcountll(word ^ planes[0]) + 2 * __builtin_popcountll(word ^ planes[1]) +
-                 4 * __builtin_popcountll(word ^ planes[2]) + 8 * __builtin_popcountll(word ^ planes[3]);
-  }
-  double scale = ((const Float *)(signs + words))[0], norm = ((const Float *)(signs + words))[1];
-  if (scale == 0) return query->cosineFactor > 0 ? __builtin_inf() : query->norm * (1 - 1e-6);
-
-  double estimate = scale * query->unit * (15 * query->bits - 2 * (int)differing);
-  double a = query->codeVariance * (query->bits * scale * scale - 1), b = query->queryVariance * scale * scale;
-  double cosine = (estimate + __builtin_sqrt((a + b) * (1 + a) - a * estimate * estimate)) / (1 + a);
-  double gap = estimate < 1 && cosine < 1 ? 1 - cosine : 0;
+/* The distance of a row with the length `norm` whose cosine is 1 - gap. */
+INLINE double distanceAt(const Query *query, double norm, double gap) {
   if (query->cosineFactor > 0) return gap * query->cosineFactor;
   double apart = norm - query->norm;
-  double bound = __builtin_sqrt(apart * apart + 2 * norm * query->norm * gap) - 1e-6 * (norm + query->norm);
-  return bound > 0 ? bound : 0;
+  double distance = __builtin_sqrt(apart * apart + 2 * norm * query->norm * gap) - 1e-6 * (norm + query->norm);
+  return distance > 0 ? distance : 0;
+}
+
+/* A bound above `limit` may be returned as a smaller one that is also above it. */
+INLINE double lowerBound(const Query *query, const uint8_t *code, int words, double limit) {
+  const Bits *signs = (const Bits *)code;
+  const uint64_t *planes = query->planes;
+  double scale = ((const Float *)(signs + words))[0], norm = ((const Float *)(signs + words))[1];
+  int differing = 0;
+  for (int i = 0; i < words; i++) differing += __builtin_popcountll(signs[i] ^ planes[4 * i + 3]);
+
+  /* The signs alone rule out most rows. The polynomial is at most 1 - cos(angle). */
+  double angle = (differing - query->signMargin) * query->anglePerSign;
+  double square = angle > 0 ? angle * angle : 0;
+  double roughGap = square * (0.5 - square * (1.0 / 24));
+  double rough = distanceAt(query, norm, roughGap > 0 ? roughGap : 0);
+  if (rough > limit) return rough;
+  if (scale == 0) return query->cosineFactor > 0 ? __builtin_inf() : rough;
+
+  differing *= 8;
+  for (int i = 0; i < words; i++, planes += 4) {
+    differing += __builtin_popcountll(signs[i] ^ planes[0]) + 2 * __builtin_popcountll(signs[i] ^ planes[1]) +
+                 4 * __builtin_popcountll(signs[i] ^ planes[2]);
+  }
+  double estimate = scale * query->unit * (15 * query->bits - 2 * differing);
+  double a = query->codeVariance * (query->bits * scale * scale - 1), b = query->queryVariance * scale * scale;
+  double cosine = (estimate + __builtin_sqrt((a + b) * (1 + a) - a * estimate * estimate)) / (1 + a);
+  double fine = distanceAt(query, norm, estimate < 1 && cosine < 1 ? 1 - cosine : 0);
+  return fine > rough ? fine : rough;
 }
 
 double EXPORT(bound)(const Query *query, const uint8_t *code) {
-  return lowerBound(query, code, (int)query->bits / 64);
+  return lowerBound(query, code, (int)query->bits / 64, __builtin_inf());
 }
 
 /* ---- index pages, in SQLite's file format (https://sqlite.org/fileformat2.html#b_tree_pages) */
@@ -154,8 +170,9 @@ INLINE int64_t integerAt(const uint8_t *at, int serialType) {
  * Stores the cells from `first` to before `end` whose bound is at most `limit`, and returns their number. Each cell must
  * hold a code or NULL, then a rowid, and must not overflow.
  */
-int EXPORT(scan)(const Query *query, const uint8_t *page, int first, int end, double limit, Hit *hits) {
-  int words = (int)query->bits / 64, codeBytes = 8 * words + 8, count = 0;
+INLINE int scanCells(const Query *restrict query, int words, const uint8_t *page, int first, int end, double limit,
+                     Hit *restrict hits) {
+  int codeBytes = 8 * words + 8, count = 0;
   int isInterior = page[0] == INTERIOR_INDEX_PAGE;
   const uint8_t *pointers = page + (isInterior ? 12 : 8), *cells = page + (isInterior ? 4 : 0);
   for (int cell = first; cell < end; cell++) {
@@ -164,8 +181,15 @@ int EXPORT(scan)(const Query *query, const uint8_t *page, int first, int end, do
     int codeType = record[1] < 128 ? record[1] : (record[1] & 127) << 7 | record[2];
     if (codeType != 12 + 2 * codeBytes) continue;
     const uint8_t *code = record + record[0];
-    double bound = lowerBound(query, code, words);
+    double bound = lowerBound(query, code, words, limit);
     if (bound <= limit) hits[count++] = (Hit){bound, cell, integerAt(code + codeBytes, code[-1])};
   }
   return count;
+}
+
+int EXPORT(scan)(const Query *query, const uint8_t *page, int first, int end, double limit, Hit *hits) {
+  int words = (int)query->bits / 64;
+  /* For short codes the loop over their words costs as much as its body, so the commonest size is unrolled. */
+  if (words == 384 / 64) return scanCells(query, 384 / 64, page, first, end, limit, hits);
+  return scanCells(query, words, page, first, end, limit, hits);
 }

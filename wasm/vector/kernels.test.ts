@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import createWabt from 'wabt';
 import { blobOf, DATA_SETS, vectorSource } from '../../test/kit/vectors.ts';
 import { codeOf, setQuery } from './code.ts';
 import { distance } from './distance.ts';
 import { fromBlob } from './format.ts';
 import { AT, compileKernels, createWorkspace, type Workspace } from './kernels.ts';
-import { SOURCE_HASH } from './kernels-module.ts';
+import { KERNELS_MODULE, SOURCE_HASH } from './kernels-module.ts';
 
 /** Every kernel's results for vectors of one length. */
 function results(space: Workspace, dimensions: number): unknown[] {
@@ -29,12 +30,36 @@ test('the embedded module was built from kernels.c', () => {
   expect(createHash('sha256').update(source).digest('hex')).toBe(SOURCE_HASH);
 });
 
+test("the module has no stack or static data, which would overwrite SQLite's", async () => {
+  const bytes = new Uint8Array(Buffer.from(KERNELS_MODULE, 'base64'));
+  const text = (await createWabt()).readWasm(bytes, {}).toText({});
+  expect(text).toContain('f32x4.mul');
+  expect(text).not.toMatch(/\(data|global\.[gs]et/);
+});
+
 test.each([1, 3, 64, 100, 384, 1536, 2500])(
   'SIMD and scalar kernels give the same bits for %i dimensions',
   (dimensions) => {
     const simd = createWorkspace(compileKernels());
     expect(simd.kernels.scan).toBeDefined();
     expect(results(simd, dimensions)).toEqual(results(createWorkspace(null), dimensions));
+  },
+);
+
+test.each([64, 128, 192, 384, 960, 1024, 1536])(
+  'the rotation spreads every axis over all %i components',
+  (count) => {
+    const { kernels, f32 } = createWorkspace(compileKernels());
+    const x = f32.subarray(AT.a / 4, AT.a / 4 + count);
+    for (let axis = 0; axis < count; axis += 7) {
+      x.fill(0)[axis] = 1;
+      kernels.rotate(AT.a, count);
+      expect(Math.hypot(...x)).toBeCloseTo(1, 5);
+      // A random direction gives 0.8, and one that fills only half of the components 0.56.
+      expect(x.reduce((sum, value) => sum + Math.abs(value), 0) / count ** 0.5).toBeGreaterThan(
+        0.68,
+      );
+    }
   },
 );
 
@@ -56,5 +81,7 @@ test('the largest vectors fit their areas of the memory', () => {
 test('codes, bounds and distances are frozen, because indexes and logs depend on them', () => {
   const space = createWorkspace(compileKernels());
   const text = JSON.stringify([3, 384, 1000].map((dimensions) => results(space, dimensions)));
-  expect(createHash('sha256').update(text).digest('hex').slice(0, 16)).toMatchInlineSnapshot(`"60f3b88e791de09b"`);
+  expect(createHash('sha256').update(text).digest('hex').slice(0, 16)).toMatchInlineSnapshot(
+    `"a65c5ccc765c2819"`,
+  );
 });

@@ -13,8 +13,8 @@ export interface Kernels {
   scan?(query: number, page: number, from: number, to: number, limit: number, hits: number): number;
 }
 
-/** The six doubles that precede the bit planes of a query. */
-export const QUERY_HEADER_BYTES = 48;
+/** The eight doubles that precede the bit planes of a query. */
+export const QUERY_HEADER_BYTES = 64;
 
 const { fround, imul, sqrt } = Math;
 
@@ -62,6 +62,7 @@ function rotate(x: Float32Array): void {
     const part = round % 2 ? x.subarray(count - block) : x.subarray(0, block);
     for (let stride = 1; stride < block; stride *= 2) butterflies(part, stride);
     shrink(part, block);
+    if (block === count) continue;
     butterflies(x, count / 2);
     shrink(x, 2);
   }
@@ -88,27 +89,37 @@ function lowerBound(view: DataView, query: number, code: number): number {
   const bits = field(0);
   const queryNorm = field(4);
   const cosineFactor = field(5);
-  let differing = 0;
-  for (let byte = 0; byte < bits / 8; byte += 4) {
-    const signs = view.getInt32(code + byte);
-    const planes = query + QUERY_HEADER_BYTES + 32 * (byte >> 3) + (byte & 7);
-    for (let plane = 0; plane < 4; plane++) {
-      differing += countBits(signs ^ view.getInt32(planes + 8 * plane)) << plane;
-    }
-  }
   const scale = view.getFloat32(code + bits / 8, true);
   const norm = view.getFloat32(code + bits / 8 + 4, true);
-  if (scale === 0) return cosineFactor > 0 ? Infinity : queryNorm * (1 - 1e-6);
 
+  function differingIn(plane: number): number {
+    let count = 0;
+    for (let byte = 0; byte < bits / 8; byte += 4) {
+      const at = query + QUERY_HEADER_BYTES + 32 * (byte >> 3) + 8 * plane + (byte & 7);
+      count += countBits(view.getInt32(code + byte) ^ view.getInt32(at));
+    }
+    return count;
+  }
+
+  function distanceAt(gap: number): number {
+    if (cosineFactor > 0) return gap * cosineFactor;
+    const apart = norm - queryNorm;
+    const distance = sqrt(apart * apart + 2 * norm * queryNorm * gap) - 1e-6 * (norm + queryNorm);
+    return distance > 0 ? distance : 0;
+  }
+
+  const signs = differingIn(3);
+  const angle = (signs - field(6)) * field(7);
+  const square = angle > 0 ? angle * angle : 0;
+  const rough = distanceAt(Math.max(0, square * (0.5 - square * (1 / 24))));
+  if (scale === 0) return cosineFactor > 0 ? Infinity : rough;
+
+  const differing = 8 * signs + 4 * differingIn(2) + 2 * differingIn(1) + differingIn(0);
   const estimate = scale * field(1) * (15 * bits - 2 * differing);
   const a = field(2) * (bits * scale * scale - 1);
   const b = field(3) * scale * scale;
   const cosine = (estimate + sqrt((a + b) * (1 + a) - a * estimate * estimate)) / (1 + a);
-  const gap = estimate < 1 && cosine < 1 ? 1 - cosine : 0;
-  if (cosineFactor > 0) return gap * cosineFactor;
-  const apart = norm - queryNorm;
-  const bound = sqrt(apart * apart + 2 * norm * queryNorm * gap) - 1e-6 * (norm + queryNorm);
-  return bound > 0 ? bound : 0;
+  return Math.max(rough, distanceAt(estimate < 1 && cosine < 1 ? 1 - cosine : 0));
 }
 
 /** The number of set bits in a 32-bit word. */

@@ -108,10 +108,28 @@ test('more rows than may wait as candidates do not lower recall', () => {
   }
 });
 
+test('distances measured in place equal those of copies, also for constant text', () => {
+  const next = vectorSource('normal', 32);
+  const db = indexed(20, 32, next);
+  const query = next();
+  // A type byte makes the length odd, which forces a copy.
+  const tagged = Uint8Array.of(...blobOf(query), 1);
+  for (const metric of ['cos', 'l2']) {
+    const sql = `SELECT vector_distance_${metric}(e, ?) FROM t`;
+    const copied = db.read(sql, tagged);
+    expect(db.read(sql, blobOf(query))).toEqual(copied);
+    expect(db.read(sql, `[${query.join()}]`)).toEqual(copied);
+    expect(failure(() => db.read(sql, blobOf(query.with(31, Number.NaN)))).kind).toBe('sql');
+  }
+  const changing = 'SELECT max(vector_distance_l2(vector_extract(e), e)) < 1e-4 FROM t';
+  expect(db.read(changing)).toEqual([[1]]);
+});
+
 test('a zero vector has the cosine distance NULL, and comes last', () => {
   const db = indexed(0, 2, vectorSource('normal', 2));
   db.write(`INSERT INTO t VALUES (1, vector('[0,0]')), (2, vector('[-1,0]')), (3, '[1,0]')`);
   expect(db.read(TOP, '[1,0]', 5).flat()).toEqual([3, 0, 2, 2, 1, null]);
+  expect(db.read(TOP, '[1,0]', 0)).toEqual([]);
   expect(db.read(TOP, '[0,0]', 2).flat()).toEqual([1, null, 2, null]);
 });
 
