@@ -1,4 +1,4 @@
-/** The vector index and `vector_top_k` in the engine. `test/protocols/vectors` compares with libSQL. */
+/** The vector index and `vector_top_k` in the engine. `test/protocols/vectors.test.ts` compares with libSQL. */
 import { describe, expect, test } from 'vitest';
 import { all, command, failure, limits } from '../../test/conformance/engine-support.ts';
 import { blobOf, DATA_SETS, VectorDatabase, vectorSource } from '../../test/kit/vectors.ts';
