@@ -9,12 +9,14 @@ import { type Entry, EntryKind, entryPayload } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { Op } from '../wire/operation.ts';
-import { quotedName } from '../wire/sql-names.ts';
+import { quotedName, quotedText } from '../wire/sql-names.ts';
 import type { HeldEngines, StateMachine } from './contract.ts';
 import type { ClusterSettings } from './settings.ts';
 import { engineLimits } from './settings-state.ts';
 
 const WITHOUT_SQL: readonly number[] = [Op.openSession, Op.closeSession, Op.tick, Op.settings];
+const OBJECTS = `SELECT type, name FROM sqlite_schema
+  WHERE type IN ('table', 'view') OR (type = 'index' AND sql LIKE '%libsql_vector_idx%')`;
 const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
 
 /** The engine's name, as it appears in hellos, identities, checkpoints and the log. */
@@ -87,7 +89,8 @@ export function schemaProblem(machine: StateMachine, target: Engine): string | n
   }
   const problems = [...failures.values()];
   // Without the engine in force, only a missing feature is known to be the target's fault.
-  const missing = /no such (module|function)|unknown function|malformed database schema/;
+  const missing =
+    /no such (module|function|table: vector_top_k)|unknown function|malformed database schema/;
   return problems.find((text) => !machine.lacksEngine || missing.test(text)) ?? null;
 }
 
@@ -124,20 +127,23 @@ function compileSchema(machine: StateMachine, engine: Engine): Map<string, strin
     const objects = attempt('', 'the schema', () => {
       writer = engine.openWriter(pages, HOST, engineLimits(machine.settings() as ClusterSettings));
       writer.featureLevel = FEATURE_LEVELS[1];
-      return rowsOf(writer, "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view')");
+      return rowsOf(writer, OBJECTS);
     });
     for (const [type, name] of objects ?? []) {
       const [table, what] = [quotedName(name!), `${type} ${quotedName(name!)}`];
+      const compile = (sql: string) =>
+        attempt(sql, what, () => writer!.prepareNext(sql, 0).statement?.finalize());
+      // An engine without table functions could maintain a vector index, but not search it.
+      if (type === 'index') {
+        compile(`SELECT * FROM vector_top_k(${quotedText(name!)}, '[0]', 1)`);
+        continue;
+      }
       const columns = attempt(table, what, () => rowsOf(writer!, `PRAGMA table_info(${table})`));
       const assignments = (columns ?? []).map(([, column]) => `${quotedName(column!)} = NULL`);
-      for (const sql of [
-        `SELECT * FROM ${table}`,
-        `INSERT INTO ${table} DEFAULT VALUES`,
-        `UPDATE ${table} SET ${assignments.join(', ')}`,
-        `DELETE FROM ${table}`,
-      ]) {
-        attempt(sql, what, () => writer!.prepareNext(sql, 0).statement?.finalize());
-      }
+      compile(`SELECT * FROM ${table}`);
+      compile(`INSERT INTO ${table} DEFAULT VALUES`);
+      compile(`UPDATE ${table} SET ${assignments.join(', ')}`);
+      compile(`DELETE FROM ${table}`);
     }
     return failures;
   } finally {

@@ -136,6 +136,7 @@ describe('an operator', () => {
   test.each([
     ['a full-text table', 'CREATE VIRTUAL TABLE x USING fts5(a)', 'DROP TABLE x'],
     ['an R-Tree', 'CREATE VIRTUAL TABLE x USING rtree(id, a, b)', 'DROP TABLE x'],
+    ['a vector index', 'CREATE INDEX x ON v (libsql_vector_idx(embedding))', 'DROP INDEX x'],
     ['a view', 'CREATE VIEW x AS SELECT fts5_source_id() FROM t', 'DROP VIEW x'],
     [
       'a trigger',
@@ -146,6 +147,7 @@ describe('an operator', () => {
     const cluster = new Switching([sqlite, sqljs], { size: 1 });
     // It fails on both engines, and so is no obstacle.
     cluster.execute(1, 'CREATE VIEW broken AS SELECT * FROM nothing_here');
+    cluster.execute(1, 'CREATE TABLE v (embedding F32_BLOB(2))');
     cluster.execute(1, create);
     const before = cluster.converge();
     await expect(cluster.switchTo('sqljs')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
@@ -188,6 +190,25 @@ describe('a newer build of the same engine', () => {
     cluster.world.run(3000);
     cluster.mark();
     cluster.expectMarks(earlier, earlier, sqlite, earlier);
+  });
+
+  test('keeps using the vector indexes and full-text tables of the older one', () => {
+    const cluster = new Switching([earlier], { size: 1 });
+    function insert(n: number): void {
+      cluster.execute(1, `INSERT INTO v VALUES (vector('[${n}, 1]'))`);
+      cluster.execute(1, `INSERT INTO words VALUES ('word ${n}')`);
+    }
+    cluster.execute(1, 'CREATE TABLE v (embedding F32_BLOB(2))');
+    cluster.execute(1, 'CREATE INDEX near ON v (libsql_vector_idx(embedding))');
+    cluster.execute(1, 'CREATE VIRTUAL TABLE words USING fts5(text)');
+    insert(1);
+    cluster.restart(1, [sqlite, earlier]);
+    insert(2);
+    cluster.mark();
+    cluster.expectMarks(sqlite);
+    expect(cluster.rows(1, "SELECT id FROM vector_top_k('near', '[2, 1]', 2)")).toEqual([[2], [1]]);
+    expect(cluster.rows(1, "SELECT count(*) FROM words('word')")).toEqual([[2]]);
+    expect(cluster.rows(1, 'PRAGMA integrity_check')).toEqual([['ok']]);
   });
 
   test('an older build or another engine does not', () => {

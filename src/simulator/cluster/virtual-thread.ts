@@ -14,6 +14,7 @@ export function virtualThreads(engines: readonly Engine[], random: Random): Open
   return (options) => {
     const { timers } = options;
     const threads = new Map(engines.map((engine) => [engine.parts, inProcessThread(engine, null)]));
+    const first = threads.get(engines[0]!.parts)!;
     let stop: (() => void) | null = null;
 
     function later(delaysMs: readonly number[], run: () => void, discard?: () => void): void {
@@ -29,9 +30,10 @@ export function virtualThreads(engines: readonly Engine[], random: Random): Open
     }
 
     return {
-      ...threads.get(engines[0]!.parts)!,
+      ...first,
       run(work, store, done, progress) {
-        const thread = threads.get(options.engine)!;
+        // The node of an earlier release has its own copy of the first engine.
+        const thread = threads.get(options.engine) ?? first;
         // Only a trial reports its progress.
         const delaysMs = progress ? DELAYS_MS.trial : DELAYS_MS.entry;
         const ran: typeof done = (...result) =>
