@@ -164,6 +164,7 @@ const WITHOUT_TRANSACTIONS: Programs = {
       "DELETE FROM t WHERE id = 3; INSERT INTO t (b) VALUES ('bad'); DROP TABLE t",
     );
     await run.call('exec', '-- nothing');
+    await run.call('run', 'DELETE FROM child WHERE t = ?; DELETE FROM t WHERE ?', 1);
     await run.call(
       'exec',
       `CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO child VALUES (new.id); END;

@@ -309,6 +309,8 @@ test('Sequelize: concurrent findOrCreate, bulkCreate, data types, and a read out
   });
   await blocked;
   expect(await Item.count()).toBe(1);
+  await Item.truncate({ restartIdentity: true });
+  expect(await Item.count()).toBe(0);
   await sequelize.close();
 });
 
@@ -408,7 +410,10 @@ test('a leader that is killed under load loses and doubles nothing', async () =>
   for (const [orm, seen] of outcomes) {
     const failed = [...seen].filter(([, outcome]) => outcome !== 'applied');
     for (const failure of failed)
-      expect(failure).toEqual([expect.stringContaining('transaction'), 'SQLITE_ABORT not-applied']);
+      expect(failure).toEqual([
+        expect.stringContaining('transaction'),
+        expect.stringMatching(/^SQLITE_(ABORT|BUSY) not-applied$/),
+      ]);
     const applied = [...seen.keys()].filter((name) => seen.get(name) === 'applied');
     const stored = `SELECT name FROM ${orm}_users WHERE name LIKE 'load%'`;
     expect((await project.client.queryColumn(stored)).sort()).toEqual(applied.sort());

@@ -131,8 +131,8 @@ export class Database extends Emitter {
   }
 
   /** Creates a statement that can run many times, optionally with its first bindings. */
-  prepare(sql: string, ...args: Args): Statement {
-    return new Statement(this.#ready(), sql, 'prepared', ...splitCallback(args));
+  prepare(sql: string, ...args: Args): Statement<this> {
+    return new Statement<this>(this.#ready(), sql, 'prepared', ...splitCallback(args));
   }
 
   /** Runs a script without parameters, up to its first error. */

@@ -1,7 +1,7 @@
 /** `Statement` of the `sqlite3` package. It holds SQL, bindings and a cursor; nothing is allocated on the cluster. */
 import type { Row } from '../../client/contract.ts';
+import { endOfStatement } from '../../wire/sql-statements.ts';
 import { type Calls, type Request, splitCallback } from './calls.ts';
-import type { Database } from './database.ts';
 import { Emitter, type Listener } from './emitter.ts';
 import { driverError, type Sqlite3Error } from './errors.ts';
 import type { Call } from './scheduler.ts';
@@ -44,14 +44,16 @@ export type EachArgs<T> = [
 /** How a statement is used: by `prepare`, or for one call of the database, which may overlap with others. */
 export type Use = 'prepared' | 'once' | 'parallel';
 
-/** A prepared statement, returned by {@link Database.prepare}. Its calls run in order. */
-export class Statement extends Emitter {
+/** A prepared statement, returned by `Database.prepare`. Its calls run in order. */
+export class Statement<Owner extends Emitter = Emitter> extends Emitter {
   /** The SQL of the statement. */
   readonly sql: string;
   /** After `run`, the last rowid that the connection inserted. */
   declare lastID: number;
   /** After `run`, the number of rows that the connection's last write changed. */
   declare changes: number;
+  /** The package ignores further statements, and Sequelize's `truncate` sends one. */
+  readonly #first: string;
   readonly #calls: Calls;
   readonly #use: Use;
   #bindings: Bindings = [];
@@ -70,6 +72,7 @@ export class Statement extends Emitter {
     super();
     if (typeof sql !== 'string') throw new TypeError('SQL query expected');
     this.sql = sql;
+    this.#first = sql.slice(0, endOfStatement(sql, 0));
     this.#calls = calls;
     this.#use = use;
     if (use !== 'prepared') return;
@@ -81,11 +84,11 @@ export class Statement extends Emitter {
       work: async (session) => {
         // Without a callback, the first execution reports the error, which saves a round trip.
         if (!onPrepared) return null;
-        await session.compile(sql).catch((error) => {
+        await session.compile(this.#first).catch((error) => {
           this.#state = 'invalid';
           throw error;
         });
-        bindTo(sql, this.#bindings);
+        bindTo(this.#first, this.#bindings);
         return [null];
       },
     });
@@ -94,7 +97,7 @@ export class Statement extends Emitter {
   /** Replaces all bindings, and resets the cursor. */
   bind(...args: Args): this {
     return this.#add(args, false, () => {
-      bindTo(this.sql, this.#bindings);
+      bindTo(this.#first, this.#bindings);
       return [null];
     });
   }
@@ -110,7 +113,7 @@ export class Statement extends Emitter {
   /** Runs the statement. In the callback, `this.lastID` and `this.changes` are set. Without values, the last bindings apply. */
   run(...args: Args): this {
     return this.#add(args, true, async (session) => {
-      const { rows, lastID, changes } = await session.execute(this.sql, this.#bindings);
+      const { rows, lastID, changes } = await session.execute(this.#first, this.#bindings);
       this.#cursor = rows.slice(1).reverse();
       this.lastID = lastID;
       this.changes = changes;
@@ -163,7 +166,7 @@ export class Statement extends Emitter {
       if (!isRejected) onComplete?.call(this, null, count);
     };
     return this.#add(onRow ? [...values, finish] : values, true, async (session, request) => {
-      await session.rows(this.sql, this.#bindings, (row) => {
+      await session.rows(this.#first, this.#bindings, (row) => {
         count++;
         calls.notify(request, () => onRow?.call(this, null, row));
       });
@@ -173,15 +176,15 @@ export class Statement extends Emitter {
   }
 
   /** Ends the use of the statement. Later calls fail with `SQLITE_MISUSE`. */
-  finalize(callback?: (this: Statement, error?: Sqlite3Error) => void): Database {
+  finalize(callback?: (this: Statement, error?: Sqlite3Error) => void): Owner {
     // `close` does not require it, so it may also come afterwards.
-    if (this.#calls.session === null && !callback) return this.#calls.database as Database;
+    if (this.#calls.session === null && !callback) return this.#calls.database as Owner;
     this.#add(callback ? [callback] : [], false, () => {
       this.#state = 'finalized';
       this.#cursor = null;
       return [];
     });
-    return this.#calls.database as Database;
+    return this.#calls.database as Owner;
   }
 
   async #allRows(session: Session): Promise<Row[]> {
@@ -192,7 +195,7 @@ export class Statement extends Emitter {
 
   async #rows(session: Session, onlyFirst: boolean): Promise<Row[]> {
     const rows: Row[] = [];
-    await session.rows(this.sql, this.#bindings, (row) => rows.push(row) > 0 && !onlyFirst);
+    await session.rows(this.#first, this.#bindings, (row) => rows.push(row) > 0 && !onlyFirst);
     return rows;
   }
 
@@ -210,7 +213,7 @@ export class Statement extends Emitter {
       ...(this.#use === 'prepared'
         ? { isOfStatement: true, overtakes: calls.current !== null && !this.#lastCall?.isHeld }
         : this.#placeOfDatabaseCall()),
-      ...(executes && { sql: this.sql }),
+      ...(executes && { sql: this.#first }),
       target: this,
       callback,
       work: (session) => {
@@ -228,7 +231,7 @@ export class Statement extends Emitter {
 
   #placeOfDatabaseCall(): Pick<Request, 'isExclusive' | 'overlaps' | 'overtakes'> {
     const { isSerialized, current } = this.#calls;
-    if (this.#use === 'parallel' && isIndependent(this.sql)) return { overlaps: true };
+    if (this.#use === 'parallel' && isIndependent(this.#first)) return { overlaps: true };
     const overtakes = !isSerialized && current !== null && !current.isExclusive;
     return { isExclusive: isSerialized, overtakes };
   }
