@@ -12,7 +12,14 @@ import { OPEN_CREATE, OPEN_FULLMUTEX, OPEN_READONLY, OPEN_READWRITE } from './co
 import { Emitter, type Listener } from './emitter.ts';
 import { asSqlite3Error, driverError } from './errors.ts';
 import { Session } from './session.ts';
-import { type Args, type Callback, type EachArgs, Statement, type Values } from './statement.ts';
+import {
+  type Args,
+  type Callback,
+  type EachArgs,
+  Statement,
+  type Value,
+  type Values,
+} from './statement.ts';
 
 /** Options of `createDriver`. */
 export interface DriverOptions extends AdapterOptions {
@@ -118,9 +125,9 @@ export class Database extends Emitter {
   /** The same with one value, an array of values or an object of values. */
   each<T = Row>(sql: string, values: Values[0], ...args: EachArgs<T>): this;
   /** The same with values as separate arguments. */
-  each(sql: string, ...args: unknown[]): this;
+  each(sql: string, first: Value, second: Value, ...rest: unknown[]): this;
   each(sql: string, ...args: unknown[]): this {
-    this.#once(sql).each(...args);
+    this.#once(sql).each(...(args as EachArgs<Row>));
     return this;
   }
 

@@ -151,7 +151,7 @@ export class Statement<Owner extends Emitter = Emitter> extends Emitter {
   /** The same with one value, an array of values or an object of values. */
   each<T = Row>(values: Values[0], ...args: EachArgs<T>): this;
   /** The same with values as separate arguments. */
-  each(...args: unknown[]): this;
+  each(first: Value, second: Value, ...rest: unknown[]): this;
   each(...given: unknown[]): this {
     const [before, last] = splitCallback(given);
     const [args, onComplete] = splitCallback(before)[1] ? [before, last] : [given, undefined];
@@ -161,8 +161,8 @@ export class Statement<Owner extends Emitter = Emitter> extends Emitter {
     const finish = (error: Sqlite3Error | null): void => {
       // The package passes a compile error to the last callback only, and other errors to the first.
       const isRejected = error?.code === 'SQLITE_ERROR' || error?.code === 'SQLITE_MISUSE';
-      if (isRejected && onComplete && this.#use !== 'prepared') return onComplete.call(this, error);
-      if (error) onRow?.call(this, error);
+      const onError = (isRejected && this.#use !== 'prepared' && onComplete) || onRow;
+      if (error) onError?.call(this, error);
       if (!isRejected) onComplete?.call(this, null, count);
     };
     return this.#add(onRow ? [...values, finish] : values, true, async (session, request) => {
