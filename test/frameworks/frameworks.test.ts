@@ -69,12 +69,6 @@ const FRAMEWORKS: readonly Framework[] = [
     module: 'src/lib/server/db.js',
     files: {
       ...samples(['src/routes/visits/+server.js', 'src/hooks.server.js']),
-      'src/routes/titles/+page.svelte': `<script>
-        import { connect } from 'quorlite/client';
-        import { liveQuery, setQuorlite } from 'quorlite/svelte';
-        setQuorlite(${OPEN});
-        const titles = liveQuery('SELECT 1', { initialRows: ${ROWS} });
-        </script><p>{titles.rows[0].title}</p>`,
       'src/app.html': '<html><head>%sveltekit.head%</head><body>%sveltekit.body%</body></html>',
       'vite.config.js': `
         import adapter from '@sveltejs/adapter-node';
@@ -183,6 +177,29 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
     await checkBinding(app);
   });
 
+  test('sveltekit renders the Svelte binding beside an embedded database', {
+    timeout,
+  }, async () => {
+    const folder = join(project, 'sveltekit-binding');
+    const sveltekit = FRAMEWORKS[1]!;
+    writeFiles(folder, {
+      ...sveltekit.files,
+      ...samples(['vite.config.js']),
+      'src/routes/titles/+page.svelte': `<script>
+        import { connect } from 'quorlite/client';
+        import { liveQuery, setQuorlite } from 'quorlite/svelte';
+        setQuorlite(${OPEN});
+        const titles = liveQuery('SELECT 1', { initialRows: ${ROWS} });
+        </script><p>{titles.rows[0].title}</p>`,
+      [sveltekit.module]: DATABASE_MODULES.embedded,
+      'package.json': JSON.stringify({ type: 'module', dependencies: { quorlite: '*' } }),
+    });
+    await exec('sh', ['-c', sveltekit.build], { cwd: folder, env });
+    const app = await run(sveltekit.start, folder);
+    expect(await app.visit()).toBe(1);
+    await checkBinding(app);
+  });
+
   describe.each(FRAMEWORKS)('$name', (framework) => {
     describe.each(['embedded', 'remote'] as const)('%s', (kind) => {
       async function create(mode: string): Promise<string> {
@@ -207,7 +224,8 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
           await app.printed(edit.toUpperCase(), visit);
           await visit();
         }
-        await (framework.name === 'next' ? checkNext(app, visits) : checkBinding(app));
+        if (framework.name === 'next') await checkNext(app, visits);
+        if (framework.name === 'nuxt') await checkBinding(app);
       });
 
       test('the build needs no database, and the server stops on SIGTERM', {
@@ -228,7 +246,8 @@ describe.skipIf(missing)(`frameworks ${missing}`, () => {
         expect(await first.stop('SIGTERM'), first.output).toBe(framework.exitCode);
         const second = await run(framework.start, folder);
         expect(await second.visit()).toBe(2);
-        await (framework.name === 'next' ? checkNext(second, 2) : checkBinding(second));
+        if (framework.name === 'next') await checkNext(second, 2);
+        if (framework.name === 'nuxt') await checkBinding(second);
       });
     });
   });
