@@ -11,7 +11,8 @@
  * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only,
  * `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU
  * cache eviction, cache reservations, UPDATE and DELETE with LIMIT, TEMP objects, writes to
- * `sqlite_sequence`, larger values on servers, demotions, long writes, `cpuMs`, engine switches |
+ * `sqlite_sequence`, larger values on servers, demotions, long writes, `cpuMs`, engine switches,
+ * vectors and the added SQL functions, offline uploads, the `edit` right |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
