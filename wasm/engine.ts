@@ -18,6 +18,18 @@ export interface Real {
   readonly $real: number;
 }
 
+/**
+ * A JavaScript function that reads can call from SQL. It must be synchronous. A boolean becomes 1
+ * or 0, and `undefined` becomes NULL. If it throws, only the statement fails.
+ */
+export type ReadFunction = {
+  // A method's parameters may be declared with narrower types.
+  call(...args: SqlValue[]): SqlValue | boolean | undefined;
+}['call'];
+
+/** JavaScript functions by their names in SQL. */
+export type ReadFunctions = { readonly [name: string]: ReadFunction };
+
 /** The identity of an engine. All replicas of a cluster must have the same one. */
 export interface EngineId {
   readonly name: string;
@@ -88,6 +100,8 @@ export interface InstanceOptions {
    * differ, but do not depend on where the scratch space is.
    */
   readonly spill?: boolean | undefined;
+  /** For readers: further functions, which views cannot use. */
+  readonly functions?: ReadFunctions | undefined;
   /** Lets an `InstancePool` evict the instance while it is not busy. */
   readonly claim?: InstanceClaim | undefined;
   /** Called after an eviction, on behalf of another database. It must do no I/O. */

@@ -30,7 +30,7 @@ function checkEngine(value: unknown): string | null {
 }
 
 /** The validator of each key, in documentation order. */
-export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
+export const KEY_CHECKS: { readonly [K in ConfigKey]: Check } = {
   id: checkId,
   nodes: checkNodes,
   listen: (value) => (value === false ? null : checkAddress(value)),
@@ -90,7 +90,8 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   slowQueryMs: integerWithin(0, DAY_MS, 'ms'),
 };
 
-export type ConfigKey = keyof NodeConfig;
+/** The keys that can be written as text. */
+export type ConfigKey = Exclude<keyof NodeConfig, 'functions'>;
 
 /** In documentation order. */
 export const CONFIG_KEY_NAMES: readonly ConfigKey[] = Object.keys(KEY_CHECKS) as ConfigKey[];

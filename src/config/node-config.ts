@@ -1,6 +1,6 @@
 /** The configuration of a node: the same names in code, TOML, environment and flags. */
 
-import type { Engine } from '../../wasm/engine.ts';
+import type { Engine, ReadFunctions } from '../../wasm/engine.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { TokenFunction } from '../wire/token-format.ts';
@@ -150,6 +150,15 @@ export interface NodeConfig {
    * `tracing`. Not available in browsers.
    */
   readonly tracing?: Tracing | string | undefined;
+  /**
+   * JavaScript functions that reads on this node can call from SQL, by name. Writes, interactive transactions and the
+   * schema cannot use them, because every replica repeats those. It has no flag or environment variable.
+   *
+   * @example
+   * const node = await startNode({ functions: { shout: (text: string) => `${text}!` } });
+   * await node.client.query("SELECT shout('hello') AS greeting");
+   */
+  readonly functions?: ReadFunctions | undefined;
   /** Whether to log every SQL statement. Default: `false`. */
   readonly logStatements?: boolean | undefined;
   /** Threshold of the slow query log, in milliseconds. Default: 1000. */

@@ -13,6 +13,7 @@ import {
   parseNodeUrl,
 } from './address.ts';
 import { configError, type Origins } from './config-error.ts';
+import { checkFunctions } from './functions.ts';
 import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS, MIN_SECRET_LENGTH } from './keys.ts';
 import { resolveLimits } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
@@ -101,6 +102,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     log: config.log ?? 'info',
     logFormat: config.logFormat ?? null,
     tracing: config.tracing ?? null,
+    functions: Object.keys(config.functions ?? {}).length > 0 ? { ...config.functions } : undefined,
     logStatements: config.logStatements ?? false,
     slowQueryMs: config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS,
     warnings: [
@@ -168,10 +170,12 @@ function jwtOf({ jwt, secretApi }: NodeConfig, context: ResolveContext): Resolve
   throw configError('jwt', 'requires secretApi, and a server or Worker');
 }
 
-function checkValues(config: NodeConfig, origins: Origins | undefined): void {
+function checkValues({ functions, ...config }: NodeConfig, origins: Origins | undefined): void {
+  const invalid = functions === undefined ? null : checkFunctions(functions);
+  if (invalid !== null) throw configError('functions', invalid);
   for (const [key, value] of Object.entries(config)) {
     if (!isConfigKey(key)) {
-      const near = didYouMean(key, CONFIG_KEY_NAMES);
+      const near = didYouMean(key, [...CONFIG_KEY_NAMES, 'functions']);
       throw new QuorliteError('CONFIG_INVALID', `unknown key "${key}"${near}`);
     }
     if (value === undefined) continue;

@@ -1,5 +1,6 @@
 /** Types of a validated configuration. */
 
+import type { ReadFunctions } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
@@ -78,6 +79,8 @@ export interface ResolvedConfig {
   /** Null lets the runtime choose. */
   readonly logFormat: 'json' | 'pretty' | null;
   readonly tracing: Tracing | string | null;
+  /** Undefined if there are none. */
+  readonly functions?: ReadFunctions | undefined;
   readonly logStatements: boolean;
   readonly slowQueryMs: number;
   /** Messages about settings that are valid but probably unintended. */

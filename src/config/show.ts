@@ -4,7 +4,6 @@ import { BACKUP_SECRETS } from './backup.ts';
 import type { Origins } from './config-error.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { isTable } from './layers.ts';
-import type { NodeConfig } from './node-config.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
 import { redactedTls } from './tls.ts';
 
@@ -72,7 +71,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'log':
       return typeof resolved.log === 'string' ? resolved.log : '(custom logger)';
     default:
-      return resolved[key as Exclude<keyof NodeConfig, 'nodes'>];
+      return resolved[key as Exclude<ConfigKey, 'nodes'>];
   }
 }
 

@@ -1,5 +1,6 @@
 /** Exports shared by the entry points for Node.js, Deno, Bun and browsers. */
 
+export type { ReadFunction, ReadFunctions } from '../../wasm/engine.ts';
 export type {
   BackupConfig,
   S3Credentials,

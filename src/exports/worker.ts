@@ -10,6 +10,7 @@
  * export default createWorker();
  */
 
+export type { ReadFunction, ReadFunctions } from '../../wasm/engine.ts';
 export type { NodeConfig } from '../config/node-config.ts';
 export type { AppliedChange } from '../node/contract.ts';
 export { connect, type WorkerConnectOptions } from '../runtime/workerd/connect.ts';

@@ -3,6 +3,7 @@
  * storage and transport.
  */
 
+import type { ReadFunctions } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { HeldEngines } from '../state-machine/contract.ts';
@@ -37,6 +38,8 @@ export interface PartOptions extends HeldEngines {
   readonly electionMs: number;
   readonly checkpoint: { readonly bytes: number; readonly ms: number };
   readonly limits: NodeLimits;
+  /** JavaScript functions that reads may call. */
+  readonly functions?: ReadFunctions | undefined;
   readonly platform: Platform;
   readonly logger: Logger;
   readonly monitor?: Probes | undefined;

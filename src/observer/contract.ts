@@ -4,7 +4,7 @@
  * forwards everything else.
  */
 
-import type { Engine } from '../../wasm/engine.ts';
+import type { Engine, ReadFunctions } from '../../wasm/engine.ts';
 import type { ClientRuntime } from '../client/remote/runtime.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { NodeService } from '../node/contract.ts';
@@ -37,6 +37,8 @@ export interface ObserverOptions {
   readonly extraEngines?: readonly Engine[] | undefined;
   readonly storage: ObserverStorage;
   readonly limits: NodeLimits;
+  /** JavaScript functions that reads may call. */
+  readonly functions?: ReadFunctions | undefined;
   readonly logger: Logger;
   /** Bytes of entries, and milliseconds, after which a checkpoint is due. */
   readonly checkpoint: { readonly bytes: number; readonly ms: number };

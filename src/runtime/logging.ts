@@ -2,6 +2,7 @@
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type StatementHooks, withStatementLog } from '../node/reports/statement-log.ts';
+import { refusingFunctions } from '../node/writes/schema-functions.ts';
 import type { Platform } from '../platform/contract.ts';
 import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
 
@@ -33,7 +34,7 @@ export function openLog(
   return logger;
 }
 
-/** Wraps the service with statement logging and error explanations. */
+/** Wraps the service with statement logging, error explanations, and the check for `functions` in DDL. */
 export function loggedService(
   core: NodeService,
   {
@@ -43,10 +44,12 @@ export function loggedService(
   }: { readonly resolved: ResolvedConfig; readonly platform: Platform; readonly logger: Logger },
   hooks?: StatementHooks,
 ): NodeService {
-  return withStatementLog(core, {
+  const service = withStatementLog(core, {
     logger,
     settings: resolved,
     ...hooks,
     monotonicMs: () => platform.clock.monotonicMs(),
   });
+  if (resolved.functions) service.write = refusingFunctions(service.write, resolved.functions);
+  return service;
 }

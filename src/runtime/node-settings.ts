@@ -25,6 +25,7 @@ export function nodeSettings(
   | 'electionMs'
   | 'checkpoint'
   | 'limits'
+  | 'functions'
 > {
   const { id, role, expectExisting, foundWith, featureLevel } = resolved;
   const { heartbeatMs, electionMs, checkpoint, limits } = resolved;
@@ -38,6 +39,7 @@ export function nodeSettings(
     electionMs,
     checkpoint,
     limits,
+    functions: resolved.functions,
   };
 }
 
@@ -48,11 +50,12 @@ export function observerSettings({
   checkpoint,
   storage,
   sync,
+  functions,
 }: ResolvedConfig): Pick<
   ObserverOptions,
-  'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint' | 'storesWrites'
+  'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint' | 'storesWrites' | 'functions'
 > {
   const { urls, wakeMs } = must(observe, 'an observer has URLs to follow');
   const storesWrites = storage !== 'memory' && sync.mode === 'durable';
-  return { urls, wakeMs, token, limits, checkpoint, storesWrites };
+  return { urls, wakeMs, token, limits, checkpoint, storesWrites, functions };
 }

@@ -4,7 +4,13 @@
  * it can yield or move to a thread. Readers see only whole entries.
  */
 
-import type { CompileMode, Engine, EngineHost, EngineLimits } from '../../wasm/engine.ts';
+import type {
+  CompileMode,
+  Engine,
+  EngineHost,
+  EngineLimits,
+  ReadFunctions,
+} from '../../wasm/engine.ts';
 import type { Frames } from '../../wasm/page-store/cached/frames.ts';
 import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { HashHalves, PageBacking, Pin } from '../../wasm/page-store.ts';
@@ -42,6 +48,8 @@ export interface StateMachineOptions extends HeldEngines {
   readonly checkpoint: CheckpointContent | null;
   /** The clock and randomness that SQL sees in reads. Log entries carry their own. */
   readonly readHost: EngineHost;
+  /** JavaScript functions that reads may call. */
+  readonly functions?: ReadFunctions | undefined;
   /** Engine heap limit for all reads together; default 256 MiB. */
   readonly readMemoryBytes?: number | undefined;
   /** Limit on page memory when there is no `pages`. Exceeding it is a crash, never a result. */
@@ -273,6 +281,8 @@ export interface StateMachine {
    * statement would write.
    */
   tablesRead(sql: string): string[];
+  /** Whether a read may call one of `functions`. It can then run neither in a thread nor on another node. */
+  callsLocalFunction?(sql: string): boolean;
 
   /** Used to explain failed statements. If absent, errors get no details from the schema. */
   readonly schema?: SchemaSource | undefined;

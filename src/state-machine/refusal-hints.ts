@@ -43,6 +43,21 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   ],
   [
     'SQL_ERROR',
+    /no such function: (regexp(_like|_substr|_capture|_replace)?|uuid[47]|sha256|casefold|unicode_(lower|upper))$/i,
+    'it is available once all nodes run Quorlite 0.3',
+  ],
+  [
+    'SQL_ERROR',
+    /no such table: (main\.)?generate_series$/i,
+    "generate_series is available with the engine 'sqlite' once all nodes run Quorlite 0.3; WITH RECURSIVE works everywhere",
+  ],
+  [
+    'SQL_ERROR',
+    /(no such|unknown) function: |unsafe use of \w+\(\)/,
+    'PRAGMA function_list shows the built-in functions; one from the option functions works only in reads on a node that has it, not in writes, interactive transactions or the schema, because every replica repeats those: compute the value first and bind it as a parameter',
+  ],
+  [
+    'SQL_ERROR',
     /^too many columns/,
     `a table, a result or a GROUP BY can have at most ${COLUMNS_MAX} columns (in a write, ${LIMITS_BELOW_LEVEL_3.columns} until all nodes run Quorlite 0.3)`,
   ],

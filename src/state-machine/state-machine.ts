@@ -384,6 +384,10 @@ class ReplicatedStateMachine implements StateMachine {
     return this.#tables.changedAt(table);
   }
 
+  callsLocalFunction(sql: string): boolean {
+    return this.#reads.functions?.areIn(sql) === true;
+  }
+
   tablesRead(sql: string): string[] {
     return this.#reads.tablesRead(sql);
   }

@@ -70,7 +70,7 @@ export function openFastReaders(
   const { instance } = linked;
   (instance.x as FastExports).chargeFunctions(instance.callback('progress'));
   function validate(sql: string, mode: CompileMode): void {
-    const readers = official.openReaders(store, host, limits);
+    const readers = official.openReaders(store, host, limits, { functions: options?.functions });
     try {
       const reader = readers.openReader();
       reader.compileMode = mode;

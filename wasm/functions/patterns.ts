@@ -41,9 +41,10 @@ const CACHE = { patterns: 64, cost: 8192 * CHARGE_BYTES } as const;
 const PREFIX_BYTES_MAX = 16;
 /**
  * For a program that begins with `^`, the library builds a one-pass automaton, which takes stack and
- * memory for each instruction. A larger pattern gets an empty group in front to prevent that.
+ * memory for each instruction. To prevent that, a larger pattern gets a prefix that matches nothing.
  */
 const ONE_PASS_SIZE_MAX = 100;
+const NEVER = '\\z.|';
 /** A search is charged whenever it has advanced this far. */
 const METERED_BYTES = 64;
 
@@ -115,7 +116,7 @@ export class Patterns {
       const parsed = new RE2Set();
       parsed.add(source);
       const isSmall = sizeOf(parsed.regexps[0]) <= ONE_PASS_SIZE_MAX;
-      return this.#metered(RE2JS.compile(isSmall ? source : `(?:)${source}`));
+      return this.#metered(RE2JS.compile(isSmall ? source : NEVER + source));
     } catch (error) {
       if (!(error instanceof RE2JSSyntaxException)) throw error;
       throw new SqlFailure(`invalid regular expression: ${error.getDescription()}`);

@@ -63,7 +63,8 @@ export function regularExpressions(linked: LinkedInstance): Extension {
       append(text.subarray(copied, matcher.start()));
       for (const piece of pieces) {
         if (typeof piece !== 'number') append(piece);
-        else append(text.subarray(Math.max(0, matcher.start(piece)), Math.max(0, matcher.end(piece))));
+        else
+          append(text.subarray(Math.max(0, matcher.start(piece)), Math.max(0, matcher.end(piece))));
       }
       copied = matcher.end();
     }

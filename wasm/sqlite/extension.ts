@@ -10,15 +10,18 @@ import type { TableFunction } from './table-functions.ts';
 
 const UTF8 = 1;
 const DETERMINISTIC = 0x800;
+const DIRECT_ONLY = 0x80000;
 const INNOCUOUS = 0x200000;
 
-/** A scalar function. It may be used in the schema, and must charge its work with `linked.charge`. */
+/** A scalar function. It must charge its work with `linked.charge`. */
 export type ScalarFunction = {
   readonly name: string;
   /** The number of arguments, or -1 for any. */
   readonly args: number;
   /** Allows it in indexes and generated columns. Its results may then never change. */
   readonly isDeterministic: boolean;
+  /** Forbids it in the schema, including views and triggers. */
+  readonly isDirectOnly?: boolean;
 } & (
   | {
       /** Implemented in JavaScript. It may throw `SqlFailure`; any other exception ends the instance. */
@@ -63,7 +66,8 @@ export function installFunctions(
   const installed = functions.map((fn) => ({
     name: instance.allocateText(fn.name).pointer,
     args: fn.args,
-    flags: UTF8 | INNOCUOUS | (fn.isDeterministic ? DETERMINISTIC : 0),
+    flags:
+      UTF8 | (fn.isDirectOnly ? DIRECT_ONLY : INNOCUOUS) | (fn.isDeterministic ? DETERMINISTIC : 0),
     data: 'call' in fn ? linked.functions.push(reporting(linked, fn.call)) - 1 : (fn.data ?? 0),
     call: 'call' in fn ? instance.callback('function') : instance.pointerTo(fn.exported),
   }));

@@ -59,6 +59,9 @@ export class LinkedInstance {
   /** Both are set when the first connection with extensions opens. */
   registerExtensions: ((db: Pointer) => void) | undefined;
   tables: TableFunctions | undefined;
+  /** See `InstanceOptions.functions`. The first reader installs them, and sets `registerLocal`. */
+  readonly localFunctions: InstanceOptions['functions'];
+  registerLocal: ((db: Pointer) => void) | undefined;
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
   /** Charged bytes that do not yet amount to a whole step. */
@@ -82,6 +85,7 @@ export class LinkedInstance {
   ) {
     this.modules = modules;
     this.host = host;
+    this.localFunctions = options?.functions;
     const callbacks: Callbacks = {
       ...PageFiles.callbacks(this),
       expired: (ahead) => (this.timer?.isOver(ahead) ? 1 : 0),

@@ -9,6 +9,7 @@ import {
   type ReaderHost,
   SqlError,
 } from '../engine.ts';
+import { localFunctions } from '../functions/local.ts';
 import {
   INLINE_PREPARE_BYTES,
   PREPARE_BYTES,
@@ -19,6 +20,7 @@ import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
+import { installFunctions } from './extension.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
 import { ReadTimer } from './read-timer.ts';
 import { Script } from './script.ts';
@@ -71,6 +73,13 @@ export class ReaderConnection extends Connection implements Reader {
     super(linked, 'reader', limits);
     // Reads are not replicated, so the newest rules apply.
     this.featureLevel = Infinity;
+    if (linked.localFunctions) {
+      linked.registerLocal ??= installFunctions(
+        linked,
+        localFunctions(linked, linked.localFunctions),
+      );
+      linked.registerLocal(this.db);
+    }
     this.#file = linked.files.lastOpened;
     this.#timer = new ReadTimer(linked.host);
     this.applyTextLimits(limits);

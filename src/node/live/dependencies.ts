@@ -80,7 +80,8 @@ export class Dependencies {
     if (sources) return sources;
     try {
       const tables = new Set<string | null>(['']);
-      const isVolatile = this.#collect(query, tables);
+      const isVolatile =
+        this.#collect(query, tables) || this.#machine.callsLocalFunction?.(query.sql) === true;
       sources = { tables: [...tables], isVolatile };
     } catch (error) {
       if ((error as QuorliteError).retryable) throw error;

@@ -10,7 +10,7 @@ import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { overdue } from './pooled-read.ts';
-import type { LongReadDeps, RunningRead } from './read-deps.ts';
+import { type LongReadDeps, type RunningRead, threadsFor } from './read-deps.ts';
 import { ReadSlots, type Slot } from './read-slots.ts';
 import type { Hold, ReadStreams } from './read-streams.ts';
 import type { ThreadPool } from './thread-pool.ts';
@@ -79,7 +79,7 @@ export class LongReads {
       done(this.#closed, null);
       return nothing;
     }
-    const { threads } = this.#deps;
+    const threads = threadsFor(this.#deps, request);
     let stop = nothing;
     const inSlices = (): void => {
       try {

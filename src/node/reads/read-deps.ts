@@ -30,6 +30,16 @@ export interface ReadDeps {
   elsewhere?(waitedMs: number): Pick<NodeService, 'query' | 'stream'> | null;
 }
 
+/** Whether a read may call a JavaScript function, which exists only on this node's main thread. */
+export function isLocal(deps: ReadDeps, { sql }: QueryRequest): boolean {
+  return deps.stateMachine().callsLocalFunction?.(sql) === true;
+}
+
+/** The threads in which a read may run. */
+export function threadsFor(deps: ReadDeps, request: QueryRequest): ThreadPool | undefined {
+  return deps.threads && !isLocal(deps, request) ? deps.threads : undefined;
+}
+
 /** A long read or an open stream. */
 export interface RunningRead {
   readonly query: QueryRequest;

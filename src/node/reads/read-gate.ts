@@ -27,7 +27,13 @@ import { overloaded } from '../overloaded.ts';
 import { ADMIN, SharedPool } from '../pools.ts';
 import { InlineReads } from './inline-reads.ts';
 import { LongReads } from './long-reads.ts';
-import type { LongReadDeps, ReadDeps, RunningRead } from './read-deps.ts';
+import {
+  isLocal,
+  type LongReadDeps,
+  type ReadDeps,
+  type RunningRead,
+  threadsFor,
+} from './read-deps.ts';
 import type { ReadSlots } from './read-slots.ts';
 import { ReadStreams } from './read-streams.ts';
 import { SliceScheduler } from './slice-scheduler.ts';
@@ -254,7 +260,7 @@ export class ReadGate {
   #tryElsewhere(waiting: Waiting, now: number): void {
     const { detour, minIndex } = waiting;
     const other = detour && !waiting.recall && this.#deps.elsewhere?.(now - waiting.since);
-    if (!other) return;
+    if (!other || isLocal(this.#deps, detour.request)) return;
     const timeoutMs = Math.max(1, Math.ceil(waiting.deadline - now));
     let isRunning = true;
     const recall = other[detour.method](
@@ -370,7 +376,7 @@ export class ReadGate {
   }
 
   #runQueued(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    const { threads } = this.#deps;
+    const threads = threadsFor(this.#deps, request);
     const deadline = this.#deps.now() + request.timeoutMs;
     const read: DueRead = {
       request,
@@ -427,7 +433,7 @@ export class ReadGate {
       const read = this.#request({ ...request, maxRows, maxBytes }, Number.POSITIVE_INFINITY);
       const machine = this.#deps.stateMachine();
       // Both readers see the same state, because nothing is applied in between.
-      const detached = this.threads?.isUsable ? machine.detachRead!(read) : null;
+      const detached = threadsFor(this.#deps, request)?.isUsable ? machine.detachRead!(read) : null;
       try {
         if (detached?.unchecked) throw new ThreadRequired();
         done(null, this.streams.open(request, machine.openRead(read), read, detached));

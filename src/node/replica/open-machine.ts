@@ -2,7 +2,7 @@
  * Opens the state machine on a node's storage, with all pages in memory or with a page cache over
  * disk.
  */
-import type { Engine } from '../../../wasm/engine.ts';
+import type { Engine, ReadFunctions } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
@@ -15,6 +15,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { OpenApplyThread } from './apply-thread.ts';
 
 export interface OpenMachineOptions extends HeldEngines {
+  readonly functions?: ReadFunctions | undefined;
   readonly platform: Platform;
   readonly limits: NodeLimits;
   readonly logger: Logger;
@@ -48,6 +49,7 @@ export function openMachine(
       monotonicMs: () => platform.clock.monotonicMs(),
       random: (out) => platform.entropy.fill(out),
     },
+    functions: options.functions,
     readMemoryBytes: limits.maxReadMemoryBytes,
     maxPageBytes: limits.maxPageBytes,
     pages: pagePlaces(storage, limits),

@@ -13,6 +13,7 @@ import type {
 } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import type { LocalFunctions } from './local-functions.ts';
 
 const IDLE_READERS = 8;
 
@@ -21,6 +22,7 @@ export interface ReaderOptions {
   readonly limits: () => EngineLimits;
   /** Engine heap limit for all readers together. */
   readonly memoryBytes: number;
+  readonly functions?: LocalFunctions | undefined;
 }
 
 /** An instance and its connections. */
@@ -108,11 +110,15 @@ export class ReaderPool {
   }
 
   #current(): Lease {
+    this.#options.functions?.refuseNestedRead();
     if (this.#lease?.host.isOutdated?.()) this.retire();
     if (this.#lease === null) {
-      const { host: readHost, limits } = this.#options;
+      const { host: readHost, limits, functions } = this.#options;
       const claim: InstanceClaim = { use: 'idle' };
-      const host = this.#engine.openReaders(this.#store, readHost, limits(), { claim });
+      const host = this.#engine.openReaders(this.#store, readHost, limits(), {
+        claim,
+        functions: functions?.guarded,
+      });
       this.#lease = { host, claim, idle: [], instant: null, cursors: 0, retired: false };
     }
     return this.#lease;

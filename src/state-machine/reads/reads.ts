@@ -27,6 +27,7 @@ import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-state.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
+import { LocalFunctions } from './local-functions.ts';
 import { ReaderPool } from './pool.ts';
 import { prepareRead, ThreadRequired, tablesOf } from './prepare.ts';
 import { crashedTwice, readError, tooLarge } from './read-errors.ts';
@@ -58,10 +59,14 @@ export interface ReadResult {
 /** Default engine heap limit for all reads together. */
 const READ_MEMORY_BYTES = 256 * 1024 * 1024;
 
-export type ReadsOptions = Pick<StateMachineOptions, 'engine' | 'readHost' | 'readMemoryBytes'>;
+export type ReadsOptions = Pick<
+  StateMachineOptions,
+  'engine' | 'readHost' | 'readMemoryBytes' | 'functions'
+>;
 
 export class Reads {
   readonly pool: ReaderPool;
+  readonly functions: LocalFunctions | undefined;
   readonly #host: EngineHost;
   readonly #database: Database;
   readonly #applied: () => LogIndex;
@@ -71,12 +76,13 @@ export class Reads {
   readonly #schemas = new WeakMap<Reader, { changes: number; cookie: SqlValue }>();
 
   constructor(
-    { engine, readHost, readMemoryBytes }: ReadsOptions,
+    { engine, readHost, readMemoryBytes, functions }: ReadsOptions,
     database: Database,
     settings: () => ClusterSettings,
     applied: () => LogIndex,
   ) {
     this.#host = readHost;
+    this.functions = functions && new LocalFunctions(functions);
     this.#database = database;
     this.#applied = applied;
     this.#limits = () => ({
@@ -87,6 +93,7 @@ export class Reads {
       host: readHost,
       limits: this.#limits,
       memoryBytes: readMemoryBytes ?? READ_MEMORY_BYTES,
+      functions: this.functions,
     });
   }
 
@@ -140,6 +147,8 @@ export class Reads {
     { sql, scope, compileMode = 'ordinary' }: Pick<ReadRequest, 'sql' | 'scope' | 'compileMode'>,
     text?: QueryInfo,
   ): Statement {
+    // No thread can take such a read over.
+    if (this.functions?.areIn(sql)) compileMode = 'ordinary';
     if (sql.length > INLINE_SQL_LENGTH && compileMode === 'inline') throw new ThreadRequired();
     if (this.#schemas.get(reader)?.changes !== this.#database.context.schema)
       this.#loadSchema(reader);

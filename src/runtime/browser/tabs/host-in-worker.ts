@@ -143,7 +143,7 @@ function notLoaded(script: string | URL | undefined): QuorliteError {
 
 /** Converts the configuration to cloneable data. */
 function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
-  for (const key of ['engine', 'extraEngines', 'log'] as const) {
+  for (const key of ['engine', 'extraEngines', 'log', 'functions'] as const) {
     if (![config[key]].flat().some((value) => typeof value === 'object')) continue;
     throw configError(key, 'is an object, which cannot be sent to a worker', {
       hint: 'start the node in your own worker, or in this page with inWorker: false',
