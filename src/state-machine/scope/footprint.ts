@@ -140,7 +140,9 @@ export class Footprints {
   #virtualOf(name: string): readonly string[] {
     if (this.#byName.has(name)) return this.#tablesOf(name).filter((one) => this.#virtual.has(one));
     const isOfSchema = name.startsWith('pragma_') && OF_SCHEMA.test(name.slice('pragma_'.length));
-    return isOfSchema || OF_JSON.test(name) ? [name] : [];
+    // Where the function does not exist, this is the name of a common table expression.
+    const isSeries = name === 'generate_series' && this.#inspector.hasTableFunction(name);
+    return isOfSchema || isSeries || OF_JSON.test(name) ? [name] : [];
   }
 
   /**
