@@ -2,6 +2,7 @@
  * Runs a script on real SQLite (sql.js as published). Each rule here that departs from a plain SQLite connection is a
  * difference that docs/sqlite-differences.md lists, under the heading that the rule's comment names.
  */
+import { createHash } from 'node:crypto';
 import { type Judge, judgedRows, openJudge } from '../fuzz/inputs/sql.ts';
 
 /** One statement, or the statements of one table rebuild. */
@@ -80,6 +81,12 @@ export async function contentOf(
 async function connect(previous: Judge | null, foreignKeys: boolean): Promise<Judge> {
   const db = await openJudge(previous?.export());
   previous?.close();
+  // "Extensions and functions": the runtime agrees with Quorlite on the values in these scripts.
+  db.create_function('regexp', (pattern: string, text: string) =>
+    new RegExp(pattern, 'u').test(text),
+  );
+  db.create_function('unicode_upper', (text: string) => text.toUpperCase());
+  db.create_function('sha256', (text: string) => createHash('sha256').update(text).digest());
   // "Foreign keys": they are on by default.
   db.exec(`PRAGMA foreign_keys = ${foreignKeys}`);
   return db;

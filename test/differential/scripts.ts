@@ -51,6 +51,7 @@ function anyStatement(random: Random, serial: number, kind: Kind): string {
     `UPDATE ${table} SET id = id + 10 WHERE id = ${id}`,
     `UPDATE OR REPLACE ${table} SET ref = ${ref} WHERE id = ${id}`,
     `UPDATE ${table} SET note = ${note} WHERE id > ${id}`,
+    `UPDATE ${table} SET note = unicode_upper('ß' || quote(note)) || hex(sha256('' || id)) WHERE quote(note) REGEXP '^.[é;a-i]|\\d$'`,
     `DELETE FROM ${table} WHERE id = ${id}`,
     `WITH doomed AS (SELECT ${id}) DELETE FROM ${table} WHERE ref IN doomed`,
   ];

@@ -18,7 +18,9 @@ const REFUSALS: readonly ErrorCode[] = ['SQL_ERROR', 'SQL_CONSTRAINT'];
 const CONTENT = RANDOM_TABLES.map(
   (table) =>
     `SELECT concat_ws(' ', quote(id), substr(quote(a), 1, 40), substr(quote(b), 1, 40)) FROM ${table}`,
-).join(' UNION ALL ');
+)
+  .concat("SELECT id || ' ' || hex(e) FROM random_vectors")
+  .join(' UNION ALL ');
 
 export const randomSql: Workload = { name: 'random-sql', level: 1, create };
 
@@ -78,6 +80,7 @@ function create(context: WorkloadContext): WorkloadRun {
       await context.connect().batch(`
         CREATE TABLE marks (write, which);
         CREATE VIRTUAL TABLE random_texts USING fts5 (text);
+        CREATE TABLE random_vectors (id INTEGER PRIMARY KEY, e F32_BLOB(4));
         ${RANDOM_TABLES.map((table) => randomTable(context.random, table)).join(';')}`);
     },
     actors: actors(context, 'writer', 4, (actor) =>
@@ -118,12 +121,20 @@ const VALUES = [
   "json_object('r', random() % 9)",
   'sin(random() % 100)',
   "printf('%.17g', random() / 7.0)",
+  // These fail below feature level 3.
+  'uuid4()',
+  'uuid7() || uuid7()',
+  'sha256(random())',
+  "casefold('Straße ' || random()) || unicode_upper(char(random() & 1023))",
+  "regexp_replace(random(), '(\\d)' || (random() & 3), '<$1>')",
+  '(SELECT sum(value) FROM generate_series(1, random() & 63))',
 ];
 /** Fails where the `id` is 3, after other rows have changed. */
 const OVERFLOW = 'abs(-9223372036854775807 - (id = 3))';
 const CONFLICTS = ['ABORT', 'FAIL', 'IGNORE', 'REPLACE', 'ROLLBACK'];
 
 function randomStatement(random: Random): string {
+  if (random.chance(0.1)) return vectorChange(random);
   const table = random.pick(RANDOM_TABLES);
   return random.chance(0.25) ? schemaChange(random, table) : rowChange(random, table);
 }
@@ -134,6 +145,7 @@ function randomTable(random: Random, table: string): string {
     '(id INTEGER PRIMARY KEY, a, b DEFAULT (random()))',
     '(id INTEGER PRIMARY KEY AUTOINCREMENT, a UNIQUE, b DEFAULT CURRENT_TIMESTAMP)',
     '(id PRIMARY KEY DEFAULT (random() % 40), a, b CHECK (b IS NOT 1)) WITHOUT ROWID',
+    '(id INTEGER PRIMARY KEY, a, b DEFAULT (uuid7()))',
     '(id, a COLLATE NOCASE, b, g AS (length(a)) STORED)',
     `(id INTEGER PRIMARY KEY, a, b REFERENCES ${table} ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED)`,
   ]);
@@ -152,8 +164,26 @@ function rowChange(random: Random, table: string): string {
     `UPDATE ${or} ${table} SET ${random.pick(['a', 'b'])} = ${value()} WHERE ${some}`,
     `UPDATE ${or} ${table} SET a = ${OVERFLOW} + id WHERE id < 8`,
     `DELETE FROM ${table} WHERE ${some}`,
+    `UPDATE ${or} ${table} SET a = ${value()} WHERE a REGEXP '^[0-${random.below(10)}]+$'`,
   ]);
   return random.chance(0.3) ? `${change} RETURNING id, length(a), random()` : change;
+}
+
+/** Most of these fail below feature level 3. */
+function vectorChange(random: Random): string {
+  const vector = `vector32(json_array(${Array(4).fill('random() % 9 + 0.5')}))`;
+  const insert = `INSERT INTO random_vectors (e) SELECT ${vector} FROM generate_series(1, 4)`;
+  const nearest = `SELECT id FROM vector_top_k('random_vectors_index', ${vector}, 2)`;
+  const metric = random.pick(['cosine', 'l2']);
+  return random.pick([
+    insert,
+    insert,
+    `CREATE INDEX IF NOT EXISTS random_vectors_index ON random_vectors (libsql_vector_idx(e, 'metric=${metric}'))`,
+    `UPDATE random_vectors SET e = ${vector} WHERE id IN (${nearest})`,
+    `DELETE FROM random_vectors WHERE id IN (${nearest})`,
+    `INSERT INTO ${random.pick(RANDOM_TABLES)} (a) SELECT sum(vector_distance_cos(e, ${vector})) FROM random_vectors`,
+    random.pick(['REINDEX random_vectors', 'DROP INDEX IF EXISTS random_vectors_index']),
+  ]);
 }
 
 function schemaChange(random: Random, table: string): string {
@@ -166,7 +196,7 @@ function schemaChange(random: Random, table: string): string {
   return random.pick([
     `DROP TABLE ${table}; ${randomTable(random, table)}`,
     randomTable(random, table),
-    `CREATE ${random.pick(['', 'UNIQUE'])} INDEX ${name}_index ON ${table} (${random.pick(['a', 'b, id', 'length(a)'])})`,
+    `CREATE ${random.pick(['', 'UNIQUE'])} INDEX ${name}_index ON ${table} (${random.pick(['a', 'b, id', 'length(a)', 'casefold(a)'])})`,
     `DROP INDEX IF EXISTS ${name}_index`,
     `CREATE TRIGGER ${name}_trigger ${event} ON ${table} BEGIN ${action}; END`,
     `DROP TRIGGER IF EXISTS ${name}_trigger`,

@@ -86,6 +86,7 @@ export type JudgedValue = null | bigint | number | string | Uint8Array;
 export interface Judge {
   exec(sql: string, params?: null, config?: { useBigInt: true }): { values: JudgedValue[][] }[];
   iterateStatements(sql: string): Iterable<{ getSQL(): string }>;
+  create_function(name: string, run: (...args: never[]) => unknown): void;
   export(): Uint8Array;
   close(): void;
 }
