@@ -280,5 +280,7 @@ test('the frozen tables are unchanged', () => {
   const all = `${numbers(0x1f000)} SELECT group_concat(char(i), '') AS t FROM n`;
   const sql = `SELECT hex(sha256(casefold(t) || unicode_lower(t) || unicode_upper(t)
     || regexp_replace(t, '(?i)[^\\p{Lu}\\pN]+', ''))) FROM (${all})`;
-  expect(open(loadSqliteEngine()).rows(sql)[0]![0]).toMatchInlineSnapshot();
+  expect(open(loadSqliteEngine()).rows(sql)[0]![0]).toMatchInlineSnapshot(
+    `"5210781442942108981AD5323D6A527998E6842B2B6DCEA37FC4C257F46A2FAF"`,
+  );
 });
