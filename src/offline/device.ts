@@ -81,7 +81,7 @@ export class Device implements ObserverFollower {
     this.#options = options;
     this.#observer = observer;
     this.outbox = new Outbox(folder);
-    this.#overlay = new Overlay(host, options.limits);
+    this.#overlay = new Overlay(host, options.limits, options.functions);
     this.#refusals = new Refusals(this.#overlay);
     this.reads = new LocalReads(this.#overlay, options, observer.threads);
     this.#uploader = new Uploader({

@@ -6,7 +6,7 @@
  * where a replica has its log index. It increases with every change, which is what live queries watch.
  */
 
-import type { Engine, EngineHost, Writer } from '../../wasm/engine.ts';
+import type { Engine, EngineHost, ReadFunctions, Writer } from '../../wasm/engine.ts';
 import { OverlayPages } from '../../wasm/page-store/overlay.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type {
@@ -52,6 +52,7 @@ export class Overlay implements ReadableState {
   level = 1;
   readonly #host: EngineHost;
   readonly #limits: NodeLimits;
+  readonly #functions: ReadFunctions | undefined;
   readonly #pages = new OverlayPages();
   /** The version at which each table last changed, by a write or a rebase. */
   readonly #marks = new TableMarks();
@@ -63,7 +64,8 @@ export class Overlay implements ReadableState {
   #engine: Engine | null = null;
   readonly #unlocked = new WeakSet<Writer>();
 
-  constructor(host: EngineHost, limits: NodeLimits) {
+  constructor(host: EngineHost, limits: NodeLimits, functions?: ReadFunctions) {
+    this.#functions = functions;
     this.#host = host;
     this.#limits = limits;
   }
@@ -105,6 +107,7 @@ export class Overlay implements ReadableState {
         engine,
         readHost: this.#host,
         readMemoryBytes: this.#limits.maxReadMemoryBytes,
+        functions: this.#functions,
       };
       this.#open = {
         database,
@@ -216,6 +219,10 @@ export class Overlay implements ReadableState {
 
   tableChangedAt(table: string): number {
     return this.#marks.changedAt(table);
+  }
+
+  callsLocalFunction(sql: string): boolean {
+    return this.#open?.reads.functions?.areIn(sql) === true;
   }
 
   tablesRead(sql: string): string[] {

@@ -177,6 +177,7 @@ export type ReadableState = Pick<
   | 'detachRead'
   | 'tableChangedAt'
   | 'tablesRead'
+  | 'callsLocalFunction'
   | 'stats'
 >;
 

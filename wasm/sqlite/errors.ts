@@ -122,3 +122,13 @@ export function refusedError(refusal: string): SqlError {
 export function plainError(code: number, message: string, offset = -1): SqlError {
   return new SqlError('sql', code, codeName(code), message, { offset });
 }
+
+/** Thrown by an extension to fail the statement. In a write, the message is replicated state. */
+export class SqlFailure extends Error {
+  readonly code: number;
+
+  constructor(message: string, code: number = SQLITE.ERROR) {
+    super(message);
+    this.code = code;
+  }
+}

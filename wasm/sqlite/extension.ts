@@ -4,9 +4,12 @@
  */
 import { assert } from '../../src/wire/assert.ts';
 import { SQLITE } from './codes.ts';
+import { SqlFailure } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { LinkedInstance, SqlFunction } from './linked-instance.ts';
 import type { TableFunction } from './table-functions.ts';
+
+export { SqlFailure };
 
 const UTF8 = 1;
 const DETERMINISTIC = 0x800;
@@ -40,16 +43,6 @@ export interface Extension {
   readonly functions?: readonly ScalarFunction[];
   /** Left out on a build that cannot register virtual tables. */
   readonly tables?: readonly TableFunction[];
-}
-
-/** Thrown by an extension to fail the statement. In a write, the message is replicated state. */
-export class SqlFailure extends Error {
-  readonly code: number;
-
-  constructor(message: string, code: number = SQLITE.ERROR) {
-    super(message);
-    this.code = code;
-  }
 }
 
 /** Charges `bytes` to the running statement. Throws if its budget or deadline is exhausted. */

@@ -1,8 +1,8 @@
 /** Table-valued functions: read-only eponymous virtual tables whose methods are in JavaScript. */
 import { assert, must } from '../../src/wire/assert.ts';
 import { SQLITE } from './codes.ts';
+import { SqlFailure } from './errors.ts';
 import type { Pointer } from './exports.ts';
-import { SqlFailure } from './extension.ts';
 import type { Instance } from './instance.ts';
 
 /** A table or view of the same name hides it. Its methods may throw `SqlFailure`. */
