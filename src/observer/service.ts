@@ -272,6 +272,8 @@ class Service implements ObserverService, ObserverDeps {
     // Volatile caches are not in the log that an observer follows.
     const isElsewhere = request.call && isVolatile(request.sql);
     if (isElsewhere || request.consistency === 'linearizable') {
+      if (this.#callsFunction(request))
+        return this.#afterCatchUp(request, done, (local) => this.query(local, done));
       return this.#cluster.query(request, (error, result) => {
         if (result) this.#saw(result.index);
         done(error, result);
@@ -289,8 +291,33 @@ class Service implements ObserverService, ObserverDeps {
   }
 
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
-    if (request.consistency === 'linearizable') return this.#cluster.stream(request, done);
-    return this.#locally(request, done, (ready) => this.#gate.stream(ready, done));
+    if (request.consistency !== 'linearizable')
+      return this.#locally(request, done, (ready) => this.#gate.stream(ready, done));
+    if (!this.#callsFunction(request)) return this.#cluster.stream(request, done);
+    return this.#afterCatchUp(request, done, (local) => this.stream(local, done));
+  }
+
+  #callsFunction({ sql, call }: QueryRequest): boolean {
+    return !call && this.#observer.machine.callsLocalFunction?.(sql) === true;
+  }
+
+  /** Runs a linearizable read here, because the cluster does not have this observer's functions. */
+  #afterCatchUp<T>(
+    request: QueryRequest,
+    done: Callback<T>,
+    run: (request: QueryRequest) => () => void,
+  ): () => void {
+    let stop: () => void = () => {};
+    const { consistency, minIndex, history, timeoutMs, waitForLongWrites, owner } = request;
+    const fresh = { consistency, minIndex, history, timeoutMs, waitForLongWrites, owner };
+    const leave = this.whenFresh(fresh, (error) => {
+      if (error) done(error, null);
+      else stop = run({ ...request, consistency: 'stale' });
+    });
+    return () => {
+      leave();
+      stop();
+    };
   }
 
   /** Runs a read locally once the data is fresh enough. */

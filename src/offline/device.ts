@@ -42,7 +42,7 @@ const EPOCH_MS = 24 * 3_600_000;
 const QUICK_REBASE_WRITES = 256;
 const REBASE_PAUSE_FACTOR = 4;
 
-export type DeviceOptions = Pick<ObserverOptions, 'platform' | 'limits' | 'logger'>;
+export type DeviceOptions = Pick<ObserverOptions, 'platform' | 'limits' | 'logger' | 'functions'>;
 type Done = (error: QuorliteError | null) => void;
 
 export class Device implements ObserverFollower {

@@ -44,7 +44,7 @@ test('they appear when the level rises, and replaying the log keeps the earlier 
   expect(writes.map(succeeds)).toEqual([true, true, true]);
   restart(2);
   const seen = [1, 2, 3].map((id) => cluster.query(id, 'SELECT id, length(uuid4()) FROM t'));
-  const { rows } = seen[0] as { rows: readonly unknown[][] };
+  const { rows } = seen[0] as unknown as { rows: readonly unknown[][] };
   expect(rows).toEqual([
     [0, 36],
     [expect.any(String), 36],
@@ -92,7 +92,7 @@ test('the query cache stores all results but those with new UUIDs', async () => 
   await db.query(sql, [], { cache: true });
   await db.execute('INSERT INTO unrelated VALUES (1)');
   await db.query(sql, [], { cache: true });
-  expect(db.queryCache.stats()).toMatchObject({ hits: 1, uncacheable: 4 });
+  expect(await db.queryCache.stats()).toMatchObject({ hits: 1, uncacheable: 4 });
   const live = db.live(sql);
   expect((await live.next()).value).toEqual([{ n: 9 }]);
   await db.transaction(async (tx) => {

@@ -131,8 +131,8 @@ test('views, triggers and defaults cannot use one', async () => {
       expect(await codeOf(db.migrate([{ id: 1, name: 'a', sql }]))).toBe('SQL_ERROR');
       const tx = await db.begin();
       expect(await codeOf(tx.execute(sql))).toBe('SQL_ERROR');
-      await tx.execute('INSERT INTO t VALUES (2)');
-      await tx.commit();
+      expect(tx.isOpen).toBe(false);
+      await db.execute('INSERT INTO t VALUES (2)');
     }
   }
   expect(await remote.queryColumn('SELECT twice(n) FROM t')).toEqual(Array(6).fill(4));
@@ -173,7 +173,8 @@ test('a stalled node forwards only the reads without one', () => {
     limits: DEFAULT_LIMITS,
     electionMs: 1000,
     applyWaiters: new ApplyWaiters(1),
-    stateMachine: () => ({ callsLocalFunction: (sql) => sql === 'local' }) as StateMachine,
+    stateMachine: () =>
+      ({ callsLocalFunction: (sql: string) => sql === 'local' }) as unknown as StateMachine,
     now: () => 0,
     wake: () => {},
     soon: () => {},
@@ -204,7 +205,13 @@ test('results are not cached, and live queries follow their tables', async () =>
 test('an observer has functions of its own', async () => {
   const node = await start({}, { listen: '127.0.0.1:0' });
   const { client } = await start({ twice }, { observe: [node.url], listen: false });
-  expect(await client.queryColumn('SELECT twice(2)')).toEqual([4]);
+  await node.client.execute('CREATE TABLE t (n)');
+  const linearizable = { consistency: 'linearizable' } as const;
+  await node.client.execute('INSERT INTO t VALUES (2)');
+  expect(await client.queryColumn('SELECT twice(?) FROM t', [2], linearizable)).toEqual([4]);
+  await node.client.execute('UPDATE t SET n = 3');
+  const rows = client.stream('SELECT twice(n) AS n FROM t', [], linearizable);
+  expect(await all(rows)).toEqual([{ n: 6 }]);
   expect(await codeOf(node.client.query('SELECT twice(2)'))).toBe('SQL_ERROR');
 });
 

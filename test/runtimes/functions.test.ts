@@ -27,8 +27,10 @@ const DEEP = [
 async function run(db: Client): Promise<unknown[]> {
   await db.batch(`
     CREATE TABLE t (text, hash AS (sha256(casefold(text) || unicode_upper(text) || unicode_lower(text)
-      || regexp_replace(text || x'ff', '(?i)(\\p{Lu})|\\p{Han}+', '$1$1'))) STORED);
-    INSERT INTO t SELECT group_concat(char(value), '') FROM generate_series(1, 125300) GROUP BY value >> 12;`);
+      || regexp_replace(text || x'ff', '(?i)(\\p{Lu})|\\p{Han}+', '$1$1'))) STORED)`);
+  const insert =
+    "INSERT INTO t SELECT group_concat(char(value), '') FROM generate_series(?1, ?1 + 8191)";
+  for (let first = 1; first < 0x20000; first += 8192) await db.execute(insert, [first]);
   const results: unknown[] = [await db.query('SELECT hex(hash) FROM t'), await exportHash(db)];
   for (const pattern of DEEP)
     results.push((await db.execute("SELECT 'a' REGEXP ?", [pattern])).rows);
