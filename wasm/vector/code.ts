@@ -14,8 +14,8 @@ import { decode, decodeInto, TYPE, type Vector } from './format.ts';
 import { AT, type Workspace } from './kernels.ts';
 import { QUERY_HEADER_BYTES } from './scalar-kernels.ts';
 
-/** Standard deviations that a bound allows. A row as far as the k-th is missed once in 44 times. */
-const CODE_DEVIATIONS = 2;
+/** Standard deviations that a bound allows. A row as far as the k-th is missed once in 93 times. */
+const CODE_DEVIATIONS = 2.3;
 /** More, because the rounding of the query shifts the estimates of similar rows together. */
 const QUERY_DEVIATIONS = 3;
 /** For the first, rough bound. The share of differing signs estimates the angle divided by π. */

@@ -82,6 +82,6 @@ test('codes, bounds and distances are frozen, because indexes and logs depend on
   const space = createWorkspace(compileKernels());
   const text = JSON.stringify([3, 384, 1000].map((dimensions) => results(space, dimensions)));
   expect(createHash('sha256').update(text).digest('hex').slice(0, 16)).toMatchInlineSnapshot(
-    `"a65c5ccc765c2819"`,
+    `"810c77ac48a18752"`,
   );
 });

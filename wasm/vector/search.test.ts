@@ -5,6 +5,7 @@ import { blobOf, DATA_SETS, VectorDatabase, vectorSource } from '../../test/kit/
 import type { SqlValue } from '../engine.ts';
 import { withFastReads } from '../fast/engine.ts';
 import { loadFastModule, loadSqliteEngine } from '../load/node.ts';
+import { loadSqljsEngine } from '../load/sqljs-node.ts';
 import { parseVectorIndex, withoutColumnOption } from './index-sql.ts';
 
 const TOP = `SELECT id, distance FROM vector_top_k('i', ?, ?)`;
@@ -56,6 +57,16 @@ describe.each(DATA_SETS)('%s vectors', (set) => {
       expect(recall).toBeGreaterThanOrEqual(0.95);
     }
   });
+});
+
+test('recall holds for tight clusters of long vectors, whose rows share their errors', () => {
+  const next = vectorSource('clusters', 384, 5);
+  const db = indexed(4000, 384, next);
+  const queries = Array.from({ length: 60 }, () => blobOf(next()));
+  const recalls = queries.map((query) =>
+    shared(db.read(TOP, query, 10), db.read(EXACT, query, 10)),
+  );
+  expect(recalls.reduce((a, b) => a + b) / recalls.length).toBeGreaterThanOrEqual(0.95);
 });
 
 test.each([
@@ -306,6 +317,22 @@ test('a search fails cleanly at any memory limit', () => {
     }
   }
   expect([...outcomes]).toEqual(['memory', String(expected)]);
+});
+
+test('sql.js has the functions and the index, but not vector_top_k', () => {
+  const [sqljs, sqlite] = [loadSqljsEngine(), loadSqliteEngine()].map((engine) => {
+    const db = new VectorDatabase(engine);
+    db.write('CREATE TABLE t (id INTEGER PRIMARY KEY, e F32_BLOB(16))');
+    db.write('CREATE INDEX i ON t (libsql_vector_idx(e))');
+    db.fill('INSERT INTO t VALUES (?, ?)', 20, vectorSource('normal', 16));
+    return db;
+  }) as [VectorDatabase, VectorDatabase];
+  const sql = `SELECT libsql_vector_idx(e), vector_extract(e), vector_distance_cos(e, ?1),
+    vector_distance_l2(e, vector(?1)) FROM t ORDER BY id`;
+  const query = `[${Array.from({ length: 16 }, (_, i) => i)}]`;
+  expect(sqljs.read(sql, query)).toEqual(sqlite.read(sql, query));
+  expect(failure(() => sqljs.write(`UPDATE t SET e = '[1]'`)).kind).toBe('sql');
+  expect(failure(() => sqljs.read(TOP, query, 1)).kind).toBe('sql');
 });
 
 test('without extensions, as below feature level 3, nothing of this exists', () => {
