@@ -185,6 +185,7 @@ class Service implements ObserverService, ObserverDeps {
           this.#saw(outcome.index);
           done(outcome);
         }),
+      store: (index) => observer.wrote(index),
       fail: (error) => observer.failed(error),
       follow: (follower) => {
         this.#follower = follower;

@@ -67,6 +67,8 @@ export class Device implements ObserverFollower {
   /** The overlay or the hold is outdated for another reason than a new entry. */
   #isDirty = false;
   #isWaitingForEntry = false;
+  /** The next upload waits meanwhile, because after a crash the cluster repeats only the results of the last one. */
+  #isStoringOutcomes = false;
   /** Monotonic time before which new entries cause no rebase. */
   #pausedUntil = 0;
 
@@ -238,7 +240,7 @@ export class Device implements ObserverFollower {
   #maySend(): boolean {
     const { cluster, user } = this.outbox.owner;
     const isOwner = this.#observer.user === user && this.#observer.cluster === cluster;
-    return isOwner && this.held === null && this.failure === null;
+    return isOwner && this.held === null && this.failure === null && !this.#isStoringOutcomes;
   }
 
   #settled(writes: readonly Write[], outcomes: readonly Uint8Array[], index: number): void {
@@ -256,9 +258,8 @@ export class Device implements ObserverFollower {
     const { epoch, sequence } = writes[outcomes.length - 1]!;
     outbox.setOwner({ ...outbox.owner, after: { epoch, sequence }, afterIndex: index });
     this.#restoreNotice = null;
-    // The next upload need not wait for the disk: after a crash, the cluster repeats these outcomes.
-    this.#uploader.pump();
-    this.flush();
+    this.#isStoringOutcomes = true;
+    this.flush(() => (this.#isStoringOutcomes = false));
     this.changed();
   }
 
@@ -416,6 +417,9 @@ export class Device implements ObserverFollower {
     this.reads.expire();
     this.changed();
     const { outbox } = this;
+    // After a reload without a connection, pending writes need the rows that they were made on.
+    if (!this.#isOnline && outbox.pending.size > 0)
+      this.#observer.store(this.#observer.machine.applied.index);
     const { size } = outbox.applied;
     for (const [id, { settlement }] of outbox.applied) {
       const isRecent =

@@ -39,6 +39,37 @@ describe('after a reload', () => {
     expect(await server.queryColumn(IDS)).toEqual(ids);
   });
 
+  test('a pending write still finds a row that arrived after the last periodic checkpoint', async () => {
+    const { server, device, db, pass } = await withDevice();
+    await server.execute(ADD, ['a', '']);
+    await device.synced();
+    await device.disconnect();
+    await db.execute('UPDATE todos SET done = 1');
+    await pass(500);
+    const { client } = await device.reload();
+    expect(await client.query('SELECT id, done FROM todos')).toEqual([{ id: 'a', done: 1 }]);
+  });
+
+  test('the result of a write is known although a later upload followed it', async () => {
+    const { server, device, db, pass } = await withDevice();
+    await (await db.execute(ADD, ['a', ''])).confirmed;
+    await device.disconnect();
+    // Each of these fills an upload.
+    const title = 'x'.repeat(400_000);
+    await db.execute("UPDATE todos SET title = ? WHERE id = 'a'", [title]);
+    await db.execute(ADD, ['b', title]);
+    await server.execute('DELETE FROM todos');
+    device.process.disk.syncMs = [2000, 2000];
+    device.reconnect();
+    while ((await server.queryColumn(IDS)).length === 0) await pass(20);
+    const { sync } = await device.reload(() => (device.process.disk.syncMs = [1, 1]));
+    const conflicts: unknown[] = [];
+    sync.onConflict(({ expected, actual }) => conflicts.push({ expected, actual }));
+    await device.synced();
+    await pass(100);
+    expect(conflicts).toEqual([{ expected: [1], actual: [0] }]);
+  });
+
   test('a confirmed write is shown offline, although no checkpoint has it yet', async () => {
     const { device, db, pass } = await withDevice();
     await (await db.execute(INCREMENT)).confirmed;
