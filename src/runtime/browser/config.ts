@@ -59,6 +59,8 @@ const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links', 
 const KINDS = ['opfs', 'indexeddb', 'memory'];
 /** Tabs close without a shutdown, so observers write checkpoints more often by default. */
 const OBSERVER_CHECKPOINT_MS = 10_000;
+/** A page in offline mode may be reloaded without a connection, and should then show what it showed before. */
+const DEVICE_CHECKPOINT_MS = 1_000;
 
 /** Checks `config` and fills in defaults. Throws `CONFIG_INVALID`. */
 export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowserConfig {
@@ -68,11 +70,12 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   const { storage: given, offline = false } = config;
   checkOffline(offline, shared);
   const inMemory = given?.kind === 'memory';
+  const ms = offline ? DEVICE_CHECKPOINT_MS : OBSERVER_CHECKPOINT_MS;
   const node = resolveConfig({
     ...shared,
     listen: false,
     log: config.log ?? 'warn',
-    ...(config.observe && { checkpoint: { ms: OBSERVER_CHECKPOINT_MS, ...config.checkpoint } }),
+    ...(config.observe && { checkpoint: { ms, ...config.checkpoint } }),
     ...(inMemory ? { storage: 'memory' as const } : {}),
   });
   if (node.observe !== null && config.links !== undefined) {

@@ -5,7 +5,8 @@ import { openDispatcher } from '../../../client/remote/open-dispatcher.ts';
 import { remoteDriver } from '../../../client/remote/remote-client.ts';
 import { openOfflineClients } from '../../../offline/client.ts';
 import type { OfflineNode } from '../../../offline/contract.ts';
-import { CALL_PREFIX } from '../../../offline/protocol.ts';
+import { CALL_PREFIX, READ_PREFIX } from '../../../offline/protocol.ts';
+import { QuorliteError } from '../../../wire/error.ts';
 import { NODE_URL, type Tab } from './tab.ts';
 
 /** Workers have no `persist`. */
@@ -13,8 +14,42 @@ interface PageStorage {
   persist?(): Promise<boolean>;
 }
 
-export function openTabClients(tab: Tab): Promise<OfflineNode> {
-  const open = (): Driver => remoteDriver(NODE_URL, tab.connectOptions, openDispatcher);
+/** Rejects with `NOT_READY` if another tab runs the node without `offline`. */
+export async function openTabClients(tab: Tab): Promise<OfflineNode> {
+  const noOutbox = new QuorliteError(
+    'NOT_READY',
+    'another tab runs this node without offline mode',
+    {
+      hint: 'close or reload the other tabs: all tabs that share a storage must pass offline: true',
+    },
+  );
+
+  /**
+   * A driver is bound to the first cluster that it sees, but the outbox must stay reachable when the cluster changes. The
+   * driver then closes each link, and its calls would retry until their timeout, so it is replaced at the first close.
+   */
+  function open(): Driver {
+    const { timers, entropy } = tab;
+    const dial: Tab['dial'] = (url, events) => {
+      const link = tab.dial(url, events);
+      return {
+        get bufferedBytes() {
+          return link.bufferedBytes;
+        },
+        send: (bytes) => link.send(bytes),
+        close(reason) {
+          link.close(reason);
+          if (reason !== 'CLUSTER_MISMATCH' || driver !== current) return;
+          current = open();
+          queueMicrotask(() => void driver.close());
+        },
+      };
+    };
+    const runtime = { timers, entropy, dial, monotonicMs: () => tab.monotonicMs() };
+    const driver = remoteDriver(NODE_URL, { ...tab.connectOptions, runtime }, openDispatcher);
+    return driver;
+  }
+
   let current = open();
   const delegating = Object.fromEntries(
     Object.keys(current).map((name) => [
@@ -24,22 +59,21 @@ export function openTabClients(tab: Tab): Promise<OfflineNode> {
     ]),
   ) as object as Driver;
 
-  /** A driver is bound to the first cluster that it sees, but the outbox must stay reachable when the cluster changes. */
   const query: Driver['query'] = (read, limits, done) => {
     const used = current;
     used.query(read, limits, (error, result) => {
-      if (error?.code === 'CLUSTER_MISMATCH' && used === current) {
-        current = open();
-        void used.close();
-      }
-      if (error && used !== current && read.sql.startsWith(CALL_PREFIX)) query(read, limits, done);
+      const isOffline = read.sql.startsWith(CALL_PREFIX);
+      const isRequest = isOffline && !read.sql.startsWith(READ_PREFIX);
+      if (error && used !== current && isOffline) query(read, limits, done);
+      // A node without an outbox, such as one of an earlier release, does not know the request.
+      else if (error?.code === 'BAD_REQUEST' && isRequest && !tab.isRunning) done(noOutbox, null);
       else done(error, result);
     });
   };
 
   provideImporter(() => import('../../../import/import.ts'));
   let hasAsked = false;
-  return openOfflineClients(
+  const node = await openOfflineClients(
     { ...delegating, query },
     {
       wallMs: () => Date.now(),
@@ -54,4 +88,7 @@ export function openTabClients(tab: Tab): Promise<OfflineNode> {
       },
     },
   );
+  if (node.sync.status().lastError !== noOutbox) return node;
+  await node.client.close();
+  throw noOutbox;
 }
