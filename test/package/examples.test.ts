@@ -4,11 +4,12 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { outputMismatch } from '../docs/expected-output.ts';
 import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { serverRuntime } from '../kit/runtimes.ts';
+import { keepPicture } from '../runtimes/accessibility.ts';
 import { type BrowserPage, launchChromium, NO_CHROMIUM } from '../runtimes/chromium.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
@@ -74,7 +75,7 @@ async function copyExample(name: string) {
   const free = await freePorts(8);
   const withPorts = (text: string) =>
     text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));
-  for (const file of readdirSync(cwd).filter((one) => /\.[jt]s$/.test(one))) {
+  for (const file of readdirSync(cwd).filter((one) => /\.[jt]sx?$/.test(one))) {
     writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
   }
   const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
@@ -161,6 +162,86 @@ async function followTenants(url: string): Promise<void> {
     await browser.close();
   }
 }
+
+test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
+  const example = await copyExample('offline-todos');
+  const [install, startDatabase] = example.blocks[0]!.split('\n');
+  const [migrate, build, preview] = example.blocks[1]!.split('\n');
+  await example.shell(install!);
+  const isUp = (url: string) => eventually(async () => (await fetch(url).catch(() => null))?.ok);
+  const servers = [example.start(startDatabase!)];
+  await isUp(`${example.url(4001)}/readyz`);
+  await example.shell(`${migrate}\n${build}\n${join(ROOT, 'node_modules/.bin/tsc')}`);
+  servers.push(example.start(preview!));
+  await isUp(example.url(3000));
+
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const textsOf = (page: BrowserPage, selector: string) =>
+    expect.poll(
+      () =>
+        page.evaluate(`[...document.querySelectorAll('${selector}')].map((e) => e.textContent)`),
+      { timeout: 30_000 },
+    );
+  async function add(page: BrowserPage, title: string): Promise<void> {
+    await page.locator('[name=title]').fill(title);
+    await page.evaluate("document.querySelector('form').requestSubmit()");
+    await textsOf(page, 'label').toContain(title);
+  }
+  async function open(title: string): Promise<BrowserPage> {
+    const page = await (await browser.newContext()).newPage();
+    await page.goto(example.url(3000));
+    await page.evaluate('navigator.serviceWorker.ready.then(() => null)');
+    await add(page, title);
+    return page;
+  }
+  const [ann, bob] = [await open('Buy milk'), await open('Pay the rent')];
+  for (const page of [ann, bob]) {
+    await textsOf(page, 'label').toEqual(['Buy milk', 'Pay the rent']);
+    await textsOf(page, '[role=status]').toEqual(['Online, 0 waiting to sync']);
+  }
+
+  await Promise.all(servers.map((server) => server.stop('SIGTERM')));
+  await eventually(() =>
+    fetch(example.url(4001)).then(
+      () => false,
+      () => true,
+    ),
+  );
+  await ann.locator('label:has-text("Pay the rent") [type=checkbox]').click();
+  await add(ann, 'Water the fern');
+  await bob.locator('label:has-text("Buy milk") [value=Delete]').click();
+  await add(bob, 'Book a train');
+  for (const page of [ann, bob]) {
+    await add(page, 'Call Eve');
+    await textsOf(page, '[role=status]').toEqual(['Offline, 3 waiting to sync']);
+    await page.reload();
+    await textsOf(page, '[role=status]').toEqual(['Offline, 3 waiting to sync']);
+  }
+  await textsOf(ann, 'label').toEqual(['Buy milk', 'Call Eve', 'Pay the rent', 'Water the fern']);
+  await textsOf(bob, 'label').toEqual(['Book a train', 'Call Eve', 'Pay the rent']);
+
+  example.start(startDatabase!);
+  const losers: BrowserPage[] = [];
+  for (const page of [ann, bob]) {
+    await textsOf(page, '[role=status]').toEqual(['Online, 0 waiting to sync']);
+    await textsOf(page, 'label').toEqual([
+      'Book a train',
+      'Call Eve',
+      'Pay the rent',
+      'Water the fern',
+    ]);
+    await textsOf(page, ':checked + span').toEqual(['Pay the rent']);
+    if (await page.evaluate("document.querySelector('[role=alert]') !== null")) losers.push(page);
+  }
+  expect(losers).toHaveLength(1);
+  const loser = losers[0]!;
+  await loser.reload();
+  await textsOf(loser, '[role=alert]').toEqual([expect.stringMatching(/UNIQUE.*Call Eve/)]);
+  await keepPicture(loser as never, 'offline todos');
+  await loser.locator('[value=Dismiss]').click();
+  await textsOf(loser, '[role=alert]').toEqual([]);
+});
 
 test('embedded-cluster', { timeout }, async () => {
   const example = await copyExample('embedded-cluster');

@@ -1,0 +1,33 @@
+import type { RejectedWrite, Sync } from 'quorlite/browser';
+import { useSyncStatus } from 'quorlite/react';
+import { useEffect, useState } from 'react';
+
+export function SyncStatus({ sync }: { sync: Sync }) {
+  const status = useSyncStatus();
+  const [rejected, setRejected] = useState<RejectedWrite[]>([]);
+  // Rejected writes stay in the outbox until any tab dismisses them.
+  useEffect(() => {
+    if (status.rejected === 0) setRejected([]);
+    else sync.rejected().then(setRejected);
+  }, [sync, status]);
+
+  return (
+    <footer>
+      <p role="status" title={status.lastError?.message}>
+        {status.online ? 'Online' : 'Offline'}, {status.pending} waiting to sync
+      </p>
+      {status.held && (
+        <p role="alert">
+          Sync is on hold: {status.held}
+          <input type="button" value="Send anyway" onClick={() => sync.resume()} />
+        </p>
+      )}
+      {rejected.map(({ id, statements, error }) => (
+        <p key={id} role="alert">
+          Not saved: {error.message} <code>{JSON.stringify(statements[0].params)}</code>
+          <input type="button" value="Dismiss" onClick={() => sync.dismiss(id)} />
+        </p>
+      ))}
+    </footer>
+  );
+}
