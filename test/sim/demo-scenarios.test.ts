@@ -20,6 +20,18 @@ const TOLD: { readonly [name: string]: readonly RegExp[] } = {
     /resumes/,
     /rejected: LOCK_LOST/,
   ],
+  'a device goes offline': [
+    /applied “buy milk”/,
+    /phone goes offline/,
+    /stores “call Ann”/,
+    /was killed/,
+    /phone loses power/,
+    /stores “book a train”/,
+    /phone is online/,
+    /rejected “call Ann”: SQL_CONSTRAINT/,
+    /applied “pay the rent”/,
+    /applied “book a train”/,
+  ],
   'split vote': [
     /was killed/,
     /starts an election in term 3/,

@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { InstallLine } from '../page-parts.tsx';
 import { BillingPanel } from './billing-panel.tsx';
 import { Checks } from './checks.tsx';
+import { DevicePanel } from './device-panel.tsx';
 import { EventList } from './event-list.tsx';
 import { Legend, LegendButton, RingKey } from './legend.tsx';
 import { LogView } from './log-view.tsx';
@@ -15,6 +16,7 @@ import {
   act,
   at,
   hasBilling,
+  hasDevice,
   isReady,
   moment,
   notice,
@@ -33,7 +35,6 @@ import { openRun, TimeControls, Toolbar } from './toolbar.tsx';
 import { Tour, touring } from './tour.tsx';
 
 const TABS: readonly { readonly tab: Tab; readonly name: string }[] = [
-  { tab: 'billing', name: 'Lock' },
   { tab: 'log', name: 'Log' },
   { tab: 'sql', name: 'SQL' },
   { tab: 'events', name: 'Events' },
@@ -47,7 +48,8 @@ export function App(): JSX.Element {
     document.addEventListener('keydown', onKeyDown);
     return () => document.removeEventListener('keydown', onKeyDown);
   }, []);
-  const tabs = hasBilling.value ? TABS : TABS.slice(1);
+  const scene = hasBilling.value ? 'Lock' : hasDevice.value ? 'Device' : null;
+  const tabs: typeof TABS = scene === null ? TABS : [{ tab: 'scene', name: scene }, ...TABS];
   const shown = tabs.some((one) => one.tab === tab.value) ? tab.value : 'log';
   return (
     <main
@@ -87,7 +89,8 @@ export function App(): JSX.Element {
         <LegendButton />
       </nav>
       <div class="right">
-        {hasBilling.value && <BillingPanel />}
+        {scene === 'Lock' && <BillingPanel />}
+        {scene === 'Device' && <DevicePanel />}
         <LogView />
         <SqlPanel />
         <EventList />

@@ -24,8 +24,8 @@ export const holder: ReadonlySignal<number> = computed(() => {
 export function BillingPanel(): JSX.Element {
   const billing = moment.value?.billing;
   return (
-    <section class="panel billing" aria-label="A lock and a live query">
-      <div class="billing-part">
+    <section class="panel scene billing" aria-label="A lock and a live query">
+      <div class="scene-part">
         <header class="panel-head">
           <h2>Lock</h2>
           <span class="soft">lease of {LEASE_MS / 1000} s</span>
@@ -93,7 +93,7 @@ function wordsOf(biller: BillerView, state: NodeState, holds: boolean): string {
 
 function LiveRows({ live }: { readonly live: LiveView | undefined }): JSX.Element {
   return (
-    <div class="billing-part">
+    <div class="scene-part">
       <header class="panel-head">
         <h2>Live query</h2>
         <span class="soft live-place">

@@ -2,6 +2,7 @@
 import type {
   ArrivalView,
   BillingView,
+  DeviceView,
   EntryView,
   EventView,
   MessageView,
@@ -18,6 +19,7 @@ export interface Moment {
   readonly arcs: readonly number[];
   readonly cuts: readonly number[];
   readonly billing?: BillingView | undefined;
+  readonly device?: DeviceView | undefined;
 }
 
 /** Number of recent messages searched for those still in flight. */
@@ -56,6 +58,7 @@ export class History {
         arcs: frame.arcs,
         cuts,
         billing: frame.billing ?? before?.billing,
+        device: frame.device ?? before?.device,
       });
     }
     for (const message of update.messages) this.messages.push(message);

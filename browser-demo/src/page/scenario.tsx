@@ -9,8 +9,8 @@ import { touring } from './tour.tsx';
 function play(chosen: Scenario): void {
   touring.value = 0;
   selected.value = 0;
-  // Falls back to the log if the run has no lock panel.
-  tab.value = 'billing';
+  // Falls back to the log if the run has no panel of its own.
+  tab.value = 'scene';
   restart(runOf(chosen), null);
   scenario.value = chosen;
   setPlaying(true);

@@ -11,6 +11,8 @@ export const SOURCES = {
   reads: 'src/node/reads/read-gate.ts',
   locks: 'src/modules/locks/state.ts',
   live: 'src/node/live/live-query.ts',
+  device: 'src/offline/device.ts',
+  upload: 'src/state-machine/database/upload.ts',
   engine: 'wasm/sqlite/engine.ts',
   events: 'browser-demo/src/sim/narrator.ts',
   rules: 'browser-demo/src/sim/checker.ts',

@@ -39,12 +39,16 @@ export const inputs: Signal<readonly TimedInput[]> = signal([]);
 export const hasBilling: ReadonlySignal<boolean> = computed(() =>
   inputs.value.some(({ input }) => input.type === 'billing'),
 );
+/** Whether the run includes a device in offline mode. */
+export const hasDevice: ReadonlySignal<boolean> = computed(() =>
+  inputs.value.some(({ input }) => input.type === 'device'),
+);
 export const seed: Signal<string> = signal(DEFAULT_SEED);
 export const load: Signal<number> = signal(0);
 export const chaos: Signal<boolean> = signal(false);
 /** The selected node, or 0. */
 export const selected: Signal<number> = signal(0);
-export type Tab = 'billing' | 'log' | 'sql' | 'events';
+export type Tab = 'scene' | 'log' | 'sql' | 'events';
 /** The panel shown on a narrow screen. */
 export const tab: Signal<Tab> = signal('log');
 /** The selected message. */

@@ -3,13 +3,15 @@
  */
 import type { AdminRequest } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
+import type { Engine } from '../../../wasm/engine.ts';
 import { Billing } from './billing.ts';
 import type { Checker } from './checker.ts';
 import { copyDisk, type DiskFolder, flipBit, restoreDisk } from './disk-faults.ts';
 import { type Member, urlOf } from './member.ts';
 import type { Wires } from './network.ts';
 import { NodeAliases } from './node-aliases.ts';
-import type { BillingView, EventKind, Input, ResultView } from './protocol.ts';
+import { Phone } from './phone.ts';
+import type { BillingView, DeviceView, EventKind, Input, ResultView } from './protocol.ts';
 import { Statements } from './statements.ts';
 import { Workload } from './workload.ts';
 
@@ -20,6 +22,7 @@ const ADMIN_MS = 8000;
 export interface ActionContext {
   readonly world: VirtualWorld;
   readonly members: readonly Member[];
+  readonly engine: Engine;
   readonly wires: Wires;
   readonly checker: Checker;
   /** Blocked links, as `from * 16 + to`. */
@@ -31,6 +34,7 @@ export interface ActionContext {
   die(member: Member, how: () => void): void;
   answered(answer: ResultView): void;
   billed(view: BillingView): void;
+  showDevice(view: DeviceView): void;
   report(node: number, kind: EventKind, text: string): void;
 }
 
@@ -40,6 +44,7 @@ export class Actions {
   readonly #statements: Statements;
   readonly #aliases: NodeAliases;
   #billing: Billing | null = null;
+  #phone: Phone | null = null;
 
   constructor(context: ActionContext) {
     const { world, members, checker } = context;
@@ -79,6 +84,14 @@ export class Actions {
       }
       case 'billing':
         this.#billing ??= new Billing(this.#context, this.#aliases.others());
+        break;
+      case 'device':
+        this.#phone ??= new Phone(this.#context);
+        if (input.act === 'restart') this.#phone.restart();
+        else this.#phone.setNetwork(input.act !== 'disconnect');
+        break;
+      case 'todo':
+        this.#phone?.add(String(input.title));
         break;
       case 'load':
         this.workload.setLoad(input.perSecond);

@@ -16,6 +16,8 @@ export type Input =
   | { readonly type: 'cut' | 'heal'; readonly from: number; readonly to: number }
   | { readonly type: 'healAll' }
   | { readonly type: 'billing' }
+  | { readonly type: 'device'; readonly act: 'start' | 'disconnect' | 'reconnect' | 'restart' }
+  | { readonly type: 'todo'; readonly title: string }
   | {
       readonly type: 'message';
       readonly id: number;
@@ -119,6 +121,23 @@ export interface BillingView {
   readonly live: LiveView;
 }
 
+export interface TodoView {
+  readonly title: string;
+  readonly author: string;
+}
+
+export interface DeviceView {
+  /** Whether its network is switched on, and whether it has a connection to the cluster. */
+  readonly hasNetwork: boolean;
+  readonly isOnline: boolean;
+  /** The titles of the writes in its outbox. */
+  readonly pending: readonly string[];
+  readonly rejected: readonly string[];
+  /** The newest rows, as the device and the cluster see them. */
+  readonly rows: readonly TodoView[];
+  readonly clusterRows: readonly TodoView[];
+}
+
 /** The cluster's state at one time, as a delta from the previous frame. */
 export interface Frame {
   readonly at: number;
@@ -130,6 +149,8 @@ export interface Frame {
   readonly cuts: readonly number[] | null;
   /** Absent if unchanged. */
   readonly billing?: BillingView | undefined;
+  /** Absent if unchanged. */
+  readonly device?: DeviceView | undefined;
 }
 
 /** Determines a message's shape and size. */

@@ -6,6 +6,7 @@ import type { InFlightMessage } from './network.ts';
 import type {
   ArrivalView,
   BillingView,
+  DeviceView,
   EntryView,
   EventKind,
   EventView,
@@ -28,6 +29,7 @@ export class Recorder {
   definedAt = 0;
   /** Included in the next frame. */
   billing: BillingView | undefined;
+  device: DeviceView | undefined;
   #views = new Map<number, NodeView>();
   #cuts = '';
   #arcs = '';
@@ -67,9 +69,10 @@ export class Recorder {
   /** Records a frame if anything changed. With `whole`, always records the complete state. */
   frame(at: number, members: readonly Member[], cuts: readonly number[], whole: boolean): void {
     if (this.off) return;
-    const { billing } = this;
+    const { billing, device } = this;
     this.billing = undefined;
-    let changed = whole || billing !== undefined;
+    this.device = undefined;
+    let changed = whole || billing !== undefined || device !== undefined;
     const nodes = members.map((member) => {
       const view = member.view();
       const before = this.#views.get(member.id);
@@ -85,7 +88,7 @@ export class Recorder {
     if (!changed && !cut && arcsKey === this.#arcs) return;
     this.#arcs = arcsKey;
     this.#cuts = cutsKey;
-    this.frames.push({ at, nodes, arcs, cuts: cut ? cuts : null, billing });
+    this.frames.push({ at, nodes, arcs, cuts: cut ? cuts : null, billing, device });
   }
 
   /** Returns and clears the buffers. */

@@ -25,9 +25,12 @@ function slow(nodes: readonly number[], ms: number): Input[] {
   return nodes.map((node) => ({ type: 'slowDisk', node, ms }));
 }
 
-function note(node: number, text: string): Input {
-  const sql = `INSERT INTO notes (text) VALUES ('${text}')`;
+function statement(node: number, sql: string): Input {
   return { type: 'sql', node, sql, level: 'linearizable' };
+}
+
+function note(node: number, text: string): Input {
+  return statement(node, `INSERT INTO notes (text) VALUES ('${text}')`);
 }
 
 function load(perSecond: number): Input {
@@ -48,6 +51,26 @@ export const SCENARIOS: readonly Scenario[] = [
       ...at(21, { type: 'resume', node: SECOND }),
     ],
     over: 25_000,
+  },
+  {
+    name: 'a device goes offline',
+    watch:
+      'A phone holds a replica. It goes offline, keeps writing to its outbox, and survives a power failure. Meanwhile a laptop adds one of the same to-dos, and the leader is killed. Back online, each write is applied once, and the duplicate is rejected.',
+    inputs: [
+      ...at(2, statement(LEADER, 'CREATE TABLE todos (title TEXT PRIMARY KEY, author TEXT)')),
+      ...at(2.5, { type: 'device', act: 'start' }),
+      ...at(4, { type: 'todo', title: 'buy milk' }),
+      ...at(5.5, { type: 'device', act: 'disconnect' }),
+      ...at(6.5, { type: 'todo', title: 'call Ann' }),
+      ...at(7.5, { type: 'todo', title: 'pay the rent' }),
+      ...at(9, statement(FIRST, "INSERT INTO todos VALUES ('call Ann', 'laptop')")),
+      ...at(10, { type: 'kill', node: LEADER }),
+      ...at(11.5, { type: 'device', act: 'restart' }),
+      ...at(13, { type: 'todo', title: 'book a train' }),
+      ...at(15, { type: 'device', act: 'reconnect' }),
+      ...at(17, { type: 'restart', node: LEADER }),
+    ],
+    over: 19_000,
   },
   {
     name: 'split vote',

@@ -165,6 +165,8 @@ export class Simulation {
       join: (id) => this.#create(id, [...INITIAL_NODE_IDS, id]),
       die: (member, how) => this.#die(member, how),
       billed: (view) => (this.#recorder.billing = view),
+      engine: this.#engine,
+      showDevice: (view) => (this.#recorder.device = view),
       answered: (answer) => this.#recorder.answer(answer),
       report: (node, kind, text) => this.#report(node, kind, text),
     });
