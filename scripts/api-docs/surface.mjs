@@ -105,6 +105,7 @@ class Surface {
   #describe({ name, kind }, node, symbol) {
     if (kind === 'function') return this.#signatures(symbol.declarations);
     if (kind === 'const') {
+      if (!node.type) return { code: `const ${node.getText()}` };
       return { code: `const ${name}: ${node.type.getText()}`, uses: this.#uses([node.type]) };
     }
     if (kind === 'type' && !isRecord(node.type)) {

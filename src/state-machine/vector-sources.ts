@@ -9,7 +9,7 @@ import { Tokens } from '../wire/sql-tokenizer.ts';
 
 export const TOP_K = 'vector_top_k';
 /** A call that compiles, to find the address of the virtual table. */
-export const TOP_K_CALL = `SELECT * FROM ${TOP_K}('', '', 1)`;
+export const TOP_K_CALL: string = `SELECT * FROM ${TOP_K}('', '', 1)`;
 /** The query whose rows `VectorSources` needs. */
 export const VECTOR_SCHEMA = `SELECT type, name, tbl_name, sql FROM sqlite_schema
   WHERE type IN ('view', 'trigger') OR (type = 'index' AND instr(lower(sql), 'libsql_vector_idx'))`;

@@ -12,7 +12,7 @@ import { Tokens } from './sql-tokenizer.ts';
 const COLUMN = 'create_vector_index';
 
 /** Selects the name, table and SQL of every index for which `isVectorIndex` may hold. */
-export const VECTOR_INDEXES = `SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'index' AND instr(lower(sql), '${INDEX_FUNCTION}')`;
+export const VECTOR_INDEXES: string = `SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'index' AND instr(lower(sql), '${INDEX_FUNCTION}')`;
 
 /** Whether a statement creates a vector index. */
 export function isVectorIndex(sql: string): boolean {
