@@ -113,6 +113,17 @@ test('the logger sees every query, and errors have parameters only on request', 
   await expect(verbose.run(failing)).rejects.toMatchObject({ params: [3] });
 });
 
+test('a live query maps its rows as the query does', async () => {
+  const db = drizzle(project.client, { relations });
+  const query = db.query.users.findMany({ columns: { admin: true }, with: { posts: true } });
+  const seen: unknown[] = [];
+  for await (const rows of project.client.live(query)) {
+    if (seen.push([...rows]) === 2) break;
+    await db.insert(users).values({ name: 'ada', admin: true });
+  }
+  expect(seen).toEqual([[], [{ admin: true, posts: [] }]]);
+});
+
 test.each(['schema', 'casing', 'cache'])('the option %s of 0.45 is refused', (name) => {
   expect(() => drizzle(project.client, { [name]: {} })).toThrow(
     expect.objectContaining({ code: 'BAD_REQUEST' }),
