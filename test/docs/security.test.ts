@@ -11,5 +11,5 @@ test('every mitigation names its test', () => {
     .split('\n')
     .filter((line) => line.startsWith('| ') && !line.startsWith('| Threat'));
   expect(rows.length).toBeGreaterThan(20);
-  expect(rows.filter((row) => !/\]\((src|test)\/[^)]+\.ts\) \|$/.test(row))).toEqual([]);
+  expect(rows.filter((row) => !/\]\((src|test|wasm)\/[^)]+\.ts\) \|$/.test(row))).toEqual([]);
 });
