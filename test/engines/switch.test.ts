@@ -1,4 +1,4 @@
-/** Engine switches in virtual clusters, with real engines: who may switch, and members and observers that lack one. */
+/** Engine switches (rule C8) in virtual clusters, with real engines: who may switch, and members and observers that lack one. */
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { NodeParts } from '../../src/node/parts.ts';

@@ -47,7 +47,8 @@ export class VirtualDevice {
   #open(runtime: VirtualProcess): Promise<OfflineNode> {
     const { platform } = runtime;
     const urls = this.#cluster.members.map(({ id }) => urlOf(id));
-    const common = { platform, limits: DEFAULT_LIMITS, logger: silentLogger };
+    const { functions } = this.options;
+    const common = { platform, limits: DEFAULT_LIMITS, logger: silentLogger, functions };
     this.observer = openVirtualObserver(runtime, {
       urls,
       engine: engineUnderTest(),

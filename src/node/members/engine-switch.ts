@@ -1,7 +1,7 @@
 /**
- * Switches the cluster to another SQL engine (decision 0050). The leader proposes the switch when every member,
- * including learners, has that engine and it can use the schema. An operator asks for it, except for an upgrade to the
- * engine that all members are configured with.
+ * Switches the cluster to another SQL engine (rule C8, decision 0050). The leader proposes the switch when every
+ * member, including learners, has that engine and it can use the schema. An operator asks for it, except for an upgrade to
+ * the engine that all members are configured with.
  */
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import {
