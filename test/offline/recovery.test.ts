@@ -62,6 +62,7 @@ describe('after a reload', () => {
     device.process.disk.syncMs = [2000, 2000];
     device.reconnect();
     while ((await server.queryColumn(IDS)).length === 0) await pass(20);
+    device.process.crash({ survives: () => false });
     const { sync } = await device.reload(() => (device.process.disk.syncMs = [1, 1]));
     const conflicts: unknown[] = [];
     sync.onConflict(({ expected, actual }) => conflicts.push({ expected, actual }));
