@@ -1,6 +1,8 @@
 /** The web page's part of `../offline-browser.mjs`. A page opens one database. */
 
 const LIST = 'SELECT id, title, position FROM todos ORDER BY position DESC LIMIT 50';
+/** A slow storage makes fewer writes. */
+const WRITING_MS = 3000;
 
 let db;
 let newest = null;
@@ -59,7 +61,8 @@ export async function open(options) {
 /** Returns the time of each write until it is both durable and shown. */
 export async function write(count) {
   const times = [];
-  while (times.length < count) {
+  const deadline = performance.now() + WRITING_MS;
+  while (times.length < count && performance.now() < deadline) {
     const position = newest.position + 1;
     const start = performance.now();
     await Promise.all([
