@@ -86,16 +86,17 @@ export function testClientLive(fixture: ClientFixture): void {
       const table = await fixture.table('n');
       const other = await fixture.table('n');
       const read = () => client.query(`SELECT * FROM ${table}`, [], { cache: true });
+      const before = await client.queryCache.stats();
       expect(await read()).toEqual([]);
       await second.execute(`INSERT INTO ${other} VALUES (1)`);
       expect(await read()).toEqual([]);
       await second.execute(`INSERT INTO ${table} VALUES (2)`);
       expect(await read()).toEqual([{ n: 2 }]);
       expect(await client.queryCache.stats()).toMatchObject({
-        hits: 1,
-        misses: 2,
-        invalidations: 1,
-        entries: 1,
+        hits: before.hits + 1,
+        misses: before.misses + 2,
+        invalidations: before.invalidations + 1,
+        entries: before.entries + 1,
       });
     });
 
