@@ -91,7 +91,7 @@ export interface Sync {
   rejected(options?: CallOptions): Promise<RejectedWrite[]>;
   /** Deletes a rejected write from the outbox. Does nothing if there is none with this id. */
   dismiss(id: number, options?: CallOptions): Promise<void>;
-  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. */
+  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. A change of user needs a connection. */
   resume(options?: CallOptions): Promise<void>;
   /** Gives up all pending writes. They become rejected writes with the code `ABORTED`. */
   discard(options?: CallOptions): Promise<void>;

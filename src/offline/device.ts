@@ -19,7 +19,13 @@ import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import { hexOf } from '../wire/hex.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
-import { epochPrefix, NO_POSITION, WRITE_SEED_BYTES, type WritePosition } from '../wire/upload.ts';
+import {
+  epochPrefix,
+  epochStart,
+  NO_POSITION,
+  WRITE_SEED_BYTES,
+  type WritePosition,
+} from '../wire/upload.ts';
 import type { HoldReason } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
@@ -59,6 +65,8 @@ export class Device implements ObserverFollower {
   readonly #refusals: Refusals;
   readonly #uploader: Uploader;
   #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
+  /** The cluster has forgotten the epochs up to this one. */
+  #horizon = '';
   /** The user of the latest connection in this run. */
   #user: string | null = null;
   #isOnline = false;
@@ -220,8 +228,9 @@ export class Device implements ObserverFollower {
     if (this.#epoch === null || now - this.#epoch.startedAt > EPOCH_MS) {
       const random = new Uint8Array(10);
       this.#options.platform.entropy.fill(random);
-      // With a clock that is far behind, the cluster would forget the epoch early.
-      const id = epochPrefix(Math.max(now, this.#observer.machine.wall)) + hexOf(random);
+      // With a clock that is far behind, the cluster would forget the epoch early, or refuse it.
+      const start = Math.max(now, this.#observer.machine.wall, epochStart(this.#horizon) + 1);
+      const id = epochPrefix(start) + hexOf(random);
       this.#epoch = { id, startedAt: now, sequence: 0 };
     }
     return { epoch: this.#epoch.id, sequence: ++this.#epoch.sequence };
@@ -253,7 +262,8 @@ export class Device implements ObserverFollower {
         time,
         outcome: explained(outcome),
       });
-      if (!isApplied) this.#isDirty = true;
+      // A late response may confirm a write that a restore has already removed from the replica.
+      if (!isApplied || index < this.index) this.#isDirty = true;
     }
     const { epoch, sequence } = writes[outcomes.length - 1]!;
     outbox.setOwner({ ...outbox.owner, after: { epoch, sequence }, afterIndex: index });
@@ -263,22 +273,49 @@ export class Device implements ObserverFollower {
     this.changed();
   }
 
-  /** See `Sync.resume`. Call it from `whenReady`. */
+  /** Like `whenReady`. Before the outbox changes its user, the replica must show what the previous one has sent. */
+  whenResumable(timeoutMs: number, run: Done): () => void {
+    if (this.held === null || !this.#isOtherUser) return this.whenReady(timeoutMs, run);
+    let leave: (() => void) | undefined;
+    const stop = this.#observer.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
+      if (error !== null) run(error);
+      else leave = this.whenReady(timeoutMs, run);
+    });
+    return () => {
+      stop();
+      leave?.();
+    };
+  }
+
+  get #isOtherUser(): boolean {
+    return this.#user !== null && this.#user !== this.outbox.owner.user;
+  }
+
+  /** See `Sync.resume`. Call it from `whenResumable`. */
   resume(): void {
     if (this.held === null) return;
     const { outbox } = this;
+    const { machine } = this.#observer;
+    const progress = new UploadProgress(machine, outbox.owner.user);
+    // The cluster tracks each user separately, so it would apply a write again whose response was lost.
+    for (const write of this.#isOtherUser ? [...outbox.pending.values()] : []) {
+      const outcome = progress.outcomeOf(write);
+      if (outcome === null) break;
+      const { index } = machine.applied;
+      outbox.settle({ id: write.id, index, time: this.#wallMs, outcome: explained(outcome) });
+    }
     this.#adopt();
-    const { horizon } = new UploadProgress(this.#observer.machine, outbox.owner.user);
+    this.#horizon = progress.horizon;
     this.#epoch = null;
     for (const write of outbox.pending.values())
-      if (write.epoch <= horizon) outbox.put({ ...write, ...this.#nextPosition() });
+      if (write.epoch <= this.#horizon) outbox.put({ ...write, ...this.#nextPosition() });
     // The renumbered writes precede others, so their epoch must not continue.
     this.#epoch = null;
     this.#changedOutbox();
   }
 
-  /** Rejects the pending writes that were made up to `time`. */
-  discard(time: number): void {
+  /** Rejects the pending writes up to the id `through`. */
+  discard(through: number): void {
     const { outbox } = this;
     const failure = (outcome: 'unknown' | 'not-applied'): Uint8Array =>
       encodeOutcome({
@@ -287,8 +324,7 @@ export class Device implements ObserverFollower {
         error: new QuorliteError('ABORTED', 'the write was discarded', { outcome }),
       });
     const [maybeSent, unsent] = [failure('unknown'), failure('not-applied')];
-    const writes = [...outbox.pending.values()];
-    for (const { id } of writes.slice(0, writes.findLastIndex((write) => write.time <= time) + 1)) {
+    for (const id of [...outbox.pending.keys()].filter((one) => one <= through)) {
       const outcome = id <= this.#uploader.sentId ? maybeSent : unsent;
       outbox.settle({ id, index: 0, time: this.#wallMs, outcome });
     }
@@ -371,10 +407,9 @@ export class Device implements ObserverFollower {
     const { cluster } = this.#observer;
     const user = this.#user ?? outbox.owner.user;
     const isOtherCluster = cluster !== outbox.owner.cluster;
-    const isOtherUser = user !== outbox.owner.user;
     const mayAdopt = first === undefined || (!isOtherCluster && outbox.owner.user === UNKNOWN_USER);
     this.held = null;
-    if (isOtherCluster || isOtherUser) {
+    if (isOtherCluster || this.#isOtherUser) {
       if (mayAdopt) this.#adopt();
       else return this.#hold(isOtherCluster ? 'other-cluster' : 'other-user');
     }
@@ -389,10 +424,12 @@ export class Device implements ObserverFollower {
         'the cluster was restored from a backup that lacks confirmed writes of this device',
       );
     }
-    if (this.#epoch !== null && this.#epoch.id <= progress.horizon) this.#epoch = null;
-    return first !== undefined && first.epoch <= progress.horizon
-      ? this.#hold('expired')
-      : progress;
+    this.#horizon = progress.horizon;
+    if (this.#epoch !== null && this.#epoch.id <= this.#horizon) this.#epoch = null;
+    // After a change of the clock, a later write can have an older epoch.
+    for (const { epoch } of outbox.pending.values())
+      if (epoch <= this.#horizon) return this.#hold('expired');
+    return progress;
   }
 
   #hold(reason: HoldReason): null {

@@ -57,22 +57,26 @@ export class OutboxFile {
     for (let at = 0, count = 1; at < bytes.length && count > 0; at += count)
       count = this.#file.read(bytes.subarray(at), at);
     for (let end = frameEnd(bytes, 0); end > 0; end = frameEnd(bytes, end)) {
-      replay(new ByteReader(bytes, this.#size + HEADER_BYTES, end));
+      try {
+        replay(new ByteReader(bytes, this.#size + HEADER_BYTES, end));
+      } catch (cause) {
+        throw this.#corrupt(cause);
+      }
       this.#size = end;
     }
-    for (let at = this.#size + 1; at < bytes.length; at++) {
-      if (bytes[at] !== (MAGIC & 0xff) || frameEnd(bytes, at) === 0) continue;
-      throw new QuorliteError(
-        'CORRUPT',
-        `${this.#folder.label}/${NAME} is corrupt at byte ${this.#size}`,
-        {
-          hint: 'it holds writes that the cluster may not have; restore it from a copy, or delete the storage to start without them',
-        },
-      );
-    }
+    for (let at = this.#size + 1; at < bytes.length; at++)
+      if (bytes[at] === (MAGIC & 0xff) && frameEnd(bytes, at) > 0) throw this.#corrupt();
     if (this.#size < bytes.length) this.#file.truncate(this.#size);
     // A killed process may have left its last frame unsynced.
     if (bytes.length > 0) this.#file.sync();
+  }
+
+  #corrupt(cause?: unknown): QuorliteError {
+    const message = `${this.#folder.label}/${NAME} is corrupt at byte ${this.#size}`;
+    return new QuorliteError('CORRUPT', message, {
+      hint: 'it holds writes that the cluster may not have; restore it from a copy, or delete the storage to start without them',
+      cause,
+    });
   }
 
   /** Calls `done` when all records so far are durable. After a failure, every flush fails. */

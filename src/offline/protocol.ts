@@ -27,7 +27,8 @@ export interface NodeStatus extends SyncStatus {
   readonly version: string;
   /** The log index of the replica. */
   readonly index: number;
-  /** The ids of the newest rejected write and the newest applied one; 0 if there is none. */
+  /** The ids of the newest write, the newest rejected one and the newest applied one; 0 if there is none. */
+  readonly lastId: number;
   readonly lastRejected: number;
   readonly lastApplied: number;
 }
@@ -51,6 +52,7 @@ const STATUS = record<NodeStatus>({
   lastError: OPTIONAL_ERROR,
   version: TEXT,
   index: UINT,
+  lastId: UINT,
   lastRejected: UINT,
   lastApplied: UINT,
 });
@@ -113,8 +115,8 @@ export interface Calls {
   list: [{ list: string; after: number }, readonly ListedWrite[]];
   dismiss: [{ id: number }, object];
   resume: [object, object];
-  /** `sentAt` keeps a retry from discarding later writes. */
-  discard: [{ sentAt: number }, object];
+  /** The id `through` keeps a retry from discarding later writes. */
+  discard: [{ through: number }, object];
 }
 
 export interface Reply<T> {
@@ -160,7 +162,7 @@ export const CALLS: {
   ],
   dismiss: [record({ id: UINT }), reply(NOTHING)],
   resume: [NOTHING, reply(NOTHING)],
-  discard: [record({ sentAt: UINT }), reply(NOTHING)],
+  discard: [record({ through: UINT }), reply(NOTHING)],
 };
 
 /** The error for something that cannot be queued. */

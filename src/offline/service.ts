@@ -148,17 +148,20 @@ export class OfflineService {
       return undefined;
     },
     resume: (_, done, timeoutMs) =>
-      this.#change(timeoutMs, done, () => this.#device.resume() ?? {}),
-    discard: ({ sentAt }, done) => {
-      this.#device.discard(sentAt);
+      this.#device.whenResumable(
+        timeoutMs,
+        this.#durably(done, () => this.#device.resume() ?? {}),
+      ),
+    discard: ({ through }, done) => {
+      this.#device.discard(through);
       this.#device.flush((error) => done(error, {}));
       return undefined;
     },
   };
 
-  /** Runs `change` once there is data, and responds when it is durable. */
-  #change<T>(timeoutMs: number, done: Callback<T>, change: () => T): () => void {
-    return this.#device.whenReady(timeoutMs, (refusal) => {
+  /** Returns a callback for the end of a wait, which runs `change` and responds when that is durable. */
+  #durably<T>(done: Callback<T>, change: () => T): (refusal: QuorliteError | null) => void {
+    return (refusal) => {
       if (refusal !== null) return done(amendError(refusal, { outcome: 'not-applied' }), null);
       try {
         const value = change();
@@ -166,7 +169,7 @@ export class OfflineService {
       } catch (error) {
         done(asQuorliteError(error), null);
       }
-    });
+    };
   }
 
   #queue(
@@ -190,7 +193,10 @@ export class OfflineService {
       const message = 'the write reached the node too late to tell whether it was queued before';
       throw new QuorliteError('TIMEOUT', message, { outcome: 'unknown', retryable: false });
     }
-    return this.#change(timeoutMs, done, () => earlier() ?? device.queue(writes));
+    return device.whenReady(
+      timeoutMs,
+      this.#durably(done, () => earlier() ?? device.queue(writes)),
+    );
   }
 
   #find(key: string): Write | undefined {
@@ -253,13 +259,14 @@ export class OfflineService {
 
   #currentStatus(): NodeStatus {
     const { isOnline: online, held, lastError, index, outbox } = this.#device;
-    const { lastRejected, lastApplied } = outbox;
+    const { lastId, lastRejected, lastApplied } = outbox;
     const next = {
       online,
       pending: outbox.pending.size,
       rejected: outbox.rejected.size,
       held,
       lastError,
+      lastId,
       lastRejected,
       lastApplied,
     };

@@ -125,7 +125,7 @@ export class SyncClient {
       resume: (options) => change('resume', {}, options),
       discard: async (options) => {
         await this.#sending;
-        await change('discard', { sentAt: this.#wallMs }, options);
+        await change('discard', { through: this.#node?.lastId ?? 0 }, options);
       },
     };
   }

@@ -9,8 +9,9 @@
  * first writes.
  */
 import { type ByteReader, ByteWriter, malformed } from './bytes.ts';
+import { QuorliteError } from './error.ts';
 import { type Layout, list, record, TEXT, UINT } from './layout.ts';
-import type { OperationResult } from './result.ts';
+import { encodeOutcome, type OperationResult } from './result.ts';
 
 export const WRITE_SEED_BYTES = 16;
 export const MAX_UPLOAD_WRITES = 1024;
@@ -20,6 +21,9 @@ export const UPLOADS_TABLE = 'quorlite_uploads';
 export const HAS_UPLOADS: string = `SELECT 1 FROM sqlite_schema WHERE name = '${UPLOADS_TABLE}'`;
 /** The last recorded write of an epoch and user. */
 export const LAST_UPLOAD: string = `SELECT sequence, results FROM ${UPLOADS_TABLE} WHERE epoch = ? AND user = ? ORDER BY sequence DESC LIMIT 1`;
+/** The rejection of a recorded write, by epoch, user and sequence number. A row also covers the `earlier` numbers before it. */
+export const UPLOAD_REJECTION: string = `SELECT rejection FROM (SELECT * FROM ${UPLOADS_TABLE}
+  WHERE epoch = ?1 AND user = ?2 AND sequence >= ?3 ORDER BY sequence LIMIT 1) WHERE sequence - earlier <= ?3`;
 /** The newest epoch whose rows were deleted for their age. */
 export const UPLOAD_HORIZON: string = `SELECT user FROM ${UPLOADS_TABLE} WHERE epoch = ''`;
 
@@ -104,12 +108,27 @@ export function epochPrefix(wallMs: number): string {
   return Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, '0');
 }
 
+/** The start time of an epoch; 0 for ''. */
+export function epochStart(epoch: string): number {
+  return Number.parseInt(epoch.slice(0, 12), 16) || 0;
+}
+
 export const OUTCOMES: Layout<readonly Uint8Array[]> = /* @__PURE__ */ list(BLOB);
 
 export function encode<T>(layout: Layout<T>, value: T): Uint8Array {
   const out = new ByteWriter();
   layout.write(out, value);
   return out.take();
+}
+
+/** The encoded outcome of an applied write whose result is gone. */
+export function resultNotKept(): Uint8Array {
+  const error = new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'the write was applied, but its result is no longer available',
+    { outcome: 'applied' },
+  );
+  return encodeOutcome({ ok: false, index: 0, error });
 }
 
 /** The blob in the result of an upload. */

@@ -21,8 +21,10 @@ import {
   MAX_UPLOAD_WRITES,
   OUTCOMES,
   readUploadedWrite,
+  resultNotKept,
   UPLOAD_HEAD,
   UPLOAD_HORIZON,
+  UPLOAD_REJECTION,
   UPLOADS_TABLE,
   type UploadedWrite,
   type UploadHead,
@@ -45,7 +47,8 @@ const MAX_REJECTION_BYTES = 8 * 1024;
 const MAX_RESULT_BYTES = 1024 * 1024;
 
 const CREATE_TABLE = `CREATE TABLE ${UPLOADS_TABLE} (
-  epoch TEXT, user TEXT, sequence INTEGER, rejection BLOB, results BLOB, PRIMARY KEY (epoch, user, sequence)) WITHOUT ROWID`;
+  epoch TEXT, user TEXT, sequence INTEGER, earlier INTEGER, rejection BLOB, results BLOB,
+  PRIMARY KEY (epoch, user, sequence)) WITHOUT ROWID`;
 const OF_EPOCH = 'WHERE epoch = ? AND user = ?';
 
 const COLUMNS = [{ name: 'outcomes', decltype: 'BLOB' }] as const;
@@ -153,7 +156,7 @@ function dispatch(context: CommandContext): Sliced<OperationResult> {
   });
 }
 
-/** The rows of one epoch: one for each rejected write, and one for the last write. */
+/** The rows of one epoch: one for each rejected write and each range of skipped ones, and one for the last write. */
 class Progress {
   readonly #context: CommandContext;
   readonly #sql: Trusted;
@@ -193,27 +196,15 @@ class Progress {
   /** The outcome of a write that an earlier upload has settled; undefined for a new write. */
   outcomeOf({ sequence, isRejected }: UploadedWrite): Uint8Array | undefined {
     if (sequence > this.#last) return undefined;
-    this.#retained ??= this.#readRetained(sequence);
-    const outcome = this.#retained.get(sequence);
+    if (this.#retained === undefined) {
+      const results = this.#results ? RESULTS.read(new ByteReader(this.#results)) : [];
+      this.#retained = new Map(results.map((one) => [one.sequence, one.outcome]));
+    }
+    const outcome =
+      this.#retained.get(sequence) ??
+      this.#sql.run<[Uint8Array | null]>(UPLOAD_REJECTION, ...this.#key, sequence)[0]?.[0];
     // A device gives up on a write if the token may not receive its result.
-    if (outcome !== undefined && !(isRejected && isApplied(outcome))) return outcome;
-    const error = new QuorliteError(
-      'RESULT_NOT_KEPT',
-      'the write was applied, but its result is no longer available',
-      { outcome: 'applied' },
-    );
-    return encodeOutcome({ ok: false, index: 0, error });
-  }
-
-  #readRetained(from: number): Map<number, Uint8Array> {
-    const results = this.#results ? RESULTS.read(new ByteReader(this.#results)) : [];
-    const rejections = this.#sql.run<[number, Uint8Array]>(
-      `SELECT sequence, rejection FROM ${UPLOADS_TABLE} ${OF_EPOCH} AND sequence >= ? AND rejection IS NOT NULL
-       ORDER BY sequence LIMIT ${MAX_UPLOAD_WRITES}`,
-      ...this.#key,
-      from,
-    );
-    return new Map([...results.map((one) => [one.sequence, one.outcome] as const), ...rejections]);
+    return !outcome || (isRejected && isApplied(outcome)) ? resultNotKept() : outcome;
   }
 
   record(settled: readonly Settled[]): void {
@@ -232,16 +223,16 @@ class Progress {
     const applied = settled.filter(({ outcome }) => isApplied(outcome));
     const results = encode(RESULTS, applied);
     const limit = Math.min(RETAINED_RESULT_BYTES, this.#context.settings.valueBytes / 2);
-    for (const one of settled) {
-      const isLast = one === settled.at(-1);
-      if (isApplied(one.outcome) && !isLast) continue;
-      sql.run(
-        `INSERT INTO ${UPLOADS_TABLE} VALUES (?, ?, ?, ?, ?)`,
-        ...this.#key,
-        one.sequence,
-        isApplied(one.outcome) ? null : one.outcome,
-        isLast && results.length <= limit ? results : null,
-      );
+    const insert = (...values: [number, number, Uint8Array | null, Uint8Array | null]) =>
+      sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES (?, ?, ?, ?, ?, ?)`, ...this.#key, ...values);
+    for (const [at, { sequence, outcome }] of settled.entries()) {
+      // A copy of the device may still send the writes that this one has skipped, and must not take them for applied.
+      const skipped = sequence - 1 - (settled[at - 1]?.sequence ?? this.#last);
+      if (skipped > 0) insert(sequence - 1, skipped - 1, skippedOutcome(), null);
+      const isLast = at === settled.length - 1;
+      if (isApplied(outcome) && !isLast) continue;
+      const retained = isLast && results.length <= limit ? results : null;
+      insert(sequence, 0, isApplied(outcome) ? null : outcome, retained);
     }
   }
 
@@ -255,10 +246,19 @@ class Progress {
     ) as [[string | null]];
     if (newest === null) return;
     this.#sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`, newest);
-    this.#sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, NULL, NULL)`, newest);
+    this.#sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, 0, NULL, NULL)`, newest);
   }
 }
 
 function isApplied(outcome: Uint8Array): boolean {
   return outcome[0] === 1;
+}
+
+function skippedOutcome(): Uint8Array {
+  const error = new QuorliteError(
+    'ABORTED',
+    'another copy of this device has discarded the write, or a restore has removed it',
+    { outcome: 'not-applied' },
+  );
+  return encodeOutcome({ ok: false, index: 0, error });
 }
