@@ -12,6 +12,7 @@ import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
 import { executedEntry } from '../../../src/wire/observer-entry.ts';
 import type { Operation } from '../../../src/wire/operation.ts';
 import { encodeStatement } from '../../../src/wire/transaction-steps.ts';
+import { NO_POSITION, resultNotKept, WRITE_SEED_BYTES } from '../../../src/wire/upload.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import {
   applyEntry,
@@ -102,10 +103,36 @@ function anyOperation(random: Random): Uint8Array {
   );
 }
 
+/** An upload of one of a few epochs, so that many repeat or skip writes. */
+function anyUpload(random: Random): Uint8Array {
+  let sequence = random.below(20);
+  function write() {
+    const operation = random.pick<Operation>([
+      execute(INSERT, [any.value(random)]),
+      execute('INSERT OR ROLLBACK INTO t (id) VALUES (1)'),
+      { op: 'batch', sql: 'DELETE FROM t WHERE id > 9; SELECT 1', atomic: true },
+      { op: 'txn', statements: [{ sql: INSERT, many: [[1], [2]], expect: { rowsAffected: 1 } }] },
+    ]);
+    const isRejected = random.chance(0.1);
+    const body = isRejected ? resultNotKept() : operationBytes(operation);
+    sequence += random.between(1, 2);
+    return {
+      sequence,
+      time: any.count(random),
+      seed: new Uint8Array(WRITE_SEED_BYTES),
+      isRejected,
+      body,
+    };
+  }
+  const epoch = `${random.below(30)}`.padStart(32, 'f');
+  const head = { cluster: '', user: '', epoch, after: NO_POSITION };
+  return operationBytes({ op: 'upload', head, writes: any.some(random, 4, write, 1) });
+}
+
 /** Two commands, mutated within an operation or anywhere. */
-function anyEntry(trial: Trial, machine: StateMachine): Entry {
+function anyEntry(trial: Trial, machine: StateMachine, draw: typeof anyOperation): Entry {
   const stamp = { index: machine.applied.index + 1 };
-  const [operation, behind] = [anyOperation(trial.random), execute(INSERT, [1])];
+  const [operation, behind] = [draw(trial.random), execute(INSERT, [1])];
   if (trial.random.chance(0.7)) {
     const mutated = trial.input(operation);
     outcomeOf(() => machine.validate(mutated));
@@ -117,26 +144,28 @@ function anyEntry(trial: Trial, machine: StateMachine): Entry {
 }
 
 /** No entry stops a replica, and two replicas reach the same result. */
-const entries: Target = {
-  name: 'machine/entries',
-  trials: 800,
-  refusals: [],
-  open() {
-    const [machine, twin] = [filledMachine(), filledMachine()];
-    return (trial) => {
-      const entry = anyEntry(trial, machine);
-      const outcomes = applyEntry(machine, entry);
-      assert.deepEqual(applyEntry(twin, entry), outcomes);
-      assert.equal(twin.databaseHash(), machine.databaseHash());
-      executedEntry(entry, () => false);
-      refuseCrashes(outcomes);
-      const [first] = outcomes;
-      return first === undefined || (!first.ok && /malformed/.test(first.error.message))
-        ? REFUSED
-        : null;
-    };
-  },
-};
+function entriesOf(name: string, trials: number, draw: typeof anyOperation): Target {
+  return {
+    name,
+    trials,
+    refusals: [],
+    open() {
+      const [machine, twin] = [filledMachine(), filledMachine()];
+      return (trial) => {
+        const entry = anyEntry(trial, machine, draw);
+        const outcomes = applyEntry(machine, entry);
+        assert.deepEqual(applyEntry(twin, entry), outcomes);
+        assert.equal(twin.databaseHash(), machine.databaseHash());
+        executedEntry(entry, () => false);
+        refuseCrashes(outcomes);
+        const [first] = outcomes;
+        return first === undefined || (!first.ok && /malformed/.test(first.error.message))
+          ? REFUSED
+          : null;
+      };
+    },
+  };
+}
 
 /** Restored state can be written to the next checkpoint. */
 const sections: Target = {
@@ -191,4 +220,9 @@ const changeBlocks: Target = {
   },
 };
 
-export const STATE_MACHINE: readonly Target[] = [entries, sections, changeBlocks];
+export const STATE_MACHINE: readonly Target[] = [
+  entriesOf('machine/entries', 800, anyOperation),
+  entriesOf('machine/uploads', 500, anyUpload),
+  sections,
+  changeBlocks,
+];

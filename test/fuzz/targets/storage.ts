@@ -1,7 +1,8 @@
 /**
- * Fuzz targets for a node's files: identity, log segments, and checkpoint manifests and data files.
+ * Fuzz targets for a node's files: identity, log segments, checkpoint manifests and data files, and the outbox.
  */
 import assert from 'node:assert/strict';
+import { Outbox } from '../../../src/offline/outbox.ts';
 import { OpfsIndex } from '../../../src/runtime/browser/storage/opfs-index.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { createVirtualWorld } from '../../../src/runtime/virtual/world.ts';
@@ -23,9 +24,10 @@ import { LOG_SEGMENT_BYTES_MIN } from '../../../src/storage/limits.ts';
 import { createMemoryFolder, type MemoryFolder } from '../../../src/storage/memory-folder.ts';
 import { crc32c } from '../../../src/wire/crc32c.ts';
 import { type Entry, verifyEntry } from '../../../src/wire/entry.ts';
+import { resultNotKept } from '../../../src/wire/upload.ts';
 import { inPlace, mutateBytes } from '../harness/mutate.ts';
 import { type Mutator, REFUSED, type Target } from '../harness/target.ts';
-import { SEALED_FILE, viewOf } from '../inputs/checksums.ts';
+import { SEALED_FILE, sealing, viewOf } from '../inputs/checksums.ts';
 import * as any from '../inputs/values.ts';
 
 const PAGE_BYTES = 4096;
@@ -283,4 +285,40 @@ const fileIndex: Target = {
   },
 };
 
-export const STORAGE: readonly Target[] = [identity, manifest, generation, log, fileIndex];
+/** For an outbox of one frame. */
+const SEALED_OUTBOX: Mutator = sealing(12, (bytes, view) => {
+  view.setUint32(4, bytes.length - 12, true);
+  view.setUint32(8, crc32c(bytes, 12), true);
+});
+
+function contentOf({ owner, pending, applied, rejected }: Outbox): unknown {
+  return [owner, [...pending], [...applied], [...rejected]];
+}
+
+/** A damaged last frame counts as torn, and is dropped. */
+const outbox: Target = {
+  name: 'storage/outbox',
+  trials: 1000,
+  refusals: ['CORRUPT'],
+  open: () => async (trial) => {
+    const { random } = trial;
+    const folder = folderWith([]);
+    const made = new Outbox(folder);
+    for (let id = 1, count = random.between(1, 4); id <= count; id++) {
+      const bytes = () => Uint8Array.from(any.some(random, 20, () => random.below(256)));
+      const write = { id, key: `key ${id}`, epoch: any.text(random), sequence: id, time: id };
+      made.put({ ...write, seed: bytes(), operation: bytes(), provisional: bytes() });
+      if (random.chance(0.5)) made.settle({ id, index: id, time: id, outcome: resultNotKept() });
+      if (made.settled(id) && random.chance(0.3)) made.remove(id);
+    }
+    await new Promise<void>((resolve) => made.close(resolve));
+    const isSealed = random.chance(0.8);
+    const file = trial.input(folder.contentOf('outbox'), isSealed ? SEALED_OUTBOX : undefined);
+    const loaded = new Outbox(folderWith([['outbox', file]]));
+    if (loaded.lastId === 0) return REFUSED;
+    if (!isSealed || trial.isIntact) assert.deepEqual(contentOf(loaded), contentOf(made));
+    return null;
+  },
+};
+
+export const STORAGE: readonly Target[] = [identity, manifest, generation, log, fileIndex, outbox];
