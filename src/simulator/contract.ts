@@ -8,6 +8,7 @@ import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
 import type { TokenOptions } from '../modules/tokens/client.ts';
 import type { Message } from '../modules/webhooks/post.ts';
+import type { OfflineNode } from '../offline/contract.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';
@@ -25,6 +26,8 @@ export interface Workload {
   readonly level: number;
   /** The workload needs authentication and `createToken`. */
   readonly needsSecret?: boolean;
+  /** The workload needs `addDevice`. */
+  readonly needsDevices?: boolean;
   create(context: WorkloadContext): WorkloadRun;
 }
 
@@ -46,6 +49,11 @@ export interface WorkloadRun {
    * history.
    */
   check(): Promise<void>;
+  /**
+   * In runs with backups, the cluster is restored to a random point after `check`. Nothing may be
+   * written from the end of `check` until this is called.
+   */
+  checkRestored?(): Promise<void>;
 }
 
 export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime'> {
@@ -60,6 +68,19 @@ export interface PostedWrite {
   /** Idempotency key. */
   readonly key?: string | undefined;
   readonly timeoutMs: number;
+}
+
+/** A device in offline mode, with its own disk and clock. It is subject to network faults. */
+export interface SimulatedDevice {
+  /** Starts it, after a power cut if it is running. Calls on its earlier clients never finish. */
+  start(): Promise<OfflineNode>;
+  /** Stores the replica. */
+  checkpoint(): Promise<void>;
+  /** With `deaf`, its requests arrive but no responses. `offline` breaks its connections. */
+  setLink(link: 'online' | 'deaf' | 'offline'): void;
+  jumpClock(ms: number): void;
+  /** Returns a stopped device with a copy of this one's disk. */
+  copy(): SimulatedDevice;
 }
 
 /** Handles a webhook request. False simulates an error status. */
@@ -80,6 +101,8 @@ export interface Conditions {
   readonly soleVoter: boolean;
   /** No faults are injected, so no request is resent or overtaken on its way to the log. */
   readonly faultFree?: boolean;
+  /** The cluster may switch to an engine that generates other random numbers. */
+  readonly engineSwitches?: boolean;
   /** The feature level at bootstrap. */
   readonly firstLevel: number;
 }
@@ -116,6 +139,8 @@ export interface WorkloadContext {
   createToken?(node: number, name: string, options: TokenOptions): Promise<string>;
   /** Registers a webhook receiver and returns its URL. Absent when nodes are real processes. */
   serve?(receiver: Receiver): string;
+  /** Creates a stopped device with an empty disk. Absent when nodes are real processes. */
+  addDevice?(): SimulatedDevice;
   /**
    * Increments a summary counter such as `writes` or `unknown`, which is prefixed with the
    * workload's name.

@@ -115,6 +115,7 @@ class Scenario {
       clockJumps: options.faults.includes(clockJump),
       driftPpm: swarm.driftPpm,
       restarts: swarm.upgrade || options.faults.some(({ restarts }) => restarts),
+      engineSwitches: options.faults.includes(engineSwitch),
       faultFree: options.faults.length === 0,
       firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
@@ -190,6 +191,7 @@ class Scenario {
     await this.#waitFor('a restore does not finish', () => drill.hasEnded);
     drill.check();
     await client.close();
+    await this.#withTimeout('the checks of the restore do not finish', this.#load.checkRestored());
   }
 
   get #level(): number {

@@ -5,6 +5,7 @@ import type { Client } from '../client/contract.ts';
 import { connect } from '../client/remote/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { Cluster } from './cluster/cluster.ts';
+import { DeviceMachine } from './cluster/device.ts';
 import { post, postToken } from './cluster/direct-writes.ts';
 import { atObserver, OBSERVER } from './cluster/observer.ts';
 import { clientRuntime } from './cluster/virtual-clients.ts';
@@ -74,6 +75,15 @@ export class WorkloadRunner {
 
   async check(): Promise<void> {
     for (const run of this.#begun) await run.check();
+    await this.#closeClients();
+  }
+
+  async checkRestored(): Promise<void> {
+    for (const run of this.#begun) await run.checkRestored?.();
+    await this.#closeClients();
+  }
+
+  async #closeClients(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
   }
 
@@ -111,6 +121,7 @@ export class WorkloadRunner {
       post: (node, write) => post(run, this.#cluster.machines[node - 1]!, write),
       createToken: (node, ...what) => postToken(run, this.#cluster.machines[node - 1]!, ...what),
       serve: (receiver) => this.#cluster.receivers.add(receiver),
+      addDevice: () => new DeviceMachine(this.#cluster),
       count: (what, by) => run.count(`${name} ${what}`, by),
     };
   }

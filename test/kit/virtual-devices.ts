@@ -1,16 +1,10 @@
 /** Devices in offline mode on virtual clusters, each in its own process with a disk that survives restarts. */
-import { createEmbeddedDriver } from '../../src/client/embedded.ts';
-import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { NodeService } from '../../src/node/contract.ts';
-import { withStatementLog } from '../../src/node/reports/statement-log.ts';
 import type { ObserverOptions, ObserverService } from '../../src/observer/contract.ts';
-import { openOfflineClients } from '../../src/offline/client.ts';
 import type { OfflineNode, SyncStatus } from '../../src/offline/contract.ts';
-import { openOffline } from '../../src/offline/service.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
+import { openDeviceClients, openVirtualDevice } from '../../src/simulator/cluster/device.ts';
 import { openVirtualObserver } from '../../src/simulator/cluster/observer.ts';
-import { DATA_FOLDER } from '../../src/simulator/cluster/virtual-node.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { engineUnderTest } from './engine.ts';
 import type { ServedCluster } from './virtual-clients.ts';
 import { urlOf } from './virtual-cluster.ts';
@@ -45,30 +39,19 @@ export class VirtualDevice {
   }
 
   #open(runtime: VirtualProcess): Promise<OfflineNode> {
-    const { platform } = runtime;
     const urls = this.#cluster.members.map(({ id }) => urlOf(id));
-    const { functions } = this.options;
-    const common = { platform, limits: DEFAULT_LIMITS, logger: silentLogger, functions };
     this.observer = openVirtualObserver(runtime, {
       urls,
       engine: engineUnderTest(),
       ...this.options,
     });
-    const settings = { logStatements: false, slowQueryMs: Infinity };
-    const logged = withStatementLog(this.observer, { ...common, settings, monotonicMs: () => 0 });
-    this.service = openOffline(this.observer, runtime.folder(DATA_FOLDER), common).extend(logged);
+    this.service = openVirtualDevice(runtime, this.observer, this.options.functions);
     return this.openClients();
   }
 
   /** Another client of the running node, as in a second tab. */
   openClients(): Promise<OfflineNode> {
-    const { platform } = this.process;
-    return openOfflineClients(createEmbeddedDriver(this.service, platform), {
-      wallMs: () => platform.clock.wallMs(),
-      listenerFailed(error) {
-        throw error;
-      },
-    });
+    return openDeviceClients(this.process, this.service);
   }
 
   /** Resolves when the current start has data. */

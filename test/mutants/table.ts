@@ -5,6 +5,7 @@ import { LONG_WRITES } from './fields/long-writes.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
 import { MODULES } from './fields/modules.ts';
 import { OBSERVERS } from './fields/observers.ts';
+import { OFFLINE } from './fields/offline.ts';
 import { READS } from './fields/reads.ts';
 import { SESSIONS } from './fields/sessions.ts';
 import { SNAPSHOTS } from './fields/snapshots.ts';
@@ -26,6 +27,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   'long writes': LONG_WRITES,
   tokens: TOKENS,
   observers: OBSERVERS,
+  offline: OFFLINE,
   upgrades: UPGRADES,
 };
 

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import type { Client, Transaction } from '../../src/client/contract.ts';
 import type { Cache } from '../../src/modules/cache/client.ts';
 import type { WebhookTarget } from '../../src/modules/webhooks/client.ts';
-import type { Workload } from '../../src/simulator/contract.ts';
+import type { SimulatedDevice, Workload } from '../../src/simulator/contract.ts';
 import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import { cache } from '../../src/simulator/workloads/cache.ts';
@@ -40,6 +40,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   cache: ['gets', 'swaps', 'takes'],
   consistency: ['writes', 'linearizable', 'session', 'maxLagMs', 'stale'],
   counters: ['gets', 'adds', 'sets', 'deletes', 'numbers', 'limiters', 'failed'],
+  devices: ['writes', 'reads', 'results', 'rejections', 'reloads', 'copies', 'discards'],
   eviction: ['sets', 'gets', 'full looks'],
   feed: ['writes', 'transactions', 'readings', 'heard', 'posts', 'failed'],
   concurrent: ['increments', 'shifts', 'bookings', 'plain', 'reruns'],
@@ -98,9 +99,23 @@ function run(name: string, lie: Lie = () => ({})): Promise<RunResult> {
           const db = context.connect(options);
           return { ...db, ...lie(db) };
         },
+        addDevice: () => lyingDevice(context.addDevice!(), lie),
       }),
   };
   return simulate(2, { engine, kind: 'node', workloads: [workload], faults: [], swarm: CALM });
+}
+
+function lyingDevice(device: SimulatedDevice, lie: Lie): SimulatedDevice {
+  return {
+    async start() {
+      const node = await device.start();
+      return { ...node, client: { ...node.client, ...lie(node.client) } };
+    },
+    checkpoint: () => device.checkpoint(),
+    setLink: (link) => device.setLink(link),
+    jumpClock: (ms) => device.jumpClock(ms),
+    copy: () => lyingDevice(device.copy(), lie),
+  };
 }
 
 /** Every fifth call goes wrong. */
@@ -250,6 +265,8 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
     (db) => ({ counter: (name: string) => ({ ...db.counter(name), get: db.counter('none').get }) }),
     /not linearizable/,
   ],
+  ['devices', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice/],
+  ['devices', 'old answers', (db) => ({ query: remembered(db.query) }), /misses/],
   ['eviction', 'a key that goes out of turn', withoutFirstKey, /was evicted/],
   [
     'feed',

@@ -26,7 +26,7 @@ const given = process.env['SOAK'];
 const plan: Plan = given === undefined ? ONE_ROUND : JSON.parse(given);
 const faults = chosen(FAULTS, plan.faults);
 const workloads = chosen(
-  WORKLOADS.filter(({ needsSecret }) => !needsSecret),
+  WORKLOADS.filter(({ needsSecret, needsDevices }) => !needsSecret && !needsDevices),
   plan.workloads,
 );
 /** Faults and runtimes that were part of a round. */

@@ -19,8 +19,12 @@ export function twinOf(engine: Engine): Engine {
       host.random(out);
       for (let at = 0; at < out.length; at++) out[at]! ^= 0xff;
     };
-    const monotonicMs = (): number => host.monotonicMs();
-    return engine.openWriter(store, { wallMs: () => host.wallMs(), monotonicMs, random }, ...rest);
+    const clocks = {
+      wallMs: () => host.wallMs(),
+      idMs: () => host.idMs?.() ?? host.wallMs(),
+      monotonicMs: () => host.monotonicMs(),
+    };
+    return engine.openWriter(store, { ...clocks, random }, ...rest);
   };
   return twin;
 }

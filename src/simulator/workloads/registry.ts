@@ -5,6 +5,7 @@ import { cache } from './cache.ts';
 import { concurrent } from './concurrent.ts';
 import { consistency } from './consistency.ts';
 import { counters } from './counters.ts';
+import { devices } from './devices.ts';
 import { eviction } from './eviction.ts';
 import { feed } from './feed.ts';
 import { guards } from './guards.ts';
@@ -31,6 +32,7 @@ export const WORKLOADS: readonly Workload[] = [
   concurrent,
   consistency,
   counters,
+  devices,
   feed,
   guards,
   ids,

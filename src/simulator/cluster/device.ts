@@ -1,0 +1,136 @@
+/** Simulated devices in offline mode. */
+import { createEmbeddedDriver } from '../../client/embedded.ts';
+import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import type { NodeService } from '../../node/contract.ts';
+import type { ObserverOptions, ObserverService } from '../../observer/contract.ts';
+import { openOfflineClients } from '../../offline/client.ts';
+import type { OfflineNode } from '../../offline/contract.ts';
+import { openOffline } from '../../offline/service.ts';
+import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
+import { silentLogger } from '../../telemetry/logger.ts';
+import { type SimulatedDevice, Violation } from '../contract.ts';
+import { type Cluster, loggerOf } from './cluster.ts';
+import { copyDisk } from './copy-disk.ts';
+import { openVirtualObserver } from './observer.ts';
+import { clientRuntime, explained } from './virtual-clients.ts';
+import { DATA_FOLDER, urlOf } from './virtual-node.ts';
+
+type LinkState = Parameters<SimulatedDevice['setLink']>[0];
+
+/** Adds an outbox to an observer. Throws the errors of `openOffline`. */
+export function openVirtualDevice(
+  runtime: VirtualRuntime,
+  observer: ObserverService,
+  functions?: ObserverOptions['functions'],
+): NodeService {
+  const options = {
+    platform: runtime.platform,
+    limits: DEFAULT_LIMITS,
+    logger: silentLogger,
+    functions,
+  };
+  const offline = openOffline(observer, runtime.folder(DATA_FOLDER), options);
+  return offline.extend(explained(observer, runtime));
+}
+
+export function openDeviceClients(
+  { platform }: VirtualRuntime,
+  service: NodeService,
+): Promise<OfflineNode> {
+  return openOfflineClients(createEmbeddedDriver(service, platform), {
+    wallMs: () => platform.clock.wallMs(),
+    listenerFailed(error) {
+      throw error;
+    },
+  });
+}
+
+export class DeviceMachine implements SimulatedDevice {
+  readonly #cluster: Cluster;
+  readonly #process: VirtualProcess;
+  #observer: ObserverService | null = null;
+  #link: LinkState = 'online';
+  /** Null until the first `start`. */
+  #started: ((node: Promise<OfflineNode>) => void) | null = null;
+
+  constructor(cluster: Cluster) {
+    const { run } = cluster;
+    this.#cluster = cluster;
+    this.#process = run.world.createProcess(`d${run.world.processes.length}`, (runtime) =>
+      this.#started?.(this.#open(runtime)),
+    );
+    this.#process.kill();
+    run.always(() => this.#check());
+  }
+
+  start(): Promise<OfflineNode> {
+    this.#log('starts');
+    this.#observer = null;
+    this.#process.crash();
+    return new Promise((resolve) => {
+      this.#started = resolve;
+      this.#process.restart();
+    });
+  }
+
+  #open(runtime: VirtualProcess): Promise<OfflineNode> {
+    const { run, swarm, secret, engines, initialMachines } = this.#cluster;
+    const real = clientRuntime(runtime);
+    // A cut would be undone when a network fault heals. Nobody listens on this port.
+    const dial: ClientRuntime['dial'] = (url, events) =>
+      real.dial(this.#link === 'offline' ? url.replace(/(\/n\d+):\d+/, '$1:1') : url, events);
+    this.#observer = openVirtualObserver(runtime, {
+      urls: initialMachines.map(({ id }) => urlOf(id)),
+      runtime: { ...real, dial },
+      engine: engines[0]!,
+      extraEngines: engines.slice(1),
+      token: secret ?? null,
+      checkpoint: swarm.checkpoint,
+      logger: loggerOf(runtime.name, run.log),
+    });
+    return openDeviceClients(runtime, openVirtualDevice(runtime, this.#observer));
+  }
+
+  checkpoint(): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.#observer!.checkpoint((error) => (error ? reject(error) : resolve())),
+    );
+  }
+
+  setLink(link: LinkState): void {
+    const { network } = this.#cluster.run.world;
+    const { name } = this.#process;
+    this.#log(`is ${link}`);
+    this.#link = link;
+    for (const machine of this.#cluster.machines) {
+      if (link === 'offline') network.reset(machine.name, name);
+      if (link === 'deaf') network.clog(machine.name, name);
+      else network.unclog(machine.name, name);
+    }
+  }
+
+  jumpClock(ms: number): void {
+    this.#process.clock.jumpWall(ms);
+  }
+
+  copy(): DeviceMachine {
+    const copy = new DeviceMachine(this.#cluster);
+    this.#log(`is copied to ${copy.#process.name}`);
+    copyDisk(this.#process)(copy.#process);
+    return copy;
+  }
+
+  #log(event: string): void {
+    this.#cluster.run.log?.(`${this.#process.name} ${event}`);
+  }
+
+  #check(): void {
+    if (this.#observer === null) return;
+    const { name } = this.#process;
+    const { ok, reasons } = this.#observer.live();
+    if (!ok) throw new Error(`${name} failed although no disk fault was injected: ${reasons}`);
+    if (this.#observer.observing().counters.repairs > 0)
+      throw new Violation(`the replica of ${name} differed from the cluster`);
+  }
+}
