@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { copyDisk } from '../../src/simulator/cluster/copy-disk.ts';
 import { SECRET } from '../access/kit.ts';
 import type { ServedCluster } from '../kit/virtual-clients.ts';
+import { urlOf } from '../kit/virtual-cluster.ts';
 import type { VirtualDevice } from '../kit/virtual-devices.ts';
 import { ADD, errorOf, IDS, INCREMENT, TALLY, withCluster, withDevice } from './kit.ts';
 
@@ -127,4 +128,27 @@ test('a write that rolls back or leaves a dangling key does not affect the other
   expect(await server.queryColumn(IDS)).toEqual(['x', 'x2']);
   expect(sync.status().rejected).toBe(3);
   await server.execute("INSERT INTO notes (notes) VALUES ('integrity-check')");
+});
+
+test('a write disappears if its response arrives after a restore has removed it', async () => {
+  const { cluster, server, addDevice, pass } = await withCluster();
+  const leader = (await server.status()).leader!;
+  // The replica follows another node, so that only the response is late.
+  const device = await addDevice({ urls: [urlOf((leader % 3) + 1)] });
+  const { client: db, sync } = device.node;
+  for (let i = 0; i < 2; i++) await (await db.execute(INCREMENT)).confirmed;
+  await pass(1000);
+  const backup = await cluster.copy();
+  const { network } = cluster.world;
+  network.clog(`n${leader}`, device.process.name);
+  await db.execute(INCREMENT);
+  await pass(50);
+  await cluster.restore(backup);
+  await pass(100);
+  expect(sync.status().pending).toBe(1);
+  expect(await db.queryValue(TALLY, [], { consistency: 'session' })).toBe(2);
+  network.unclog(`n${leader}`, device.process.name);
+  await pass(20);
+  expect(sync.status()).toMatchObject({ pending: 0, lastError: { code: 'VERSION_MISMATCH' } });
+  expect(await db.queryValue(TALLY)).toBe(2);
 });

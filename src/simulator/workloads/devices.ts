@@ -25,6 +25,8 @@ const QUERY = 'SELECT id, tag FROM device_writes ORDER BY rowid';
 const DEVICES = 2;
 const MAX_COPIES = 2;
 const SLOTS = 4;
+const TAKE_SLOTS = `REPLACE INTO device_slots VALUES ${Array.from({ length: SLOTS }, (_, slot) => `(${slot})`)}`;
+const FREE_SLOTS = 'DELETE FROM device_slots';
 const UUID_TIME_CHARS = 13;
 const HOUR_MS = 3_600_000;
 
@@ -171,6 +173,18 @@ class User {
     context.count('reloads');
   }
 
+  /** Writes on outdated data, and breaks the connection before the response arrives. */
+  async #loseResponse(): Promise<void> {
+    const { context } = this.#history;
+    this.device.setLink('deaf');
+    await context.sleep(this.#random.pick([1, 200]));
+    await Promise.all([this.write(), this.write(), this.write()]);
+    await context.sleep(50);
+    this.device.setLink('offline');
+    await context.sleep(1);
+    this.device.setLink('online');
+  }
+
   async #discard(): Promise<void> {
     const { context, revocable } = this.#history;
     const { sync } = this.node;
@@ -200,6 +214,7 @@ class User {
     if (random.chance(0.35))
       this.device.setLink(random.pick(['online', 'online', 'deaf', 'offline'] as const));
     await Promise.all(Array.from({ length: random.pick([0, 1, 1, 3]) }, () => this.write()));
+    if (this.node.sync.status().online && random.chance(0.2)) await this.#loseResponse();
     if (random.chance(0.12)) await this.#reload();
     if (random.chance(0.06)) await this.#discard();
     await this.#takeRejections();
@@ -306,9 +321,12 @@ function create(context: WorkloadContext): WorkloadRun {
     },
     actors: [
       ...Array.from({ length: DEVICES }, (_, number) => () => use(users[number]!)),
-      // A write that was rejected would then succeed, if it ran again.
-      ...actors(context, 'cleaner', 1, (actor) =>
-        actor.attempt('cleanings', actor.db.execute('DELETE FROM device_slots')),
+      // Once the slots are free, a rejected write would succeed if it ran again.
+      ...actors(context, 'rival', 1, (actor) =>
+        actor.attempt(
+          'rival writes',
+          actor.db.execute(actor.random.pick([TAKE_SLOTS, FREE_SLOTS])),
+        ),
       ),
     ],
     async check() {

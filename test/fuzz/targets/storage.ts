@@ -291,7 +291,7 @@ const SEALED_OUTBOX: Mutator = sealing(12, (bytes, view) => {
   view.setUint32(8, crc32c(bytes, 12), true);
 });
 
-function contentOf({ owner, pending, applied, rejected }: Outbox): unknown {
+function recordsOf({ owner, pending, applied, rejected }: Outbox): unknown {
   return [owner, [...pending], [...applied], [...rejected]];
 }
 
@@ -316,7 +316,7 @@ const outbox: Target = {
     const file = trial.input(folder.contentOf('outbox'), isSealed ? SEALED_OUTBOX : undefined);
     const loaded = new Outbox(folderWith([['outbox', file]]));
     if (loaded.lastId === 0) return REFUSED;
-    if (!isSealed || trial.isIntact) assert.deepEqual(contentOf(loaded), contentOf(made));
+    if (!isSealed || trial.isIntact) assert.deepEqual(recordsOf(loaded), recordsOf(made));
     return null;
   },
 };
