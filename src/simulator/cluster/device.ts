@@ -48,7 +48,7 @@ export function openDeviceClients(
 
 export class DeviceMachine implements SimulatedDevice {
   readonly #cluster: Cluster;
-  readonly #process: VirtualProcess;
+  readonly #runtime: VirtualProcess;
   #observer: ObserverService | null = null;
   #link: LinkState = 'online';
   /** Null until the first `start`. */
@@ -57,20 +57,20 @@ export class DeviceMachine implements SimulatedDevice {
   constructor(cluster: Cluster) {
     const { run } = cluster;
     this.#cluster = cluster;
-    this.#process = run.world.createProcess(`d${run.world.processes.length}`, (runtime) =>
+    this.#runtime = run.world.createProcess(`d${run.world.processes.length}`, (runtime) =>
       this.#started?.(this.#open(runtime)),
     );
-    this.#process.kill();
+    this.#runtime.kill();
     run.always(() => this.#check());
   }
 
   start(): Promise<OfflineNode> {
     this.#log('starts');
     this.#observer = null;
-    this.#process.crash();
+    this.#runtime.crash();
     return new Promise((resolve) => {
       this.#started = resolve;
-      this.#process.restart();
+      this.#runtime.restart();
     });
   }
 
@@ -100,7 +100,7 @@ export class DeviceMachine implements SimulatedDevice {
 
   setLink(link: LinkState): void {
     const { network } = this.#cluster.run.world;
-    const { name } = this.#process;
+    const { name } = this.#runtime;
     this.#log(`is ${link}`);
     this.#link = link;
     for (const machine of this.#cluster.machines) {
@@ -111,23 +111,23 @@ export class DeviceMachine implements SimulatedDevice {
   }
 
   jumpClock(ms: number): void {
-    this.#process.clock.jumpWall(ms);
+    this.#runtime.clock.jumpWall(ms);
   }
 
   copy(): DeviceMachine {
     const copy = new DeviceMachine(this.#cluster);
-    this.#log(`is copied to ${copy.#process.name}`);
-    copyDisk(this.#process)(copy.#process);
+    this.#log(`is copied to ${copy.#runtime.name}`);
+    copyDisk(this.#runtime)(copy.#runtime);
     return copy;
   }
 
   #log(event: string): void {
-    this.#cluster.run.log?.(`${this.#process.name} ${event}`);
+    this.#cluster.run.log?.(`${this.#runtime.name} ${event}`);
   }
 
   #check(): void {
     if (this.#observer === null) return;
-    const { name } = this.#process;
+    const { name } = this.#runtime;
     const { ok, reasons } = this.#observer.live();
     if (!ok) throw new Error(`${name} failed although no disk fault was injected: ${reasons}`);
     if (this.#observer.observing().counters.repairs > 0)
