@@ -19,13 +19,7 @@ import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import { hexOf } from '../wire/hex.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
-import {
-  epochPrefix,
-  epochStart,
-  NO_POSITION,
-  WRITE_SEED_BYTES,
-  type WritePosition,
-} from '../wire/upload.ts';
+import { epochPrefix, NO_POSITION, WRITE_SEED_BYTES, type WritePosition } from '../wire/upload.ts';
 import type { HoldReason } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
@@ -65,8 +59,6 @@ export class Device implements ObserverFollower {
   readonly #refusals: Refusals;
   readonly #uploader: Uploader;
   #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
-  /** The cluster has forgotten the epochs up to this one. */
-  #horizon = '';
   /** The user of the latest connection in this run. */
   #user: string | null = null;
   #isOnline = false;
@@ -228,8 +220,8 @@ export class Device implements ObserverFollower {
     if (this.#epoch === null || now - this.#epoch.startedAt > EPOCH_MS) {
       const random = new Uint8Array(10);
       this.#options.platform.entropy.fill(random);
-      // With a clock that is far behind, the cluster would forget the epoch early, or refuse it.
-      const start = Math.max(now, this.#observer.machine.wall, epochStart(this.#horizon) + 1);
+      // With a clock that is far behind, the cluster would forget the epoch early.
+      const start = Math.max(now, this.#observer.machine.wall);
       const id = epochPrefix(start) + hexOf(random);
       this.#epoch = { id, startedAt: now, sequence: 0 };
     }
@@ -305,10 +297,9 @@ export class Device implements ObserverFollower {
       outbox.settle({ id: write.id, index, time: this.#wallMs, outcome: explained(outcome) });
     }
     this.#adopt();
-    this.#horizon = progress.horizon;
     this.#epoch = null;
     for (const write of outbox.pending.values())
-      if (write.epoch <= this.#horizon) outbox.put({ ...write, ...this.#nextPosition() });
+      if (write.epoch <= progress.horizon) outbox.put({ ...write, ...this.#nextPosition() });
     // The renumbered writes precede others, so their epoch must not continue.
     this.#epoch = null;
     this.#changedOutbox();
@@ -424,12 +415,10 @@ export class Device implements ObserverFollower {
         'the cluster was restored from a backup that lacks confirmed writes of this device',
       );
     }
-    this.#horizon = progress.horizon;
-    if (this.#epoch !== null && this.#epoch.id <= this.#horizon) this.#epoch = null;
-    // After a change of the clock, a later write can have an older epoch.
-    for (const { epoch } of outbox.pending.values())
-      if (epoch <= this.#horizon) return this.#hold('expired');
-    return progress;
+    if (this.#epoch !== null && this.#epoch.id <= progress.horizon) this.#epoch = null;
+    return first !== undefined && first.epoch <= progress.horizon
+      ? this.#hold('expired')
+      : progress;
   }
 
   #hold(reason: HoldReason): null {

@@ -108,11 +108,6 @@ export function epochPrefix(wallMs: number): string {
   return Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, '0');
 }
 
-/** The start time of an epoch; 0 for ''. */
-export function epochStart(epoch: string): number {
-  return Number.parseInt(epoch.slice(0, 12), 16) || 0;
-}
-
 export const OUTCOMES: Layout<readonly Uint8Array[]> = /* @__PURE__ */ list(BLOB);
 
 export function encode<T>(layout: Layout<T>, value: T): Uint8Array {
