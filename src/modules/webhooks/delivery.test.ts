@@ -229,6 +229,18 @@ test('a new leader honours Retry-After, which is at most an hour', async () => {
   expect(scene.attempts).toHaveLength(1);
 });
 
+test('a new leader whose clock is behind does not prolong a backoff', async () => {
+  const scene = new Scene(3, 3);
+  scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
+  await scene.insert(1);
+  await scene.hook();
+  await scene.pass(1000);
+  for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
+  await scene.replaceLeader();
+  await scene.pass(10_000);
+  expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
+});
+
 test.each([429, 502, 504, 500])('status %i throttles only if it means overload', async (status) => {
   const scene = new Scene(3);
   scene.respond = () => (scene.attempts.length === 0 ? status : 200);

@@ -105,12 +105,14 @@ export class Delivery {
 
   /** Rejects after a cluster failure. */
   async run(): Promise<void> {
-    const { watchers, options } = this.#node;
+    const { watchers, options, replica } = this.#node;
     const unwatch = watchers.watch(() => {
       if (this.#webhook === undefined) this.#stop.abort();
     });
     try {
-      const leftMs = (this.#webhook?.retryAt ?? 0) - options.platform.clock.wallMs();
+      // This node's clock may be behind the one that set the time.
+      const now = Math.max(options.platform.clock.wallMs(), replica.stateMachine.wall);
+      const leftMs = (this.#webhook?.retryAt ?? 0) - now;
       await this.#pause(Math.min(leftMs, MAX_RETRY_AFTER_MS));
       for (let webhook = this.#webhook; webhook; webhook = this.#webhook) await this.#step(webhook);
     } catch (thrown) {
