@@ -40,7 +40,7 @@ const MAX_APPLIED_BYTES = 32 * MIB;
 const EPOCH_MS = 24 * 3_600_000;
 /** After a rebase of more writes than this, the next one waits for a multiple of its duration. */
 const QUICK_REBASE_WRITES = 256;
-const REBASE_PAUSE_FACTOR = 4;
+const REBASE_PAUSE_FACTOR = 9;
 
 export type DeviceOptions = Pick<ObserverOptions, 'platform' | 'limits' | 'logger' | 'functions'>;
 type Done = (error: QuorliteError | null) => void;

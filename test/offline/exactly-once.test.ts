@@ -130,6 +130,26 @@ test('a write that rolls back or leaves a dangling key does not affect the other
   await server.execute("INSERT INTO notes (notes) VALUES ('integrity-check')");
 });
 
+test.each([
+  "INSERT OR FAIL INTO todos VALUES ('partial', '', 0), ('theirs', '', 0)",
+  "INSERT INTO links VALUES ('parent')",
+])('the first rejected statement of an upload leaves nothing: %s', async (rejected) => {
+  const { server, addDevice } = await withCluster();
+  await server.batch(`CREATE TABLE links (todo REFERENCES todos DEFERRABLE INITIALLY DEFERRED);
+    INSERT INTO todos VALUES ('parent', '', 0)`);
+  const device = await addDevice();
+  const { client: db, sync } = device.node;
+  await device.disconnect();
+  for (const sql of [INCREMENT, rejected, INCREMENT]) await db.execute(sql);
+  await server.batch("DELETE FROM todos; INSERT INTO todos VALUES ('theirs', '', 0)");
+  device.reconnect();
+  await device.synced();
+  expect(await server.queryColumn(IDS)).toEqual(['theirs']);
+  expect(await server.query('SELECT * FROM links')).toEqual([]);
+  expect(await server.queryValue(TALLY)).toBe(2);
+  expect(sync.status().rejected).toBe(1);
+});
+
 test('a write disappears if its response arrives after a restore has removed it', async () => {
   const { cluster, server, addDevice, pass } = await withCluster();
   const leader = (await server.status()).leader!;

@@ -1,9 +1,12 @@
 /**
  * The `upload` operation: applies the writes from a device's outbox, each at most once (decision 0051).
  *
- * Each write runs in its own savepoint, so a rejected one does not affect the others. The same transaction records the
- * epoch's last sequence number and every rejection in `quorlite_uploads`. The record therefore reaches replicas, backups
- * and the device together with the data, and a write that is sent again gets its first outcome.
+ * A rejected write does not affect the others. The same transaction records the epoch's last sequence number and every
+ * rejection in `quorlite_uploads`. The record therefore reaches replicas, backups and the device together with the data,
+ * and a write that is sent again gets its first outcome.
+ *
+ * Savepoints double the cost of a short statement, so an upload first runs its statements without them. The first failure
+ * starts it again, with a savepoint for each.
  */
 import { forgetHistory, Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
@@ -86,6 +89,7 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
   const count = input.uint();
   if (count > MAX_UPLOAD_WRITES) throw malformed(`an upload of ${count} writes`);
   const progress = head.epoch === '' ? null : new Progress(context, head);
+  const isOptimistic = count > 1 && !context.skip;
   const outcomes: Uint8Array[] = [];
   const settled: Settled[] = [];
   for (let bytes = 0, previous = 0; outcomes.length < count && bytes <= MAX_RESULT_BYTES; ) {
@@ -95,7 +99,7 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
     previous = sequence;
     let outcome = progress?.outcomeOf(write);
     if (outcome === undefined) {
-      outcome = yield* runWrite(context, write, input.at, outcomes.length);
+      outcome = yield* runWrite(context, write, input.at, outcomes.length, isOptimistic);
       settled.push({ sequence, outcome });
     }
     outcomes.push(outcome);
@@ -112,6 +116,7 @@ function* runWrite(
   { time, seed, isRejected, body }: UploadedWrite,
   end: number,
   position: number,
+  isOptimistic: boolean,
 ): Sliced<Uint8Array> {
   if (isRejected) {
     if (body.length > MAX_REJECTION_BYTES || decodeOutcome(body).ok) throw malformed('a rejection');
@@ -133,23 +138,24 @@ function* runWrite(
   context.capture?.next();
   context.end = end;
   input.at = end - body.length;
+  const op = input.u8();
+  context.textAt = input.at + 1;
+  const isUnprotected = isOptimistic && op === Op.execute;
   try {
-    return encodeOutcome({ ok: true, index: 0, result: yield* dispatch(context) });
+    const result = isUnprotected ? runExecute(context) : yield* runInSavepoint(context, op);
+    return encodeOutcome({ ok: true, index: 0, result });
   } catch (thrown) {
     if (isCrash(thrown) || isLimit(thrown)) throw thrown;
     const error = publicError(thrown);
-    if (writer.autocommit()) throw new PartFailed(position, error);
+    if (isUnprotected || writer.autocommit()) throw new PartFailed(position, error);
     return encodeOutcome({ ok: false, index: 0, error });
   }
 }
 
-function dispatch(context: CommandContext): Sliced<OperationResult> {
-  const { input } = context;
-  const op = input.u8();
-  // Transactions and atomic batches have their own savepoint.
+function runInSavepoint(context: CommandContext, op: number): Sliced<OperationResult> {
+  // Transactions and atomic batches open their own.
   if (op === Op.txn) return runTxn(context);
   if (op === Op.batch) return runBatch(context);
-  context.textAt = input.at + 1;
   // biome-ignore lint/correctness/useYield: a single statement does not yield
   return slicedSavepoint(context, 'write', function* () {
     return runExecute(context);

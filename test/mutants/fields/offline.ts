@@ -64,8 +64,8 @@ export const OFFLINE: readonly Mutant[] = [
   {
     name: 'an upload goes on after OR ROLLBACK',
     file: 'src/state-machine/database/upload.ts',
-    find: 'if (writer.autocommit()) throw new PartFailed(position, error);',
-    put: '',
+    find: 'if (isUnprotected || writer.autocommit()) throw',
+    put: 'if (isUnprotected) throw',
     runs: DEVICES,
   },
   {
