@@ -173,7 +173,7 @@ export interface EngineParts {
  * Applications do not need its members.
  */
 export interface Engine {
-  /** Identifies the build. All nodes of a cluster must run the same one. */
+  /** Identifies the build. All nodes of a cluster apply an entry with the same one. */
   readonly id: EngineId;
   /** The optional features that the engine supports. */
   readonly capabilities: EngineCapabilities;

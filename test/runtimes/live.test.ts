@@ -2,14 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { build } from 'esbuild';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { nextRows } from '../kit/live.ts';
 import { patientClient } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
 import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
@@ -31,23 +29,15 @@ async function browser(): Promise<(url: string) => Promise<BrowserPage>> {
   };
 }
 
-/** The hook, under Preact, shows the notes in the page; the store counts them in its title. */
-async function app(): Promise<string> {
-  const contents = `import { h, render } from 'preact';
-    ${['function follow', 'function useLive', 'const liveStore'].map(sample).join('\n')}
-    const Notes = () => useLive(db, 'SELECT text FROM notes WHERE id > ?', [0]).rows?.map(({ text }) => text).join();
-    document.body.replaceChildren();
-    render(h(Notes), document.body);
-    liveStore(db, 'SELECT id FROM notes').subscribe(({ rows }) => (document.title = rows?.length));`;
-  const alias = { react: 'preact/hooks' };
-  const built = await build({
-    stdin: { contents, resolveDir: ROOT },
-    alias,
-    bundle: true,
-    write: false,
-  });
-  return built.outputFiles[0]!.text;
-}
+/** Shows the notes in the page, and counts them in its title. */
+const APP = `document.body.replaceChildren();
+  void (async () => {
+    for await (const rows of db.live('SELECT text FROM notes WHERE id > ?', [0]))
+      document.body.textContent = rows.map(({ text }) => text).join();
+  })();
+  void (async () => {
+    for await (const rows of db.live('SELECT id FROM notes')) document.title = rows.length;
+  })();`;
 
 describe.skipIf(NO_CHROMIUM !== null)(`in pages ${NO_CHROMIUM ?? ''}`, { timeout }, () => {
   test.each(["opfs('a')", "indexedDb('a'), inWorker: false"])(
@@ -62,7 +52,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`in pages ${NO_CHROMIUM ?? ''}`, { timeout
         await tab.evaluate(`import('/quorlite.js')
         .then((Q) => Q.startNode({ log: 'warn', storage: Q.${config} }))
         .then((node) => (globalThis.db = node.client).execute('${TABLE}'))`);
-        await tab.evaluate(await app());
+        await tab.evaluate(APP);
         await tab.waitForFunction("document.title === '0'");
       }
       const [first, second] = tabs as [BrowserPage, BrowserPage];

@@ -1,9 +1,11 @@
 /** Loads another published build of SQLite's official `sqlite3.wasm`, on servers and in browsers. */
 import { sha256 } from '@noble/hashes/sha2.js';
+import { must } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import { hexOf } from '../../src/wire/hex.ts';
 import type { Engine } from '../engine.ts';
-import { engineOfParts } from '../reader-thread/engine-of-parts.ts';
+import { createSqliteEngine } from '../sqlite/engine.ts';
+import { withProbed } from '../sqlite/known.ts';
 
 /** The engine shares all other modules with `base`, the default engine. Rejects with `CONFIG_INVALID`. */
 export async function loadOtherBuild(
@@ -13,9 +15,11 @@ export async function loadOtherBuild(
 ): Promise<Engine> {
   try {
     const bytes = await read();
-    const parts = base.parts!;
-    const modules = { ...parts.modules, sqlite: await WebAssembly.compile(bytes) };
-    return await engineOfParts({ ...parts, hash: hexOf(sha256(bytes)), modules });
+    const sqlite = await WebAssembly.compile(bytes);
+    const trampolines = must(base.parts!.modules['trampolines']);
+    return createSqliteEngine(
+      await withProbed({ sqlite, trampolines, hash: hexOf(sha256(bytes)) }),
+    );
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new QuorliteError('CONFIG_INVALID', `the engine ${place} cannot be loaded: ${reason}`, {
