@@ -35,7 +35,8 @@ export const engineSwitch: Fault = {
     const machine = () => cluster.leader?.node?.inside.replica.stateMachine;
     const before = machine();
     if (before === undefined || before.level < SWITCHES_FROM_LEVEL) return false;
-    const engine = cluster.engines.find((one) => one !== before.engine)!;
+    const engine = cluster.engines.find((one) => one !== before.engine);
+    if (engine === undefined) return false;
     const { electionMs } = cluster.swarm;
     sendAdminRequest(cluster, random, { op: 'switchEngine', engine: engine.id.name }, electionMs);
     return cluster.run.until(() => machine()?.engine === engine, electionMs);

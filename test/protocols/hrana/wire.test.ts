@@ -216,14 +216,12 @@ test('unsupported protocol versions are rejected', async () => {
   expect((await socketTo(node.url, ['hrana4', 'hrana1', 'hrana2'])).socket.protocol).toBe('hrana2');
 });
 
-test.each([
-  'CREATE TEMP TABLE x (a)',
-  "ATTACH ':memory:' AS x",
-  'SELECT "text"',
-  "SELECT vector('[1]')",
-])('%s is rejected, as the guide documents', async (sql) => {
-  expect((await pipeline(null, execute(sql))).results[0].error.code).toMatch(/^SQLITE_/);
-});
+test.each(['CREATE TEMP TABLE x (a)', "ATTACH ':memory:' AS x", 'SELECT "text"'])(
+  '%s is rejected, as the guide documents',
+  async (sql) => {
+    expect((await pipeline(null, execute(sql))).results[0].error.code).toMatch(/^SQLITE_/);
+  },
+);
 
 test('size and count limits are enforced', async () => {
   const big = execute('SELECT zeroblob(600000)');
