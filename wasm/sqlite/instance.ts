@@ -246,6 +246,7 @@ export class Instance {
 
   /** Adds a WebAssembly function to SQLite's function table, and returns its index. */
   pointerTo(exported: WebAssembly.ExportValue): number {
+    assert(typeof exported === 'function', 'only a function has a pointer');
     const index = this.#table!.grow(1);
     this.#table!.set(index, exported);
     return index;
