@@ -52,7 +52,7 @@ const FORMS = {
 
 /** These entry points send each statement as a transaction of its own, before they know the next. */
 const STATEMENT_BY_STATEMENT =
-  /^(\w+|Hrana over \w+:) execute$(?<!^rqlite execute)|^kysely connection$/;
+  /^(\w+|Hrana over \w+:) execute$(?<!^rqlite execute)|^kysely connection$|^sqlite3 statements$/;
 
 const HAS_REFERENCE =
   spawnSync('sqlite3', [':memory:', `${SETUP} DELETE FROM log LIMIT 1`]).status === 0;
