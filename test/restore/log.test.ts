@@ -123,7 +123,9 @@ test.each([
 
 test('long writes are backed up, found, verified and restored', async () => {
   const site = new Site();
-  const { client: db, url } = await site.begin({}, SERVED);
+  // Without threads, a step of a read may take a quarter of the election timeout.
+  const patient = { electionMs: 20_000 };
+  const { client: db, url } = await site.begin({}, { ...SERVED, ...patient });
   await db.execute(`WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000)
     INSERT INTO t (n, at) SELECT 1, zeroblob(1900) FROM c`);
   // The update touches more than the engine may hold, so it can be replayed only by spilling.
@@ -151,7 +153,7 @@ test('long writes are backed up, found, verified and restored', async () => {
   }
   expect(await db.backups.verify()).toMatchObject({ verifiedIndex: last });
   await site.restored('new');
-  const restored = await (await site.start('new')).client.queryRaw(sum);
+  const restored = await (await site.start('new', undefined, patient)).client.queryRaw(sum);
   expect(restored.rows).toEqual(updated.rows);
   await db.backups.restore({ index: index - 1 });
   expect((await db.queryRaw(sum)).rows[0]![0]).toBe(20000);
