@@ -7,7 +7,7 @@
 import type { EngineLimits, EngineParts, Real, SqlErrorKind, SqlValue } from '../engine.ts';
 
 /** Capacity of the shared slot, and so the maximum number of pages per response. */
-export const SLOT_PAGES = 64;
+export const SLOT_PAGES = 256;
 
 /** The number of row batches that a thread may send ahead of their consumer. */
 export const BATCHES_AHEAD = 4;

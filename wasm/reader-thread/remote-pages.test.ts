@@ -71,40 +71,42 @@ class Joined {
 describe('RemotePages', () => {
   test('read-ahead grows for sequential reads and resets for random ones', () => {
     const joined = new Joined(4 * SLOT_PAGES);
-    for (let page = 1; page <= 400; page++) joined.write(page, page % 250);
+    for (let page = 1; page <= 1400; page++) joined.write(page, page % 250);
     joined.store.commit();
     joined.look(false);
-    for (let page = 1; page <= 100; page++) expect(joined.read(page)).toEqual([true, page % 250]);
+    for (let page = 1; page <= 300; page++) expect(joined.read(page)).toEqual([true, page % 250]);
     expect(joined.asked).toEqual([
       [1, 16],
       [17, 32],
       [49, 64],
+      [113, 128],
+      [241, 256],
       // Requested ahead of its use.
-      [113, 64],
+      [497, 256],
     ]);
-    expect(joined.read(350)).toEqual([true, 100]);
-    expect(joined.asked.at(-1)).toEqual([350, 8]);
-    expect(joined.read(400)).toEqual([true, 150]);
-    expect(joined.asked.at(-1)).toEqual([400, 1]);
-    expect(joined.read(401)).toEqual([false, 0]);
-    expect(joined.asked).toHaveLength(6);
+    expect(joined.read(1350)).toEqual([true, 100]);
+    expect(joined.asked.at(-1)).toEqual([1350, 8]);
+    expect(joined.read(1400)).toEqual([true, 150]);
+    expect(joined.asked.at(-1)).toEqual([1400, 1]);
+    expect(joined.read(1401)).toEqual([false, 0]);
+    expect(joined.asked).toHaveLength(8);
   });
 
   test('with a full cache, random reads fetch single pages and scans still read ahead', () => {
     const joined = new Joined(2 * SLOT_PAGES);
-    for (let page = 1; page <= 900; page++) joined.write(page, page % 250);
+    for (let page = 1; page <= 3000; page++) joined.write(page, page % 250);
     joined.store.commit();
     joined.look(false);
-    for (let page = 1; page <= 112; page++) joined.read(page);
+    for (let page = 1; page <= 496; page++) joined.read(page);
     joined.asked.length = 0;
-    for (const page of [800, 177, 600, 400, 403]) joined.read(page);
+    for (const page of [2800, 753, 2600, 2400, 2403]) joined.read(page);
     expect(joined.asked).toEqual([
-      [800, 1],
-      [177, 64],
-      [241, 64],
-      [600, 1],
-      [400, 1],
-      [403, 8],
+      [2800, 1],
+      [753, 256],
+      [1009, 256],
+      [2600, 1],
+      [2400, 1],
+      [2403, 8],
     ]);
   });
 
@@ -133,7 +135,7 @@ describe('RemotePages', () => {
   });
 
   test('random reads, writes and truncations match the pin with a small cache', () => {
-    const page = fc.integer({ min: 1, max: 150 });
+    const page = fc.integer({ min: 1, max: 600 });
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ read: page }) },
       { weight: 3, arbitrary: fc.record({ write: page, value: fc.integer({ min: 1, max: 250 }) }) },

@@ -1,13 +1,14 @@
 /** The shared-memory ring through which an apply thread sends changed pages to their owner. */
 import { PAGE_SIZE, type PageNumber } from '../page-store.ts';
-import { SLOT_PAGES } from './protocol.ts';
 
+/** The capacity of a batch. */
+export const BATCH_PAGES = 64;
 /** Header words per page: its number and the two halves of its hash. */
 const WORDS = 3;
 /** The number of batches that the thread may send ahead of the owner. */
 export const WRITES_AHEAD = 4;
 /** A batch holds the headers of all its pages, then their contents. */
-const BATCH_BYTES = SLOT_PAGES * (4 * WORDS + PAGE_SIZE);
+const BATCH_BYTES = BATCH_PAGES * (4 * WORDS + PAGE_SIZE);
 export const OUTBOX_BYTES: number = WRITES_AHEAD * BATCH_BYTES;
 
 export class WriteBatch {
@@ -17,8 +18,8 @@ export class WriteBatch {
   /** Batch `number` reuses the memory of batch `number - WRITES_AHEAD`. */
   constructor(outbox: SharedArrayBuffer, number: number) {
     const start = (number % WRITES_AHEAD) * BATCH_BYTES;
-    this.#words = new Int32Array(outbox, start, WORDS * SLOT_PAGES);
-    this.#bytes = new Uint8Array(outbox, start + this.#words.byteLength, PAGE_SIZE * SLOT_PAGES);
+    this.#words = new Int32Array(outbox, start, WORDS * BATCH_PAGES);
+    this.#bytes = new Uint8Array(outbox, start + this.#words.byteLength, PAGE_SIZE * BATCH_PAGES);
   }
 
   put(i: number, page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {

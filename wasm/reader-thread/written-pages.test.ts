@@ -55,7 +55,7 @@ type Step =
   | { readonly op: 'truncate'; readonly pages: number }
   | { readonly op: 'abort' | 'commit' };
 
-const page = fc.integer({ min: 1, max: 200 });
+const page = fc.integer({ min: 1, max: 800 });
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 9,

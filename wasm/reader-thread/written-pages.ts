@@ -7,7 +7,7 @@ import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
 import { RemotePages, type RequestPages } from './remote-pages.ts';
 import type { Sleeper } from './sleep.ts';
-import type { WriteBatch } from './write-batch.ts';
+import { BATCH_PAGES, type WriteBatch } from './write-batch.ts';
 
 export interface WriteSender {
   /** Returns the next batch. Blocks while the ring is full. */
@@ -42,7 +42,7 @@ export class WrittenPages extends RemotePages {
     super(slot, sleeper, ask, cachePages);
     this.#sender = sender;
     const askCommitted: RequestPages = (first, count) => ask(first, count, true);
-    this.#openCommitted = () => new RemotePages(slot, sleeper, askCommitted, 4 * SLOT_PAGES);
+    this.#openCommitted = () => new RemotePages(slot, sleeper, askCommitted, 2 * SLOT_PAGES);
   }
 
   override switchTo(epoch: number, pageCount: number, stale: Int32Array | null): void {
@@ -76,7 +76,7 @@ export class WrittenPages extends RemotePages {
     if (page > this.pageCount) this.pageCount = page;
     this.#batch ??= this.#sender.open();
     this.#batch.put(this.#gathered++, page, bytes, hashLo, hashHi);
-    if (this.#gathered === SLOT_PAGES) this.flush();
+    if (this.#gathered === BATCH_PAGES) this.flush();
   }
 
   /** Sends the current batch. It must precede any page request or other message to the owner. */
