@@ -121,10 +121,14 @@ test('the thread is replaced after an engine switch', async () => {
   extraEngines = [loadSqliteEngine(), loadSqljsEngine()];
   await open();
   await apply([execute(CREATE)]);
-  await apply([execute(FILL)]);
+  // SQL of this length always goes to the thread. Its rows show which engine ran it.
+  const rows = Array.from({ length: 18_000 }, (_, i) => `('n${i}')`);
+  const insert = execute(`INSERT INTO t (name)
+    SELECT column1 || sqlite_compileoption_used('ENABLE_FTS5') FROM (VALUES ${rows})`);
+  await apply([insert]);
   const other = extraEngines.find((engine) => engine !== alone.engine)!;
   for (const machine of [threaded, alone]) machine.setEngine(engineOf(other));
-  await apply([execute("UPDATE t SET r = name || sqlite_compileoption_used('ENABLE_FTS5')")]);
+  expect(await apply([insert])).toMatchObject([{ ok: true }]);
   expect([left(), threads.started]).toEqual([2, 2]);
 });
 
