@@ -62,7 +62,7 @@ export const OFFLINE: readonly Mutant[] = [
     runs: DEVICES,
   },
   {
-    name: 'an upload goes on after OR ROLLBACK',
+    name: 'an upload continues after OR ROLLBACK',
     file: 'src/state-machine/database/upload.ts',
     find: 'if (isUnprotected || writer.autocommit()) throw',
     put: 'if (isUnprotected) throw',
