@@ -77,7 +77,7 @@ export class DeviceMachine implements SimulatedDevice {
   #open(runtime: VirtualProcess): Promise<OfflineNode> {
     const { run, swarm, secret, engines, initialMachines } = this.#cluster;
     const real = clientRuntime(runtime);
-    // A cut would be undone when a network fault heals. Nobody listens on this port.
+    // A cut would be undone when a network fault heals. This port has no listener.
     const dial: ClientRuntime['dial'] = (url, events) =>
       real.dial(this.#link === 'offline' ? url.replace(/(\/n\d+):\d+/, '$1:1') : url, events);
     this.#observer = openVirtualObserver(runtime, {
