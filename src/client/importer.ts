@@ -30,9 +30,15 @@ export interface ImportDeps {
 
 let load: (() => Promise<Importer>) | undefined;
 
-/** Sets the loader for all clients of this process. Only the first call has an effect. */
-export function provideImporter(loader: () => Promise<Importer>): void {
-  load ??= loader;
+/**
+ * Sets the loader for all clients of this process. A loader whose importer spools to files takes
+ * precedence, in whichever order the clients and nodes were created.
+ */
+export function provideImporter(
+  loader: () => Promise<Importer>,
+  { hasFiles }: { hasFiles?: boolean } = {},
+): void {
+  if (hasFiles || load === undefined) load = loader;
 }
 
 /** Throws `NOT_SUPPORTED` if no loader was provided. */

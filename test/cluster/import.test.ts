@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { checkWrite } from '../../src/api/access/guard/rights.ts';
+import { connect } from '../../src/client/remote/connect.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, scratch, sqlite3 } from '../export/kit.ts';
 import {
   bigDump,
@@ -20,7 +21,10 @@ import { run } from '../support/cli.ts';
 beforeAll(ensureBuilt, 120_000);
 
 test('POST /v1/import returns its result, or streams progress lines', async () => {
+  // The portable client has no spool files. It must not take them from a node in the same process.
+  await connect('http://127.0.0.1:1').close();
   const { db, url } = await nodeWith();
+  await connect(url).close();
   const post = (query: string, body: Uint8Array, accept: string = '*/*'): Promise<Response> =>
     fetch(`${url}/v1/import?${query}`, {
       method: 'POST',

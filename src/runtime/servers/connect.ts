@@ -1,7 +1,6 @@
 /** `connect` on the server runtimes: Node.js, Deno and Bun. */
 
 import type { Client } from '../../client/contract.ts';
-import { provideImporter } from '../../client/importer.ts';
 import { DeferredDispatcher } from '../../client/remote/deferred-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../../client/remote/remote-client.ts';
 import { connectRqlite, isRqlite } from '../../client/rqlite/connect.ts';
@@ -12,7 +11,7 @@ import { badRequest } from '../../wire/error.ts';
 import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { Tls } from '../tls/tls.ts';
 import { findWebSocket } from './find-websocket.ts';
-import { loadImporter } from './importer.ts';
+import { provideFileImporter } from './importer.ts';
 import { withMigrationFolders } from './migration-folder.ts';
 import { openWithSharedLogins } from './shared-logins.ts';
 
@@ -31,7 +30,7 @@ import { openWithSharedLogins } from './shared-logins.ts';
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   if (isRqlite(urls)) return connectRqlite(urls, rqliteOptions([urls].flat(), options));
-  provideImporter(loadImporter);
+  provideFileImporter();
   const { tls, ...given } = { webSocket: findWebSocket(), ...options };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
   const client = remoteClient(urls, given, (reached) => {

@@ -1,7 +1,11 @@
 /** Loads the import feature on runtimes with files, where spooling allows streams of any size. */
-import type { Importer } from '../../client/importer.ts';
+import { type Importer, provideImporter } from '../../client/importer.ts';
 
-export async function loadImporter(): Promise<Importer> {
+export function provideFileImporter(): void {
+  provideImporter(loadImporter, { hasFiles: true });
+}
+
+async function loadImporter(): Promise<Importer> {
   const [code, { spool }] = await Promise.all([
     import('../../import/import.ts'),
     import('./import-files.ts'),

@@ -6,7 +6,6 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
-import { provideImporter } from '../../client/importer.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
@@ -32,7 +31,7 @@ import { heal } from './auto-heal.ts';
 import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
-import { loadImporter } from './importer.ts';
+import { provideFileImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
@@ -137,7 +136,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
     basePaths: [basePath],
   });
 
-  provideImporter(loadImporter);
+  provideFileImporter();
   const local = offline?.extend(embedded) ?? embedded;
   async function openClients(): Promise<Pick<RunningNode, 'client'>> {
     if (offline === undefined)
