@@ -7,6 +7,12 @@ import { all, CommandHost, command, generator, limits } from '../conformance/eng
 export const DATA_SETS = ['normal', 'positive', 'offset', 'clusters', 'copies', 'sparse'] as const;
 export type DataSet = (typeof DATA_SETS)[number];
 
+/**
+ * Arguments to append in `libsql_vector_idx` when libSQL is the oracle. Its graph search starts at a
+ * random row and can miss neighbours. These options keep every edge, so it is exact up to 64 rows.
+ */
+export const EXACT_GRAPH = ", 'alpha=1000000', 'max_neighbors=64'";
+
 /** Returns a source of vectors. It avoids `Math.log` and `Math.cos`, which differ between runtimes. */
 export function vectorSource(set: DataSet, dimensions: number, seed = 1): () => Float32Array {
   const random = generator(seed);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { SqlError, type SqlValue } from '../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { generator } from '../conformance/engine-support.ts';
-import { VectorDatabase, vectorSource } from '../kit/vectors.ts';
+import { EXACT_GRAPH, VectorDatabase, vectorSource } from '../kit/vectors.ts';
 
 const CONVERSIONS = [
   'vector',
@@ -157,8 +157,8 @@ test.each([
   const query = textOf(next());
   expectSame([
     `CREATE TABLE t (${key}, n, e F32_BLOB(4)) ${suffix}`,
-    'CREATE INDEX i ON t (libsql_vector_idx(e))',
-    `CREATE INDEX odd ON t (libsql_vector_idx(e, 'metric=l2')) WHERE n % 2 = 1`,
+    `CREATE INDEX i ON t (libsql_vector_idx(e${EXACT_GRAPH}))`,
+    `CREATE INDEX odd ON t (libsql_vector_idx(e, 'metric=l2'${EXACT_GRAPH})) WHERE n % 2 = 1`,
     `INSERT INTO t SELECT ${id}, n, iif(n = 3, NULL, e) FROM (${rows.join(' UNION ALL ')})`,
     `INSERT INTO t VALUES (998, 0, vector('[1,2,3]'))`,
     `INSERT INTO t VALUES (999, 0, vector64('[1,2,3,4]'))`,

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { type Client, toVector } from '../../src/exports/index.ts';
 import { NO_SQLITE, nodeWith, scratch, sqlite3 } from '../export/kit.ts';
 import { names, values } from '../import/kit.ts';
+import { EXACT_GRAPH } from '../kit/vectors.ts';
 import { DIMENSIONS, libsqlClient, vectorOf } from './kit.ts';
 
 const text = (seed: number): string => `'${JSON.stringify(vectorOf(seed))}'`;
@@ -14,11 +15,11 @@ const rows = (make: (seed: number) => string): string =>
 /** `notes_shadow` belongs to the user. libSQL also accepts a vector as text. */
 const DATABASE = `
   CREATE TABLE notes (id INTEGER PRIMARY KEY AUTOINCREMENT, e F32_BLOB(${DIMENSIONS}));
-  CREATE INDEX Near ON notes (libsql_vector_idx(e, 'metric=cosine', 'compress_neighbors=float8'));
+  CREATE INDEX Near ON notes (libsql_vector_idx(e, 'metric=cosine', 'compress_neighbors=float8'${EXACT_GRAPH}));
   INSERT INTO notes VALUES ${rows((seed) => `${seed + 1}, vector32(${text(seed)})`)}, (31, NULL), (32, ${text(31)});
   CREATE TABLE words (word TEXT PRIMARY KEY, e F16_BLOB(${DIMENSIONS})) WITHOUT ROWID;
   INSERT INTO words VALUES ${rows((seed) => `'w${seed}', vector16(${text(seed)})`)};
-  CREATE INDEX similar ON words (libsql_vector_idx(e, 'metric=l2')) WHERE word <> 'w4';
+  CREATE INDEX similar ON words (libsql_vector_idx(e, 'metric=l2'${EXACT_GRAPH})) WHERE word <> 'w4';
   CREATE TABLE notes_shadow (kept); INSERT INTO notes_shadow VALUES (1)`;
 const NAMES = ['Near', 'notes', 'notes_shadow', 'similar', 'words'];
 const SEARCH = `SELECT id FROM vector_top_k('Near', ${text(31)}, 3)

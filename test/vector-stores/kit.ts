@@ -2,6 +2,7 @@
 import { type Client, createClient } from '@libsql/client';
 import { expect, onTestFinished } from 'vitest';
 import { nodeWith, scratch } from '../export/kit.ts';
+import { EXACT_GRAPH } from '../kit/vectors.ts';
 
 export const DIMENSIONS = 8;
 
@@ -19,12 +20,15 @@ export function libsqlClient(url: string): Client {
   return client;
 }
 
-/** Runs a scenario on a libSQL file and on a node. Numbers of the expected result match within 0.00005. */
+/**
+ * Runs a scenario on a libSQL file and on a node. Numbers of the expected result match within 0.00005.
+ * The scenario appends `indexOptions` in `libsql_vector_idx`; they are empty for the node.
+ */
 export async function onBoth<T>(
-  scenario: (url: string) => Promise<T>,
+  scenario: (url: string, indexOptions: string) => Promise<T>,
 ): Promise<{ actual: T; expected: unknown }> {
-  const expected = await scenario(`file:${scratch()('libsql.db')}`);
-  return { actual: await scenario((await nodeWith()).url), expected: approximately(expected) };
+  const expected = await scenario(`file:${scratch()('libsql.db')}`, EXACT_GRAPH);
+  return { actual: await scenario((await nodeWith()).url, ''), expected: approximately(expected) };
 }
 
 function approximately(value: unknown): unknown {

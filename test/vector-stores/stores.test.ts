@@ -14,7 +14,7 @@ import { DIMENSIONS, libsqlClient, onBoth, vectorOf } from './kit.ts';
 const SEEDS = Array.from({ length: 40 }, (_, seed) => seed);
 
 test("Mastra's LibSQLVector", async () => {
-  const { actual, expected } = await onBoth(async (url) => {
+  const { actual, expected } = await onBoth(async (url, indexOptions) => {
     const open = (): LibSQLVector => {
       const store = new LibSQLVector({ id: 'test', url });
       onTestFinished(() => store.close());
@@ -24,6 +24,11 @@ test("Mastra's LibSQLVector", async () => {
     const writer = open();
     await writer.createIndex({ indexName, dimension: DIMENSIONS });
     await writer.createIndex({ indexName, dimension: DIMENSIONS });
+    if (indexOptions !== '') {
+      // Mastra cannot set the options of its index.
+      await libsqlClient(url).executeMultiple(`DROP INDEX notes_vector_idx;
+        CREATE INDEX notes_vector_idx ON notes (libsql_vector_idx(embedding${indexOptions}))`);
+    }
     await writer.upsert({
       indexName,
       ids: SEEDS.map(String),
@@ -66,11 +71,11 @@ test("LangChain's LibSQLVectorStore", async () => {
     embedQuery: async (text: string) => vectorOf(Number(text)),
     embedDocuments: async (texts: string[]) => texts.map((text) => vectorOf(Number(text))),
   };
-  const { actual, expected } = await onBoth(async (url) => {
+  const { actual, expected } = await onBoth(async (url, indexOptions) => {
     const db = libsqlClient(url);
     await db.batch([
       `CREATE TABLE vectors (id INTEGER PRIMARY KEY AUTOINCREMENT, content TEXT, metadata TEXT, embedding F32_BLOB(${DIMENSIONS}))`,
-      'CREATE INDEX idx_vectors_embedding ON vectors (libsql_vector_idx(embedding))',
+      `CREATE INDEX idx_vectors_embedding ON vectors (libsql_vector_idx(embedding${indexOptions}))`,
     ]);
     const store = new LibSQLVectorStore(embeddings, { db, table: 'vectors', column: 'embedding' });
     const ids = await store.addDocuments(
@@ -98,11 +103,13 @@ const embedding = customType<{ data: number[]; driverData: Buffer }>({
 });
 const items = sqliteTable('items', { key: integer().primaryKey(), vector: embedding() });
 
-async function useDrizzle(db: BaseSQLiteDatabase<'async', unknown>) {
+async function useDrizzle(db: BaseSQLiteDatabase<'async', unknown>, indexOptions = '') {
   await db.run(
     sql`CREATE TABLE items (key INTEGER PRIMARY KEY, vector ${sql.raw(items.vector.getSQLType())})`,
   );
-  await db.run(sql`CREATE INDEX IF NOT EXISTS nearest ON items (libsql_vector_idx(vector))`);
+  await db.run(
+    sql`CREATE INDEX IF NOT EXISTS nearest ON items (libsql_vector_idx(vector${sql.raw(indexOptions)}))`,
+  );
   await db.insert(items).values(SEEDS.map((key) => ({ key, vector: vectorOf(key) })));
   const query = sql`vector32(${JSON.stringify(vectorOf(4))})`;
   const distance = sql<number>`vector_distance_cos(${items.vector}, ${query})`;
@@ -116,7 +123,9 @@ async function useDrizzle(db: BaseSQLiteDatabase<'async', unknown>) {
 }
 
 test("drizzle with a vector column, through libSQL's client and through the adapter", async () => {
-  const { actual, expected } = await onBoth((url) => useDrizzle(overLibsql(libsqlClient(url))));
+  const { actual, expected } = await onBoth((url, indexOptions) =>
+    useDrizzle(overLibsql(libsqlClient(url)), indexOptions),
+  );
   expect(actual).toEqual(expected);
   expect(actual.searched[0]).toEqual({ key: 4, vector: vectorOf(4).map(Math.fround) });
 
