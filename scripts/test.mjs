@@ -178,7 +178,13 @@ function listTests({ testResults }, title, matches) {
   const lines = testResults.flatMap(({ name, assertionResults }) =>
     assertionResults
       .filter(({ status }) => matches(status))
-      .map(({ fullName }) => `  ${relative('.', name)}: ${fullName}`),
+      .map(({ fullName, failureMessages }) => {
+        // A CI service may keep only the end of the output, so the reason is repeated here.
+        const reasons = failureMessages.map(
+          (message) => `\n    ${message.split('\n')[0].slice(0, 300)}`,
+        );
+        return `  ${relative('.', name)}: ${fullName}${reasons.join('')}`;
+      }),
   );
   if (lines.length > 0) print(`\n${title}\n${lines.sort().join('\n')}`);
 }
