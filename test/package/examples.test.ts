@@ -115,13 +115,16 @@ test('worker-per-tenant', { timeout }, async () => {
   const example = await copyExample('worker-per-tenant');
   const commands = example.blocks[0]!.split('\n');
   await example.shell(commands.slice(0, -1).join('\n'));
-  await example.start(commands.at(-1)!).listening();
+  const app = example.start(commands.at(-1)!);
+  await app.listening();
   await example.check(example.blocks[1]!);
   for (const login of ['ann:local-bob', 'nobody:', ':']) {
     const init = { method: 'POST', headers: { authorization: `Basic ${btoa(login)}` } };
     expect((await fetch(`${example.url(3000)}/token`, init)).status).toBe(401);
   }
   if (NO_CHROMIUM === null) await followTenants(example.url(3000));
+  // The README's last request is refused without its body being read.
+  expect(app.output).not.toContain("Can't read from request stream");
 });
 
 /** One user has two devices, and shares one of them with another user. Each sees only their own notes. */

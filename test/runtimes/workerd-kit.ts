@@ -3,6 +3,7 @@
  * the configuration file that people copy.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   copyFileSync,
   existsSync,
@@ -12,9 +13,11 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { Agent, request } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { build } from 'esbuild';
 import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { ROOT } from '../tidy/source.ts';
@@ -221,6 +224,31 @@ export class WorkerdProcess implements WorkerHost {
       body: JSON.stringify(body),
     });
     return { status: response.status, ...((await response.json()) as Omit<Answer, 'status'>) };
+  }
+
+  /**
+   * Posts twice without a token, on one connection, and sends each body later than its headers.
+   * Returns each status, and whether the request found the connection open.
+   */
+  async postSlowlyTwice(path: string): Promise<{ status: number; reused: boolean }[]> {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    const headers = { 'content-type': 'application/json', 'content-length': 2 };
+    const results = [];
+    try {
+      while (results.length < 2) {
+        const sent = request(this.url + path, { method: 'POST', agent, headers });
+        sent.flushHeaders();
+        const [[response]] = await Promise.all([
+          once(sent, 'response'),
+          sleep(300).then(() => sent.end('{}')),
+        ]);
+        await once(response.resume(), 'end');
+        results.push({ status: response.statusCode, reused: sent.reusedSocket });
+      }
+    } finally {
+      agent.destroy();
+    }
+    return results;
   }
 }
 

@@ -61,6 +61,17 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     }
   });
 
+  test('a request that is refused before its body arrives leaves the connection usable', async () => {
+    const it = await workerd(() => ({ QUORLITE_SECRET_API: 'a secret of sixteen characters' }));
+    await it.start();
+    for (const path of ['/v1/execute', '/nodes/1/v1/execute']) {
+      expect(await it.postSlowlyTwice(path)).toEqual([
+        { status: 401, reused: false },
+        { status: 401, reused: true },
+      ]);
+    }
+  });
+
   test('the same commands give the same bytes as on Node', { timeout: 90 * SECONDS }, async () => {
     const it = await workerd();
     await it.start();

@@ -5,6 +5,7 @@ import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts'
 import { type Grant, readGrant } from '../../wire/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
+import { forwardToObject } from './forward.ts';
 import { signToken } from './issued-tokens.ts';
 import { callObject } from './platform-errors.ts';
 
@@ -51,7 +52,7 @@ export async function forwardToDatabase(
     url.pathname = nodePath(STANDALONE) + (url.pathname.slice(base.length) || '/');
     const forwarded = new Request(url, request);
     forwarded.headers.set(EXISTING_ONLY, '1');
-    return await callObject(databaseOf(namespace, name), forwarded);
+    return await forwardToObject(databaseOf(namespace, name), forwarded);
   } catch (error) {
     return refusalOf(request, asQuorliteError(error));
   }

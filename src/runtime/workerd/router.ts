@@ -10,7 +10,7 @@ import {
   objectOf,
   type WorkerEnvironment,
 } from './contract.ts';
-import { callObject } from './platform-errors.ts';
+import { forwardToObject } from './forward.ts';
 
 /** The Worker handler that `createWorker` returns. */
 export interface WorkerHandler {
@@ -67,9 +67,9 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
       `node ${id ?? 1} is not hosted by this Worker at ${url.host}`,
     );
   }
-  if (named !== null) return callObject(objectOf(namespace, id), request);
+  if (named !== null) return forwardToObject(objectOf(namespace, id), request);
   url.pathname = nodePath(id) + url.pathname;
-  return callObject(objectOf(namespace, id), new Request(url, request));
+  return forwardToObject(objectOf(namespace, id), new Request(url, request));
 }
 
 /** The nodes whose URL has the form `/nodes/<id>`, in any Worker, sorted by id. */
