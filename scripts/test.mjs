@@ -174,16 +174,24 @@ function listSlowest({ testResults }) {
   }
 }
 
+/** The results of a file's tests, and of the file itself if it failed to load or a hook failed. */
+function resultsOf({ status, message, assertionResults }) {
+  const hasFailedTest = assertionResults.some((result) => result.status === 'failed');
+  if (status !== 'failed' || (hasFailedTest && !message)) return assertionResults;
+  const failureMessages = message ? [message] : [];
+  return [...assertionResults, { status, fullName: 'setup or cleanup', failureMessages }];
+}
+
 function listTests({ testResults }, title, matches) {
-  const lines = testResults.flatMap(({ name, assertionResults }) =>
-    assertionResults
+  const lines = testResults.flatMap((file) =>
+    resultsOf(file)
       .filter(({ status }) => matches(status))
       .map(({ fullName, failureMessages }) => {
         // A CI service may keep only the end of the output, so the reason is repeated here.
         const reasons = failureMessages.map(
           (message) => `\n    ${message.split('\n')[0].slice(0, 300)}`,
         );
-        return `  ${relative('.', name)}: ${fullName}${reasons.join('')}`;
+        return `  ${relative('.', file.name)}: ${fullName}${reasons.join('')}`;
       }),
   );
   if (lines.length > 0) print(`\n${title}\n${lines.sort().join('\n')}`);
