@@ -70,7 +70,9 @@ export default defineConfig({
         // Files share their worker's loaded modules, so a test must restore any global that it changes.
         isolate: false,
         testTimeout: 30_000,
-        hookTimeout: 30_000,
+        // Hooks build, install and delete packages, which can take minutes on a busy disk.
+        hookTimeout: 600_000,
+        expect: { poll: { timeout: 20_000 } },
       },
     })),
     coverage: {

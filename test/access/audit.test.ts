@@ -22,7 +22,7 @@ beforeAll(async () => {
     `CREATE TABLE t (id INTEGER PRIMARY KEY); CREATE TABLE other (a); ${DUPLICATE}`,
   );
   db = connect(node.url, { token: SECRET });
-}, 60_000);
+});
 afterAll(async () => {
   await db.close();
   await node.shutdown();

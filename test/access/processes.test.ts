@@ -22,7 +22,7 @@ beforeAll(async () => {
   url = cluster.urls[0]!;
   admin = patientClient(cluster.urls, { token: SECRET });
   await admin.batch('CREATE TABLE mine (a); CREATE TABLE other (a)');
-}, 90_000);
+});
 afterAll(async () => {
   await admin?.close();
   await cluster?.dispose();

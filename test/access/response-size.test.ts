@@ -30,7 +30,7 @@ beforeAll(async () => {
     rights: ['write'],
     limits: { bytes: BYTES },
   }));
-}, 60_000);
+});
 afterAll(() => node.shutdown());
 
 /** The response, or the first event with data. */

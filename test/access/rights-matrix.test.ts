@@ -236,7 +236,7 @@ beforeAll(async () => {
   };
   await admin.tokens.revoke('revoked');
   await admin.close();
-}, 90_000);
+});
 afterAll(async () => {
   provider.close();
   await cluster?.dispose();

@@ -35,7 +35,7 @@ beforeAll(async () => {
   url = node.url;
   const { token } = await node.client.tokens.create('shop', { rights: ['write'] });
   app = connect(url, { token, timeoutMs: 60_000 });
-}, 60_000);
+});
 afterAll(async () => {
   await app.close();
   await node.shutdown();

@@ -13,7 +13,7 @@ import { lineOf } from '../support/cli.ts';
 
 /** Whether the moto tests are skipped. Always false in CI. */
 export const NO_PYTHON: boolean = !process.env['CI'] && !works('python3', ['-c', 'import pip']);
-/** Timeout of the hook that installs and starts moto. */
+/** Timeout of a test that installs Python packages. */
 export const INSTALL_MS = 600_000;
 
 const REQUIREMENTS = join(import.meta.dirname, 'requirements.txt');

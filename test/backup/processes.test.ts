@@ -15,7 +15,7 @@ import { eventually, MAIN, ProcessCluster, patientClient } from '../kit/process-
 import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
 import { runHere } from '../support/cli.ts';
 import { CREATE, INSERT, replayed, scratch } from './kit.ts';
-import { INSTALL_MS, type Moto, NO_PYTHON, pythonEnvironment, startMoto } from './moto.ts';
+import { type Moto, NO_PYTHON, pythonEnvironment, startMoto } from './moto.ts';
 import { expectStore } from './store-contract.ts';
 
 const UNPACK = `
@@ -50,7 +50,7 @@ describe.skipIf(NO_PYTHON)('moto', () => {
   let moto: Moto;
   beforeAll(async () => {
     moto = await startMoto();
-  }, INSTALL_MS);
+  });
   afterAll(() => moto?.close());
 
   test('the store meets the contract with four permissions, and a wrong key is rejected', async () => {

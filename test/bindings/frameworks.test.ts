@@ -76,7 +76,7 @@ describe.each(APPS)('$file $versions $member', (which) => {
     }
     server = await load('node', { require: createRequire(import.meta.url) });
     browser = await load('browser', Object.fromEntries(dom));
-  }, 120_000);
+  });
   afterAll(() => window.happyDOM.close());
   beforeEach(() => {
     spy = spyOn(node.client);

@@ -92,7 +92,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`in Chromium ${NO_CHROMIUM ?? ''}`, () => 
     cpSync(join(ROOT, 'dist', 'browser'), join(folder, 'public'), { recursive: true });
     files = await serveFiles(join(folder, 'public'));
     browser = await launchChromium();
-  }, 300_000);
+  });
   afterAll(async () => {
     files?.close();
     await browser?.close();

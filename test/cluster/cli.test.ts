@@ -25,7 +25,7 @@ let folder = '';
 beforeAll(() => {
   ensureBuilt();
   folder = mkdtempSync(join(tmpdir(), 'quorlite-cluster-cli-'));
-}, 120_000);
+});
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Returns the first of `count` consecutive free ports. */
@@ -111,12 +111,12 @@ describe('dev', () => {
     await ready;
     curl = (await line)[1]!;
     expect(existsSync(join(dataDir, 'node-3'))).toBe(true);
-  }, 60_000);
+  });
 
   afterAll(async () => {
     cluster.kill('SIGINT');
     expect(await ended(cluster)).toBe(0);
-  }, 60_000);
+  });
 
   test('the curl line that it prints works', async () => {
     const match = /^curl -s (\S+) -H '([^:]+): ([^']+)' -d '(.*)'$/.exec(curl)!;

@@ -103,7 +103,7 @@ beforeAll(async () => {
   nodeUrl = `http://${settings.listen}`;
   node = await startNode({ ...settings, log: 'silent' });
   await node.client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, v)');
-}, 60_000);
+});
 afterEach(async () => {
   for (const one of open.splice(0).reverse()) await one.close();
 });

@@ -24,7 +24,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     db = connect(cluster.urls, { token: TOKEN, webSocket: false, http: overHttp });
     await db.ready();
     await db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v)');
-  }, 60_000);
+  });
   afterAll(async () => {
     await db?.close();
     await cluster?.dispose();

@@ -16,7 +16,7 @@ let node: RunningNode;
 beforeAll(async () => {
   node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'silent' });
   await node.client.ready();
-}, 120_000);
+});
 afterAll(() => node.shutdown());
 beforeEach(async () => {
   const tables = await node.client.queryColumn(

@@ -18,7 +18,7 @@ import { operationBytes } from '../kit/entries.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { run } from '../support/cli.ts';
 
-beforeAll(ensureBuilt, 120_000);
+beforeAll(ensureBuilt);
 
 test('POST /v1/import returns its result, or streams progress lines', async () => {
   // The portable client has no spool files. It must not take them from a node in the same process.

@@ -18,7 +18,7 @@ beforeAll(async () => {
   writeFileSync(file, `[limits]\nreadDeadlineMs = ${DEADLINE_MS}\n`);
   cluster = await ProcessCluster.create(3, ['--config', file]);
   await cluster.start();
-}, 60_000);
+});
 afterAll(async () => {
   await cluster.dispose();
   rmSync(folder, { recursive: true });

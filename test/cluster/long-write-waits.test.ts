@@ -92,7 +92,7 @@ beforeAll(async () => {
     dataDir,
   ]);
   await observer.start();
-}, 90_000);
+});
 beforeEach(async () => {
   onTestFailed(() => {
     for (const { id, output } of cluster.nodes) process.stderr.write(`--- node ${id}\n${output}\n`);

@@ -11,7 +11,7 @@ beforeAll(async () => {
   await cluster.start();
   clients = cluster.urls.map((url) => patientClient([url]));
   await clients[0]!.execute('CREATE TABLE t (n INTEGER)');
-}, 60_000);
+});
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.close()));
   await cluster.dispose();

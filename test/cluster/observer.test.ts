@@ -54,7 +54,7 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
     await cluster.nodes[0]!.client.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
     observer = await observe(cluster, 'observer');
     await observer.client.ready();
-  }, 60_000);
+  });
 
   afterAll(async () => {
     await observer?.shutdown();

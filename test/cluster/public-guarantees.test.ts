@@ -34,7 +34,7 @@ beforeAll(async () => {
   await post(cluster.nodes[0]!, '/v1/batch', {
     sql: 'CREATE TABLE t (id INTEGER PRIMARY KEY, a); CREATE TABLE kinds (a)',
   });
-}, 120_000);
+});
 afterAll(() => cluster?.dispose());
 
 test('an Idempotency-Key is honoured on every node, and after the leader is killed', async () => {
@@ -110,7 +110,7 @@ describe('without a majority', () => {
     // Pause the followers instead of killing them, so that the leader can send but gets no
     // response.
     for (const node of cluster.nodes) if (node !== left) node.signal('SIGSTOP');
-  }, 60_000);
+  });
 
   test('a write that was already sent exits with code 4 (outcome unknown)', async () => {
     shell.stdin!.end("INSERT INTO t (a) VALUES ('in doubt');\n");

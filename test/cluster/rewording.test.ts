@@ -32,7 +32,7 @@ beforeAll(async () => {
   });
   nodes.set('an observer', observer);
   await observer.client.ready();
-}, 60_000);
+});
 
 afterAll(async () => {
   await nodes.get('an observer')?.shutdown();

@@ -17,7 +17,7 @@ beforeAll(async () => {
   ensureBuilt();
   folder = mkdtempSync(join(tmpdir(), 'quorlite-scripts-'));
   node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'silent' });
-}, 120_000);
+});
 afterAll(async () => {
   await node.shutdown();
   rmSync(folder, { recursive: true });

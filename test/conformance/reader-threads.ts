@@ -57,7 +57,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
         WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < ${ROWS})
           INSERT INTO t SELECT i, printf('row %d é 漢 🙂', i), i / 7.0, zeroblob(i % 90), 4611686018427387904 + i FROM c;
       `);
-    }, 60_000);
+    });
     afterAll(() => node.dispose());
 
     async function isReading(): Promise<boolean> {
@@ -208,7 +208,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
     let node: ThreadedNode;
     beforeAll(async () => {
       node = await runtime.create({ readDeadlineMs: 600 });
-    }, 60_000);
+    });
     afterAll(() => node.dispose());
 
     test('a read in a thread stops at readDeadlineMs', async () => {

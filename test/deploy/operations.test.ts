@@ -160,7 +160,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     folder = mkdtempSync(join(tmpdir(), 'quorlite-deploy-'));
     image = buildImage(ROOT, join(folder, 'image'));
     ({ fingerprint } = await deriveAuthority(SECRETS.QUORLITE_SECRET_RAFT));
-  }, 120_000);
+  });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
   test.each(Object.entries({ kubernetes, compose, systemd }))(

@@ -49,7 +49,7 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
     writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${COMMAND}" "$@"\n`);
     chmodSync(command, 0o755);
     await cluster.start({ args: ['--backup', join(folder, 'backups')] });
-  }, 60_000);
+  });
   afterAll(async () => {
     await cluster?.dispose();
     rmSync(folder, { recursive: true, force: true });

@@ -16,7 +16,7 @@ beforeEach(async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
   db = patientClient(cluster.urls);
-}, 60_000);
+});
 
 afterEach(async () => {
   await db.close();

@@ -27,7 +27,7 @@ beforeAll(async () => {
   await cluster.start();
   db = patientClient(cluster.urls);
   await db.settings.set({ changeMs: 3_600_000 });
-}, 60_000);
+});
 afterAll(async () => {
   await db?.close();
   await cluster?.dispose();

@@ -19,7 +19,7 @@ const clients: Client[] = [];
 beforeEach(async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
-}, 60_000);
+});
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));

@@ -20,7 +20,7 @@ beforeAll(async () => {
   await client.execute('INSERT INTO t VALUES (?)', [MARK]);
   for (let n = 1; n < ROWS; n++) await client.execute('INSERT INTO t VALUES (?)', [`row ${n}`]);
   await client.close();
-}, 120_000);
+});
 afterAll(() => cluster?.dispose());
 
 /** Stops a follower with a signal, and returns it. */

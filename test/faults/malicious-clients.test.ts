@@ -29,7 +29,7 @@ beforeAll(async () => {
   await client.execute('CREATE TABLE poisoned (v)');
   // An endless write runs until it has used this budget.
   await client.settings.set({ slowSteps: 8000 });
-}, 120_000);
+});
 
 afterAll(async () => {
   await client?.close();

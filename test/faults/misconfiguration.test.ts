@@ -32,7 +32,7 @@ beforeAll(async () => {
     engine: string;
   };
   engine = version.engine;
-}, 120_000);
+});
 afterAll(() => cluster?.dispose());
 
 /** Starts a node that must fail at startup, and returns its output. */

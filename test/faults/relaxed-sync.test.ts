@@ -24,7 +24,7 @@ function useCluster(mode: string): void {
     await cluster.start();
     client = patientClient(cluster.urls);
     await client.execute('CREATE TABLE t (n INTEGER)');
-  }, 120_000);
+  });
   beforeEach(() => client.execute('DELETE FROM t'));
   afterAll(async () => {
     await client?.close();

@@ -13,7 +13,7 @@ beforeAll(async () => {
   // The timeout is so long that no node campaigns by itself, so a new leader proves a transfer.
   cluster = await ProcessCluster.create(3, ['--election-ms', '10000']);
   await cluster.start();
-}, 120_000);
+});
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 afterAll(() => cluster?.dispose());
 

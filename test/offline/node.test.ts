@@ -74,7 +74,7 @@ test('references to a reused node share the outbox, and close separately', async
   expect(await (await two.client.execute('DELETE FROM todos')).confirmed).toMatchObject({
     rowsAffected: 1,
   });
-  await vi.waitFor(() => expect(changed).toHaveBeenCalled());
+  await expect.poll(() => changed).toHaveBeenCalled();
 });
 
 test("a device's listener serves ordinary clients, whose writes are acknowledged by the cluster", async () => {

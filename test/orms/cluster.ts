@@ -66,7 +66,7 @@ export function useProject(nodes: number = 3): Project {
     project.cluster = await ProcessCluster.create(nodes);
     await project.cluster.start();
     project.client = patientClient(project.cluster.urls);
-  }, 120_000);
+  });
   afterAll(async () => {
     await project.client?.close();
     await project.cluster?.dispose();

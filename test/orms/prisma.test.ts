@@ -86,7 +86,7 @@ beforeAll(async () => {
   prisma = open();
   engine = await loadEngine();
   await migrateTo('1_init', null, SCHEMA);
-}, 120_000);
+});
 
 beforeEach(() => project.client.batch('DELETE FROM User; DELETE FROM Sample'));
 

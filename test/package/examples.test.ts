@@ -35,7 +35,7 @@ beforeAll(async () => {
   ensureBuilt();
   scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
   await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
-}, timeout);
+});
 afterEach(() => Promise.all(started.splice(0).map((app) => app.stop('SIGKILL'))));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 

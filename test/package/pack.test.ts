@@ -66,7 +66,7 @@ beforeAll(async () => {
   await must(process.execPath, [join('scripts', 'build.mjs')], source);
   packed = await run(process.execPath, [join('scripts', 'pack-check.mjs'), '--keep'], source);
   tarball = packed.stdout.trim().split('\n').at(-1)!;
-}, 400_000);
+});
 afterAll(() => {
   rmSync(scratch, { recursive: true, force: true });
   if (tarball.endsWith('.tgz')) rmSync(dirname(tarball), { recursive: true });
@@ -105,7 +105,7 @@ describe('installed by npm in another folder', () => {
     const own = { private: true, type: 'module', dependencies: { quorlite: `file:${tarball}` } };
     writeFileSync(join(user, 'package.json'), JSON.stringify({ ...own, overrides }));
     await must('npm', ['install', '--offline', '--no-audit', '--no-fund'], user);
-  }, 60_000);
+  });
 
   testSingleFiles(() => user, must);
   testWorkerTypes(() => user, must);
@@ -260,7 +260,7 @@ describe('installed by npm in another folder', () => {
         mkdirSync(project);
         writeFileSync(join(project, 'package.json'), '{"private": true, "type": "module"}');
         await must(tsc, ['--init'], project);
-      }, 120_000);
+      });
 
       /** Compiles `code` as the project's only file, and checks the package's declarations too. */
       function compile(code: string, flags: readonly string[] = []): Promise<string> {

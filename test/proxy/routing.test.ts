@@ -16,7 +16,7 @@ beforeAll(async () => {
   cluster = await ProcessCluster.create(3, ['--election-ms', '10000']);
   await cluster.start();
   await post(`${cluster.urls[0]}/v1/execute`, { sql: 'CREATE TABLE t (v TEXT)' });
-}, 120_000);
+});
 afterAll(() => cluster?.dispose());
 
 function insert(v: string): object {

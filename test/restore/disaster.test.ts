@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { INSTALL_MS, type Moto, NO_PYTHON, startMoto } from '../backup/moto.ts';
+import { type Moto, NO_PYTHON, startMoto } from '../backup/moto.ts';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import {
@@ -51,7 +51,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     };
     const toml = `id = 1\nnodes = "${cluster.nodesFlag}"\ndataDir = "node-1"\n`;
     writeFileSync(join(cluster.directory, 'quorlite.toml'), toml);
-  }, INSTALL_MS);
+  });
   afterAll(async () => {
     await db?.close();
     await cluster?.dispose();

@@ -24,7 +24,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`onApplied in pages ${NO_CHROMIUM ?? ''}`,
     ensureBuilt();
     files = await serveFiles(BROWSER_FOLDER);
     browser = await launchChromium();
-  }, 120 * SECONDS);
+  });
   beforeEach(async () => {
     profile = await browser.newContext();
     return () => profile.close();

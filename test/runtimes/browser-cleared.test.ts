@@ -26,7 +26,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
   beforeAll(async () => {
     ensureBuilt();
     files = await serveFiles(BROWSER_FOLDER);
-  }, 120_000);
+  });
 
   afterEach(async () => {
     await profile.close();

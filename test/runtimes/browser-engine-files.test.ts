@@ -43,7 +43,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
   beforeAll(async () => {
     ensureBuilt();
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'quorlite-engine-files-'));
@@ -54,7 +54,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
     profile = await browser.newContext();
     page = await profile.newPage();
     await page.goto(`${files.url}/index.html`);
-  }, 60_000);
+  });
 
   afterEach(async () => {
     await profile.close();

@@ -31,7 +31,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
     symlinkSync(ROOT, join(folder, 'node_modules', 'quorlite'));
     writeFileSync(join(folder, 'public', 'index.html'), '<!doctype html><title>notes</title>');
     files = await serveFiles(join(folder, 'public'));
-  }, 120_000);
+  });
   afterAll(async () => {
     files?.close();
     await browser?.close();

@@ -35,7 +35,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     ensureBuilt();
     files = await serveFiles(BROWSER_FOLDER);
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   afterEach(() => profile.close());
 

@@ -42,7 +42,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       await cluster.nodes[0]!.client.execute(
         'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)',
       );
-    }, 120_000);
+    });
 
     beforeEach(async () => {
       profile = await browser.newContext();

@@ -33,7 +33,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
   beforeAll(async () => {
     ensureBuilt();
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'quorlite-offline-'));

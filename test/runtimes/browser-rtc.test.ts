@@ -34,7 +34,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
     ensureBuilt();
     files = await serveFiles(BROWSER_FOLDER);
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   afterEach(async () => {
     room.clear();

@@ -46,7 +46,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, () => {
   beforeAll(async () => {
     ensureBuilt();
     files = await serveFiles(BROWSER_FOLDER);
-  }, TIMEOUT_MS);
+  });
   afterAll(() => {
     files?.close();
   });

@@ -26,7 +26,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
     isolated = await serveFiles(BROWSER_FOLDER, ISOLATED);
     plain = await serveFiles(BROWSER_FOLDER);
     browser = await launchChromium();
-  }, 120_000);
+  });
   afterAll(async () => {
     await browser?.close();
     isolated?.close();

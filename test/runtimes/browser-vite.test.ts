@@ -49,7 +49,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Vite ${NO_CHROMIUM ?? ''}`, () => {
     writeFileSync(join(folder, 'package.json'), '{}');
     writeFileSync(join(folder, 'index.html'), html!);
     writeFileSync(join(folder, 'app.js'), `${script}\nglobalThis.node = node;`);
-  }, 120_000);
+  });
   afterAll(async () => {
     await browser?.close();
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });

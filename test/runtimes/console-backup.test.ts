@@ -21,7 +21,7 @@ describe.skipIf(!INSTALLED)(
       folder = mkdtempSync(join(tmpdir(), 'quorlite-console-'));
       served = await startConsole(['--backup', join(folder, 'backups')]);
       page = await served.open('backup');
-    }, WAIT_MS);
+    });
     afterAll(async () => {
       await served?.close();
       rmSync(folder, { recursive: true, force: true });

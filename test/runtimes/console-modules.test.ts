@@ -19,7 +19,7 @@ describe.skipIf(!INSTALLED)(
     beforeAll(async () => {
       served = await startConsole();
       page = await served.open('locks');
-    }, WAIT_MS);
+    });
     afterAll(() => served?.close());
     afterEach(() => {
       expect(served.complaints.splice(0)).toEqual([]);

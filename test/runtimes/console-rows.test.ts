@@ -35,7 +35,7 @@ describe.skipIf(!INSTALLED)(
         CREATE VIEW titles AS SELECT title FROM books`);
       await served.caughtUp();
       page = await served.open('tables', 2);
-    }, WAIT_MS);
+    });
     afterAll(() => served?.close());
     afterEach(() => {
       expect(served.complaints.splice(0)).toEqual([]);

@@ -18,7 +18,7 @@ describe.skipIf(!INSTALLED)(
       served = await startConsole(['--limits', 'transactionIdleMs=600000,transactionMs=600000']);
       await served.client.execute('CREATE TABLE totals (n)');
       await served.client.settings.set({ slowSteps: 1e9 });
-    }, WAIT_MS);
+    });
     afterAll(() => served?.close());
 
     test('an operator sees who blocks the writers, and stops it', async () => {

@@ -25,7 +25,7 @@ describe.skipIf(!INSTALLED)(
       for (const key of ['shop/a', 'other']) await db.lock(key, { ttlMs: 600_000 });
       await db.cache('carts').set('ada', 1);
       await db.settings.set({ changeMs: 600_000 });
-    }, WAIT_MS);
+    });
     afterAll(() => served?.close());
     afterEach(async () => {
       await page.close();

@@ -33,7 +33,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
       CREATE VIEW long AS SELECT title FROM books WHERE pages > 900;
       CREATE TABLE notes (text TEXT, stars INTEGER)`);
     await served.caughtUp();
-  }, WAIT_MS);
+  });
 
   afterAll(() => served?.close());
 

@@ -92,7 +92,7 @@ describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runt
 
   beforeAll(async () => {
     demo = await startDemo();
-  }, WAIT_MS);
+  });
 
   afterAll(() => demo?.close());
 

@@ -63,7 +63,7 @@ describe.skipIf(!INSTALLED)('hosting the demo (needs the packages of test/runtim
 
   beforeAll(async () => {
     demo = await startDemo();
-  }, WAIT_MS);
+  });
 
   afterAll(() => demo?.close());
 

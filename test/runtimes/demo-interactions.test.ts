@@ -29,7 +29,7 @@ describe.skipIf(!INSTALLED)('demo interactions (needs the packages of test/runti
 
   beforeAll(async () => {
     demo = await startDemo('--source', SOURCE);
-  }, WAIT_MS);
+  });
 
   afterAll(() => demo?.close());
 

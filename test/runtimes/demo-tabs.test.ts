@@ -57,7 +57,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
     expect(built.stderr).toBe('');
     files = await serveFiles(folder);
     browser = await launchChromium();
-  }, WAIT_MS);
+  });
 
   afterEach(async () => {
     await profile.close();

@@ -68,7 +68,7 @@ describe.skipIf(!INSTALLED)('the tour (needs the packages of test/runtimes)', ()
     page = await demo.openLed();
     await page.locator('text="×4"').first().click();
     await page.locator('text="Tour"').first().click();
-  }, WAIT_MS);
+  });
 
   afterAll(() => demo?.close());
 

@@ -35,7 +35,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
 
   beforeAll(async () => {
     demo = await startDemo();
-  }, WAIT_MS);
+  });
 
   afterAll(() => demo?.close());
 

@@ -19,7 +19,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the example of tabs ${NO_CHROMIUM ?? ''}`
     writeFileSync(join(folder, 'index.html'), page);
     files = await serveFiles(folder);
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

@@ -54,7 +54,7 @@ beforeAll(() => {
   install('quorlite', VERSION);
   install('copy', VERSION);
   install('newer', '99.0.0');
-}, timeout);
+});
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
 /** Runs `main.js` until its event loop is empty, and returns the JSON that it prints. */

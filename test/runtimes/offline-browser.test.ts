@@ -40,7 +40,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       ensureBuilt();
       files = await serveFiles(BROWSER_FOLDER);
       browser = await launchChromium();
-    }, 120_000);
+    });
 
     beforeEach(async () => {
       profile = await browser.newContext();
@@ -48,13 +48,13 @@ describe.skipIf(NO_CHROMIUM !== null)(
       listen = `127.0.0.1:${(await freePorts(1))[0]}`;
       await startServer();
       await server.client.batch(SCHEMA);
-    }, 60_000);
+    });
 
     afterEach(async () => {
       await profile.close();
       await server.shutdown();
       rmSync(folder, { recursive: true, force: true });
-    }, 60_000);
+    });
 
     afterAll(async () => {
       await browser?.close();

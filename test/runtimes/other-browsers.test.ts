@@ -40,7 +40,7 @@ for (const { name, program, launch } of BROWSERS) {
         await browser.close();
         files.close();
       };
-    }, 120_000);
+    });
 
     async function openTab(): Promise<DrivenPage> {
       const page = await browser.open(`${files.url}/index.html`);

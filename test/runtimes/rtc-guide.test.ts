@@ -40,7 +40,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`
     writeFileSync(join(folder, 'index.html'), `<script type="module">${script}</script>`);
     files = await serveFiles(folder);
     browser = await launchChromium();
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

@@ -34,7 +34,7 @@ describe('an observer replicates and resumes after a crash', () => {
     await cluster.start();
     db = patientClient(cluster.urls);
     await db.execute('CREATE TABLE met (runtime TEXT)');
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await db?.close();

@@ -95,7 +95,7 @@ describe.skipIf(MISSING_WORKERD)(
         }),
       });
       await worker.start();
-    }, 120_000);
+    });
     afterEach(async () => {
       for (const step of undo.splice(0).reverse()) await step();
     });

@@ -343,7 +343,7 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     clients['remote'] = connect(node.url);
     clients['HTTP'] = connect(node.url, { webSocket: false });
     clients['connectSql'] = connectSql(node.url);
-  }, 300_000);
+  });
   afterAll(async () => {
     await Promise.all(Object.values(clients).map((client) => client.close()));
     await node?.shutdown();

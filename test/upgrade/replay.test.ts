@@ -94,7 +94,7 @@ const MODULE_CALLS: readonly Operation[] = [
 let openReleased: () => StateMachine;
 beforeAll(async () => {
   openReleased = await releasedMachines('55af0e44');
-}, 600_000);
+});
 
 /** The outcomes of an entry and the hash after it, without the classes of either release. */
 function effectOf(machine: StateMachine, entry: Entry): unknown {

@@ -107,7 +107,7 @@ describe.each(RELEASES)('from %s', (release) => {
   beforeAll(() => {
     ensureBuilt();
     releasedBuild(release);
-  }, 600_000);
+  });
 
   test('no write fails, is lost or is duplicated, all nodes hold equal data, and the level rises at the end', {
     timeout: 240_000,

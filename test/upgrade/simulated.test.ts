@@ -20,7 +20,7 @@ describe.each(RELEASES)('from %s', (commit) => {
   let earlierRelease: Release;
   beforeAll(async () => {
     earlierRelease = await releasedNode(commit);
-  }, 600_000);
+  });
 
   // In seed 0, upgraded nodes announce a second engine to the others, and later switch to it.
   test.each([0, ...SEEDS])(

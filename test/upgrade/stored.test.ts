@@ -109,7 +109,7 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
     const archive = join(import.meta.dirname, 'stored', `${release}.tar.gz`);
     execFileSync('tar', ['-xzf', archive, '-C', folder]);
-  }, 120_000);
+  });
 
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 

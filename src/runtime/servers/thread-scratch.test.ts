@@ -48,7 +48,7 @@ beforeAll(async () => {
   await db.batch(`CREATE TABLE t (id INTEGER PRIMARY KEY, n, v);
     WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT ${ROWS})
     INSERT INTO t SELECT i, 0, printf('%04000d', i * 7919 % ${ROWS}) FROM s`);
-}, 120_000);
+});
 
 afterAll(async () => {
   await node.shutdown();

@@ -31,7 +31,7 @@ export function sharedCluster(size: number, args: readonly string[] = []): { url
       return status.features.level > 1 && status.leader;
     });
     shared.url = cluster.urls[leader % size]!;
-  }, 120_000);
+  });
   afterAll(() => cluster.dispose());
   return shared;
 }

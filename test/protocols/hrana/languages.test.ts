@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { INSTALL_MS, NO_PYTHON, pythonEnvironment } from '../../backup/moto.ts';
+import { NO_PYTHON, pythonEnvironment } from '../../backup/moto.ts';
 import { buildGo, NO_GO } from '../../kit/go.ts';
 import { type Json, SCHEMES, sharedCluster, TOKEN } from './kit.ts';
 
@@ -24,7 +24,7 @@ describe.skipIf(NO_PYTHON)('Python', () => {
   let env: NodeJS.ProcessEnv;
   beforeAll(async () => {
     env = await pythonEnvironment(join(HERE, 'requirements.txt'), ['--no-deps']);
-  }, INSTALL_MS);
+  });
 
   async function scenario(name: string): Promise<Json> {
     const args = [join(HERE, 'use-libsql.py'), name, node.url, TOKEN];
@@ -89,7 +89,7 @@ describe.skipIf(NO_GO)('Go', () => {
   let program: string;
   beforeAll(async () => {
     program = await buildGo(join(HERE, 'go'), cwd);
-  }, INSTALL_MS);
+  });
 
   test.each(SCHEMES)('libsql-client-go over %s', async (scheme) => {
     const { stdout } = await run(program, [node.url.replace('http', scheme), TOKEN]);

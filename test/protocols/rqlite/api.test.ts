@@ -10,7 +10,7 @@ let url = '';
 beforeAll(async () => {
   cluster = await startCluster();
   url = (await leaderFirst(cluster))[1]!.url;
-}, 60_000);
+});
 afterAll(() => cluster?.dispose());
 
 /** The response body, prefixed with its status unless that is 200. */

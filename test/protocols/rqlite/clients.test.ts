@@ -19,7 +19,7 @@ let follower: URL;
 beforeAll(async () => {
   cluster = await startCluster();
   follower = new URL((await leaderFirst(cluster))[1]!.url);
-}, 60_000);
+});
 afterAll(() => cluster?.dispose());
 
 describe('unmodified rqlite clients', { timeout: INSTALL_MS }, () => {

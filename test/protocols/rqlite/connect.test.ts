@@ -16,7 +16,7 @@ beforeAll(async () => {
   db = patientClient(`rqlite://ann:${SECRET}@${new URL(leader!.url).host}/main`);
   await db.ready();
   await db.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE); CREATE TABLE log (n)');
-}, 60_000);
+});
 afterAll(async () => {
   await db?.close();
   await cluster?.dispose();
