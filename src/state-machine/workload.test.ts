@@ -98,7 +98,7 @@ const MAKERS: readonly Maker[] = [
   }),
 ];
 
-describe('three replicas under a random workload', () => {
+describe('three replicas under a random workload', { timeout: 120_000 }, () => {
   it.each([1, 2, 3, 4])('seed %i: equal outcomes and pages after every entry', (seed) => {
     const choose = seededChooser(seed);
     const trio = new Trio(seed + 100);

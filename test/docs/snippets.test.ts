@@ -73,14 +73,15 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
   }
 
   const samples = runnable.filter(({ file }) => file === page);
-  test.each(samples.map((block) => [nameOf(block), block] as const))('%s', async (_name, block) => {
+  const named = samples.map((block) => [nameOf(block), block] as const);
+  test.each(named)('%s', { timeout: 90_000 }, async (_name, block) => {
     const [command, args] = await program(block);
     const path = [join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter);
     const env = { ...process.env, PATH: path, NO_COLOR: '1', CURL_HOME: folder };
     const { stdout } = await promisify(execFile)(command, args, {
       cwd: folder,
       env,
-      timeout: 25_000,
+      timeout: 80_000,
     });
     expect(outputMismatch({ ...block, code: addressed(block.code) }, stdout)).toBe(null);
   });

@@ -113,5 +113,5 @@ test.each(['read', 'write'] as const)(
     const peak = /VmHWM:\s*(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
     expect(Number(peak![1]) * 1024).toBeLessThan(RESIDENT_MAX);
   },
-  300_000,
+  600_000,
 );

@@ -29,7 +29,12 @@ describe.each([0, 1])('%i threads', (readerThreads) => {
 
   beforeAll(async () => {
     threads = await testThreads();
-    const limits = { readerThreads, pinMs: NODE_MS, maxRequestTimeoutMs: NODE_MS };
+    const limits = {
+      readerThreads,
+      readDeadlineMs: NODE_MS,
+      pinMs: NODE_MS,
+      maxRequestTimeoutMs: NODE_MS,
+    };
     node = await startThreaded(threads, { limits });
     remote = connect(node.url);
   });
