@@ -103,8 +103,8 @@ async function pglite(directory) {
   const { PGlite } = await import('@electric-sql/pglite');
   const { vector } = await import('@electric-sql/pglite-pgvector');
   const db = await PGlite.create(directory, { extensions: { vector } });
-  // The graph must fit in `maintenance_work_mem`, or the build becomes much slower.
-  await db.exec(`CREATE EXTENSION vector; SET maintenance_work_mem = '512MB';
+  // The graph must fit in `maintenance_work_mem`, or the build becomes much slower. PGlite has 2 GiB in all.
+  await db.exec(`CREATE EXTENSION vector; SET maintenance_work_mem = '1500MB';
     CREATE TABLE items (id integer PRIMARY KEY, embedding vector(${DIMENSIONS}))`);
   async function nearest(query) {
     const sql = `SELECT id FROM items ORDER BY embedding <=> $1 LIMIT ${K}`;
