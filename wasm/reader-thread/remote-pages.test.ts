@@ -68,12 +68,17 @@ class Joined {
   }
 }
 
+function filled(pages: number, cachePages: number): Joined {
+  const joined = new Joined(cachePages);
+  for (let page = 1; page <= pages; page++) joined.write(page, page % 250);
+  joined.store.commit();
+  joined.look(false);
+  return joined;
+}
+
 describe('RemotePages', () => {
   test('read-ahead grows for sequential reads and resets for random ones', () => {
-    const joined = new Joined(4 * SLOT_PAGES);
-    for (let page = 1; page <= 1400; page++) joined.write(page, page % 250);
-    joined.store.commit();
-    joined.look(false);
+    const joined = filled(1900, 6 * SLOT_PAGES);
     for (let page = 1; page <= 300; page++) expect(joined.read(page)).toEqual([true, page % 250]);
     expect(joined.asked).toEqual([
       [1, 16],
@@ -81,33 +86,59 @@ describe('RemotePages', () => {
       [49, 64],
       [113, 128],
       [241, 256],
-      // Requested ahead of its use.
+      // Requested ahead of their use.
       [497, 256],
+      [753, 256],
+      [1009, 256],
     ]);
-    expect(joined.read(1350)).toEqual([true, 100]);
-    expect(joined.asked.at(-1)).toEqual([1350, 8]);
-    expect(joined.read(1400)).toEqual([true, 150]);
-    expect(joined.asked.at(-1)).toEqual([1400, 1]);
-    expect(joined.read(1401)).toEqual([false, 0]);
-    expect(joined.asked).toHaveLength(8);
+    expect(joined.read(1850)).toEqual([true, 100]);
+    expect(joined.asked.at(-1)).toEqual([1850, 8]);
+    expect(joined.read(1900)).toEqual([true, 150]);
+    expect(joined.asked.at(-1)).toEqual([1900, 1]);
+    expect(joined.read(1901)).toEqual([false, 0]);
+    expect(joined.asked).toHaveLength(10);
   });
 
   test('with a full cache, random reads fetch single pages and scans still read ahead', () => {
-    const joined = new Joined(2 * SLOT_PAGES);
-    for (let page = 1; page <= 3000; page++) joined.write(page, page % 250);
-    joined.store.commit();
-    joined.look(false);
+    const joined = filled(3000, 4 * SLOT_PAGES);
     for (let page = 1; page <= 496; page++) joined.read(page);
     joined.asked.length = 0;
-    for (const page of [2800, 753, 2600, 2400, 2403]) joined.read(page);
+    for (const page of [2800, 1265, 2600, 2400, 2403]) joined.read(page);
     expect(joined.asked).toEqual([
       [2800, 1],
-      [753, 256],
-      [1009, 256],
+      [1265, 256],
+      [1521, 256],
       [2600, 1],
       [2400, 1],
       [2403, 8],
     ]);
+  });
+
+  test('a scan through a full cache requests each page once', () => {
+    const joined = filled(9000, 2048);
+    for (let page = 1; page <= 9000; page++) {
+      // An interior page of the table.
+      if (page % 400 === 0) joined.read(page + 170);
+      expect(joined.read(page)).toEqual([true, page % 250]);
+    }
+    expect(joined.asked.reduce((sum, [, count]) => sum + count, 0)).toBe(9000);
+  });
+
+  test('a scan that is longer than the cache evicts the pages that it has passed', () => {
+    const joined = filled(9000, 2048);
+    for (let page = 1; page <= 9000; page++) joined.read(page);
+    joined.asked.length = 0;
+    for (const page of [1700, 7500, 8500]) expect(joined.read(page)).toEqual([true, page % 250]);
+    expect(joined.asked.map(([first]) => first)).toEqual([7500]);
+  });
+
+  test('a scan that fits in the cache needs no requests when it is repeated', () => {
+    const joined = filled(2048, 2048);
+    for (let page = 1; page <= 2048; page++) joined.read(page);
+    joined.asked.length = 0;
+    joined.look(true);
+    for (let page = 1; page <= 2048; page++) joined.read(page);
+    expect(joined.asked).toEqual([]);
   });
 
   test('reads may cover part of a page or cross page boundaries', () => {

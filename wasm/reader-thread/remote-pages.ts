@@ -10,6 +10,13 @@ import type { Sleeper } from './sleep.ts';
 
 /** The read-ahead window for random access, in pages. */
 const MIN_WINDOW = 8;
+/**
+ * How far a scan requests pages ahead of the one that it reads. A table's interior page is stored
+ * after its first leaves, so a scan jumps forward by up to this much.
+ */
+const SCAN_LEAD = 2 * SLOT_PAGES;
+/** A scan no longer needs the pages that are this far before its newest request. */
+const SCAN_TRAIL = 2 * SCAN_LEAD;
 /** The frame number of a page that was never written. */
 const ABSENT = -1;
 
@@ -46,6 +53,8 @@ export class RemotePages implements PageStore {
   /** The page that follows the last response. */
   #expected = 0;
   #window = MIN_WINDOW;
+  /** The first page of the current run of ascending requests. */
+  #scanStart = 0;
   /** The last page that was fetched without read-ahead. */
   #single = 0;
   /** The slot holds one response, so there is at most one outstanding request. */
@@ -84,6 +93,7 @@ export class RemotePages implements PageStore {
     this.epoch = epoch;
     this.pageCount = pageCount;
     this.#expected = 0;
+    this.#scanStart = 0;
   }
 
   /**
@@ -122,6 +132,7 @@ export class RemotePages implements PageStore {
   }
 
   #readWithin(page: PageNumber, start: number, out: Uint8Array): boolean {
+    this.#keepAhead(page);
     const frame = page > this.pageCount ? ABSENT : this.#frameOf[page]! || this.#fetch(page);
     if (frame === ABSENT) {
       out.fill(0);
@@ -143,8 +154,22 @@ export class RemotePages implements PageStore {
     // During a scan, the owner reads the next pages while this thread works on these.
     const next = this.#expected;
     const isScan = this.#window === SLOT_PAGES && page < next && page >= next - SLOT_PAGES;
-    if (isScan && next <= this.pageCount && !this.#frameOf[next]) this.#request(next, SLOT_PAGES);
+    if (isScan) this.#requestNext();
     return this.#frameOf[page]!;
+  }
+
+  /** Takes a response that a scan at `page` will need soon, if that needs no waiting. */
+  #keepAhead(page: PageNumber): void {
+    const requested = this.#requested;
+    if (requested === null || page >= requested.first || page < requested.first - SCAN_LEAD) return;
+    if (Atomics.load(this.#sleeper.words, CONTROL.answers) === requested.answers) return;
+    this.receive();
+    this.#requestNext();
+  }
+
+  #requestNext(): void {
+    const next = this.#expected;
+    if (next <= this.pageCount && !this.#frameOf[next]) this.#request(next, SLOT_PAGES);
   }
 
   #requestAround(page: PageNumber): void {
@@ -156,6 +181,7 @@ export class RemotePages implements PageStore {
       this.#request(page, 1);
       return;
     }
+    if (!ascending) this.#scanStart = page;
     this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
     this.#request(page, this.#window);
   }
@@ -189,9 +215,21 @@ export class RemotePages implements PageStore {
     if (requested === null) return;
     const received = Atomics.load(this.#sleeper.words, CONTROL.answered);
     if (received < 1) throw new PagesGone('the owner of the pages has ended this read');
-    if (requested.count > 1) this.#expected = requested.first + received;
+    if (requested.count > 1) {
+      this.#expected = requested.first + received;
+      this.#evictPassed(requested.first - SCAN_TRAIL, received);
+    }
     // Cache the first page last, so that read-ahead cannot evict it.
     for (let i = received - 1; i >= 0; i--) this.#take(requested.first + i, i);
+  }
+
+  /**
+   * Evicts the `count` pages before `end` if the scan is longer than the cache. It then reuses a few
+   * frames, which stay in the processor's cache.
+   */
+  #evictPassed(end: PageNumber, count: number): void {
+    if (end - this.#scanStart <= this.#frames.budget) return;
+    for (let page = end - count; page < end; page++) this.evict(page);
   }
 
   #awaitResponse(): Request | null {
@@ -209,6 +247,8 @@ export class RemotePages implements PageStore {
       return;
     }
     this.cache(page, this.#slot.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE));
+    // Otherwise the clock would evict a scan's next pages before those that it has read.
+    if (this.#window > MIN_WINDOW) this.#frames.used[this.#frameOf[page]!] = 1;
   }
 
   /** Copies `bytes` into the cache as `page`. */

@@ -15,7 +15,7 @@ class Joined {
   readonly #words: Int32Array;
   readonly #slot: Uint8Array;
 
-  constructor() {
+  constructor(cachePages = SLOT_PAGES + 1) {
     const control = new SharedArrayBuffer(4 * CONTROL_WORDS);
     const slot = new SharedArrayBuffer(SLOT_PAGES * PAGE_SIZE);
     this.#words = new Int32Array(control);
@@ -28,7 +28,7 @@ class Joined {
     };
     const outbox = new SharedArrayBuffer(OUTBOX_BYTES);
     let batches = 0;
-    this.thread = new WrittenPages(slot, sleeper, ask, SLOT_PAGES + 1, {
+    this.thread = new WrittenPages(slot, sleeper, ask, cachePages, {
       open: () => new WriteBatch(outbox, ++batches),
       written: (count) => {
         new WriteBatch(outbox, batches).take(count, (...page) => this.owner.write(...page));
@@ -126,5 +126,24 @@ test('a scan sees writes to pages that were requested ahead, and the committed p
   for (let page = 113; page <= 900; page++) thread.write(page, bytes.fill(2), 2, page);
   for (let page = 113; page <= 900; page++) {
     expect([valueAt(Infinity, page), valueAt(thread.epoch, page)]).toEqual([2, 1]);
+  }
+});
+
+test.each([-1100, 0, 600, 900])('a long scan keeps its writes %i pages from its position', (by) => {
+  const { owner, thread } = new Joined(2048);
+  const bytes = new Uint8Array(PAGE_SIZE);
+  const model = new Uint8Array(8001).fill(1);
+  for (let page = 1; page <= 8000; page++) owner.write(page, bytes.fill(1), 1, page);
+  owner.commit();
+  thread.switchTo(owner.epoch, owner.pageCount, null);
+  for (const value of [2, 3]) {
+    for (let page = 1; page <= 8000; page++) {
+      thread.read(Infinity, (page - 1) * PAGE_SIZE, bytes);
+      expect(bytes[0]).toBe(model[page]);
+      const target = page + by;
+      if (page % 3 > 0 || target < 1 || target > 8000) continue;
+      thread.write(target, bytes.fill(value), value, target);
+      model[target] = value;
+    }
   }
 });
