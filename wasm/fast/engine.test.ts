@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { ReaderPool } from '../../src/state-machine/reads/pool.ts';
 import { testEngineReaders } from '../../test/conformance/engine-readers.ts';
 import { all, CommandHost, limits } from '../../test/conformance/engine-support.ts';
@@ -46,6 +46,48 @@ describe('fast build', () => {
       expect(all(reader, 'SELECT sum(i) FROM t')).toEqual([[18_003_000]]);
     }
     expect(readers.memoryBytes()).toBeLessThanOrEqual(before + 4 * 1024 * 1024);
+  });
+});
+
+describe('scans on the fast build', () => {
+  /** Each row fills a page, and the cache holds 4,096 pages. */
+  function open(rows: number) {
+    const store = createMemoryPageStore(ROOM);
+    const writer = engine.openWriter(store, new CommandHost(), limits());
+    const select = LONG.replace('count(*)', 'i, zeroblob(3000) AS filler');
+    writer.exec(`CREATE TABLE t AS ${select} LIMIT ${rows}`);
+    const reader = engine.openReaders(store, new CommandHost(), limits()).openReader();
+    function misses(first: number, last: number): number {
+      const read = vi.spyOn(store, 'read');
+      const sum = all(reader, `SELECT sum(i) FROM t WHERE rowid BETWEEN ${first} AND ${last}`);
+      expect(sum).toEqual([[((first + last) * (last - first + 1)) / 2]]);
+      const pages = read.mock.calls.filter(([, , out]) => out.length === store.pageSize);
+      read.mockRestore();
+      return pages.length;
+    }
+    return { reader, misses };
+  }
+
+  test('a table that fits stays cached', () => {
+    const { misses } = open(3900);
+    expect(misses(1, 3900)).toBeGreaterThan(3900);
+    expect(misses(1, 3900)).toBe(0);
+  });
+
+  test('a longer scan evicts the pages that it has passed', () => {
+    const { misses } = open(12_000);
+    misses(1, 12_000);
+    expect(misses(3001, 3500)).toBe(0);
+    expect(misses(11_001, 11_500)).toBeGreaterThan(400);
+  });
+
+  test("it keeps another cursor's page, and the pages of a temporary table", () => {
+    const { reader } = open(12_000);
+    const nested = `SELECT (SELECT sum(b.i) FROM t b WHERE b.i > -a.rowid), a.i FROM t a
+      WHERE a.rowid BETWEEN 11000 AND 11002`;
+    expect(all(reader, nested)).toEqual([11_000, 11_001, 11_002].map((i) => [72_006_000, i]));
+    const copied = `WITH c AS MATERIALIZED (SELECT * FROM t) SELECT sum(i), sum(length(filler)) FROM c`;
+    expect(all(reader, copied)).toEqual([[72_006_000, 36_000_000]]);
   });
 });
 

@@ -1,6 +1,5 @@
 /* The functions that the host needs beyond SQLite's C interface, named as in the official build. */
 #include <stdint.h>
-#include <stdlib.h>
 
 #undef hidden /* Defined for the header of musl. */
 #include "sqlite3.h"
@@ -45,12 +44,4 @@ int sqlite3__wasm_vtab_config(sqlite3 *db, int option, int value) {
 
 void *emscripten_stack_get_current(void) {
   return __builtin_frame_address(0);
-}
-
-/* Gives all connections one page cache outside the counted heap. Called before SQLite starts. */
-int sharePageCache(int pageBytes, int pages) {
-  int headerBytes;
-  sqlite3_config(SQLITE_CONFIG_PCACHE_HDRSZ, &headerBytes);
-  int slotBytes = pageBytes + headerBytes;
-  return sqlite3_config(SQLITE_CONFIG_PAGECACHE, malloc(slotBytes * pages), slotBytes, pages);
 }

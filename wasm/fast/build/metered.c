@@ -6,6 +6,8 @@
 #include "bytes.h"
 #include "sqlite3.c"
 
+#include "page-cache.h"
+
 #define UNIT_BITS 16
 
 /* The host's progress handler: returns whether the read is past its deadline, or may be after the given units of pattern matching. */
