@@ -10,7 +10,7 @@ const INSERT_BATCH = 20;
 /** Limits of the timed loops. Every search runs for all queries, because recall needs them. */
 const SCAN_MS = 2000;
 const INSERT_MS = 2000;
-const WARM_UP_MS = 300;
+const WARM_UP_MS = 1000;
 
 const [{ system, directory, file, queryCount, rows, extraRows }] = await once(process, 'message');
 const descriptor = openSync(file);
@@ -41,15 +41,20 @@ async function insert(db, from, to, batch, maxMs) {
   return { seconds: ms / 1000, rate: ((next - from) * 1000) / ms };
 }
 
-/** Untimed calls first fill the caches and warm up the compiler. */
-async function search(find, queries, maxMs) {
-  const warm = performance.now() + WARM_UP_MS;
-  for (let at = 0; performance.now() < warm; at++) await find(queries[at % queries.length]);
+async function runQueries(find, queries, maxMs) {
   const runs = [];
   const end = performance.now() + maxMs;
   for (const query of queries) {
     if (runs.length < 3 || performance.now() < end) runs.push(await timed(() => find(query)));
   }
+  return runs;
+}
+
+/** Whole untimed passes come first, so that every system and setting starts with warm caches. */
+async function search(find, queries, maxMs) {
+  const warm = performance.now() + WARM_UP_MS;
+  while (performance.now() < warm) await runQueries(find, queries, maxMs);
+  const runs = await runQueries(find, queries, maxMs);
   return { ms: median(runs.map(({ ms }) => ms)), found: runs.map(({ value }) => value) };
 }
 

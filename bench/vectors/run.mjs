@@ -125,9 +125,10 @@ async function runSection(name) {
     if (!needs) continue;
     notes.push(`${system} stops at ${whole(rows)} rows: ${whole(wanted)} would need ${needs}.`);
   }
-  // Quorlite also runs at each size at which a peer stops.
+  // Quorlite also runs at each size at which a peer stops. It runs last, so that no long build
+  // separates its queries from those of the last peer.
   for (const rows of new Set([wanted, ...runs.map((run) => run.rows)])) {
-    if (systems.includes('quorlite')) runs.unshift({ system: 'quorlite', rows });
+    if (systems.includes('quorlite')) runs.push({ system: 'quorlite', rows });
   }
   const measured = [];
   const truths = new Map();

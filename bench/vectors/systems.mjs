@@ -7,6 +7,7 @@
  * - With an index: `createIndex()`, and `searches`, which maps the name of a setting to a function
  *   that applies it and returns a function like `scan`.
  */
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { DIMENSIONS, K } from './data.mjs';
 
@@ -14,6 +15,8 @@ const TABLE = `CREATE TABLE items (id INTEGER PRIMARY KEY, embedding F32_BLOB(${
 const INSERT = 'INSERT INTO items (id, embedding) VALUES (?, ?)';
 const SCAN = `SELECT id FROM items ORDER BY vector_distance_cos(embedding, ?) LIMIT ${K}`;
 const TOP_K = `SELECT id FROM vector_top_k('nearest', ?, ?) LIMIT ${K}`;
+/** 256 MiB, which holds the pages of 100,000 rows. */
+const CACHE_SIZE = 'PRAGMA cache_size = -262144';
 
 export const SYSTEMS = {
   quorlite,
@@ -53,8 +56,8 @@ async function quorlite(directory) {
 async function openLibsql(directory) {
   const { default: Database } = await import('libsql');
   const db = new Database(join(directory, 'items.db'));
-  // As in Quorlite, a commit is synced once, and the pages of 100,000 rows stay in memory.
-  db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -262144');
+  // As in Quorlite, a commit is synced once.
+  db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; ${CACHE_SIZE}`);
   const bytesOf = (vector) => Buffer.from(vector.buffer, vector.byteOffset, vector.byteLength);
   const column = (sql, params) => db.prepare(sql).raw().all(params).flat();
   return {
@@ -79,8 +82,11 @@ async function libsql(directory, options) {
   return {
     ...common,
     scan: (query) => search(SCAN, query),
+    // The build is one transaction, which slows down if it spills into the WAL. It gets half of the memory.
     createIndex: () =>
-      db.exec(`CREATE INDEX nearest ON items (libsql_vector_idx(embedding${options}))`),
+      db.exec(`PRAGMA journal_mode = DELETE; PRAGMA cache_size = -${Math.floor(totalmem() / 2 / 1024)};
+        CREATE INDEX nearest ON items (libsql_vector_idx(embedding${options}));
+        PRAGMA journal_mode = WAL; ${CACHE_SIZE}`),
     // The width of its search is fixed when the index is created.
     searches: { default: () => (query) => search(TOP_K, query, BigInt(K)) },
   };
