@@ -12,6 +12,7 @@ import { ROOT } from '../tidy/source.ts';
 export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
   '2b30a75': 1,
   '55af0e44': 2,
+  '3518af9e': 3,
 };
 
 /** The commits that were released, oldest first. */
