@@ -1,18 +1,15 @@
 /** Bundles, configures and starts a Worker on workerd. */
 import { spawn } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { INSTRUMENTED_SQLITE } from '../scripts/instrumented-sqlite.mjs';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..');
 const WORKERD = join(ROOT, 'test/runtimes/node_modules/workerd/bin/workerd');
-const WASM = [
-  createRequire(import.meta.url).resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'),
-  join(ROOT, 'wasm/sqlite/trampolines.wasm'),
-];
+const WASM = [INSTRUMENTED_SQLITE, join(ROOT, 'wasm/sqlite/trampolines.wasm')];
 
 const wasmAsModules = {
   name: 'wasm as modules',

@@ -17,6 +17,7 @@ import { basename, dirname, extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
+import { INSTRUMENTED_SQLITE } from '../scripts/instrumented-sqlite.mjs';
 import { buildDocs } from './docs.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -80,8 +81,7 @@ async function buildDemo() {
   }
   rmSync(out, { recursive: true, force: true });
   mkdirSync(out, { recursive: true });
-  const sqlite = fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'));
-  copyFileSync(sqlite, join(out, 'sqlite3-hot.wasm'));
+  copyFileSync(INSTRUMENTED_SQLITE, join(out, 'sqlite3-hot.wasm'));
   copyFileSync(join(root, 'wasm', 'sqlite', 'trampolines.wasm'), join(out, 'trampolines.wasm'));
   copyFileSync(join(here, 'src', 'index.html'), join(out, 'index.html'));
   copyFileSync(join(here, 'src', 'tabs', 'tabs.html'), join(out, 'tabs.html'));

@@ -20,6 +20,7 @@ import { bundleForBrowsers } from './bundle-browser.mjs';
 import { bundleConsole } from './bundle-console.mjs';
 import { bundleForNode } from './bundle-node.mjs';
 import { shareEngineFiles } from './engine-files.mjs';
+import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
 import { writeNpmignore } from './npmignore.mjs';
 
 const STRIP = ['--noCheck', '--declaration', 'false', '--isolatedDeclarations', 'false'];
@@ -41,7 +42,7 @@ for (const entry of readdirSync(join(root, 'wasm'), { recursive: true, withFileT
 const require = createRequire(import.meta.url);
 /** The engines' modules come from pinned npm packages. */
 const VENDORED = [
-  ['@sqlite.org/sqlite-wasm/sqlite3.wasm', 'sqlite/sqlite3.wasm'],
+  [INSTRUMENTED_SQLITE, 'sqlite/sqlite3.wasm'],
   ['sql.js/dist/sql-wasm.wasm', 'sqljs/sql-wasm.wasm'],
 ];
 for (const [from, to] of VENDORED) {

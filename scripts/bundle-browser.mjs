@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
@@ -86,7 +87,6 @@ export async function bundleForBrowsers(folder) {
  * The first file is the complete module. The second is an empty module that nothing loads.
  */
 function writeSqlite(folder) {
-  const sqlite = require.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm');
-  copyFileSync(sqlite, join(folder, 'sqlite3-hot.wasm'));
+  copyFileSync(INSTRUMENTED_SQLITE, join(folder, 'sqlite3-hot.wasm'));
   writeFileSync(join(folder, 'sqlite3-cold.wasm'), '\0asm\x01\0\0\0');
 }

@@ -136,6 +136,13 @@ export interface Budget {
    * Exceeding it is a `steps` error. Default: unlimited.
    */
   readonly pages?: number | undefined;
+  /**
+   * The fuel for compiling and running statements. Exhausting it ends the instance with a `crash` that `isOutOfFuel`.
+   * Default: the command is not metered.
+   */
+  readonly fuel?: number | undefined;
+  /** The part of `fuel` that a single statement may take to compile, and again to run. Default: all that remains. */
+  readonly statementFuel?: number | undefined;
   /** Bytes of engine heap above what was in use when the budget was armed. */
   readonly memoryBytes: number;
   /**
@@ -227,6 +234,10 @@ export interface Writer extends Connection, Evictable {
   allowsTemp: boolean;
   /** Whether TEMP objects may exist. */
   readonly hasTemp: boolean;
+  /** The fuel that the last command has used. */
+  readonly usedFuel: number;
+  /** The fuel that all commands have used to compile SQL, which caches may save later ones. */
+  readonly compiledFuel: number;
   /** Drops all TEMP objects. This counts towards no budget. */
   dropTemp(): void;
   /** `sqlite3_get_autocommit`: true when no transaction is open. */
@@ -288,6 +299,8 @@ export interface ReaderHost extends Evictable {
    * ticks.
    */
   isOutdated?(): boolean;
+  /** Whether the instance has ended. */
+  readonly isDead?: boolean;
   close(): void;
 }
 
@@ -301,6 +314,11 @@ export type CompileMode = 'inline' | 'ordinary' | 'thread';
 export interface Reader extends Connection {
   /** Initially `ordinary`. */
   compileMode: CompileMode;
+  /**
+   * If set, a statement that works far past its deadline without a chance to interrupt it ends the instance, and fails
+   * with `timeout`. Returns the engine time in milliseconds that it gets in any case.
+   */
+  graceMs: (() => number) | undefined;
   /** Engine time from now until a step is interrupted with `timeout`; `Infinity` for none. */
   setDeadline(ms: number): void;
   /**
@@ -405,6 +423,13 @@ export class SqlError extends Error {
     this.codeName = codeName;
     this.offset = options.offset ?? -1;
   }
+}
+
+/** The `codeName` of the crash that exhausted fuel causes. */
+export const OUT_OF_FUEL = 'OUT_OF_FUEL';
+
+export function isOutOfFuel(error: unknown): boolean {
+  return error instanceof SqlError && error.codeName === OUT_OF_FUEL;
 }
 
 export type Counters = readonly [lastInsertRowid: bigint, changes: number, total: number];

@@ -64,6 +64,8 @@ export interface LongRun {
   readonly steps: number;
   /** The page budget of the trial. It is not in the log: a long command has passed it. */
   readonly pages?: number | undefined;
+  /** The fuel of the trial. It is not in the log either: that of a long command follows from `steps`. */
+  readonly fuel?: number | undefined;
   readonly wall: number;
   readonly seed: Uint8Array;
 }

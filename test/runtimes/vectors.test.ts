@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { loadSqliteEngine, sqlitePath, trampolinesPath } from '../../wasm/load/node.ts';
+import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
+import { loadSqliteEngine, trampolinesPath } from '../../wasm/load/node.ts';
 import { proves } from '../kit/proves.ts';
 import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { ROOT } from '../tidy/source.ts';
@@ -42,7 +43,7 @@ beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'quorlite-vectors-'));
   const stdin = { contents: PROGRAM, resolveDir: import.meta.dirname };
   buildSync({ stdin, bundle: true, format: 'esm', outfile: join(folder, 'program.js') });
-  copyFileSync(sqlitePath(), join(folder, 'sqlite3.wasm'));
+  copyFileSync(INSTRUMENTED_SQLITE, join(folder, 'sqlite3.wasm'));
   copyFileSync(trampolinesPath(), join(folder, 'trampolines.wasm'));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   writeFileSync(join(folder, 'server.mjs'), ON_SERVER);

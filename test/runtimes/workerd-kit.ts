@@ -19,6 +19,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { build } from 'esbuild';
+import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { ROOT } from '../tidy/source.ts';
 import { STRICT_PATH, type StrictReport, type StrictSettings } from './strict-contract.ts';
@@ -37,7 +38,7 @@ export const BUNDLE_FILES = ['worker.js', 'sqlite3.wasm', 'trampolines.wasm'] as
 /** Where the .wasm modules of all engines come from. */
 const { resolve: find } = createRequire(join(ROOT, 'package.json'));
 const WASM = [
-  find('@sqlite.org/sqlite-wasm/sqlite3.wasm'),
+  INSTRUMENTED_SQLITE,
   join(ROOT, 'wasm/sqlite/trampolines.wasm'),
   find('sql.js/dist/sql-wasm.wasm'),
   join(ROOT, 'wasm/sqljs/bridge.wasm'),

@@ -35,6 +35,11 @@ const COST = {
   search: 64,
 } as const;
 
+/** In a metered command, a search costs fuel instead: for each instruction that it visits, and each byte that it passes. */
+const FUEL = { search: 10_000, visit: 60, byte: 50 } as const;
+/** Visits between two charges. */
+const METERED_VISITS = 4096;
+
 /** Limits of the cache: the count, and the total cost of compiling, which bounds memory. */
 const CACHE = { patterns: 64, cost: 8192 * CHARGE_BYTES } as const;
 /** The library's search for a literal prefix is quadratic, so a longer one is not used. */
@@ -63,6 +68,7 @@ interface Tree {
 }
 interface Input {
   step(at: number): number;
+  endPos(): number;
 }
 const LITERAL = 2;
 
@@ -123,19 +129,58 @@ export class Patterns {
     }
   }
 
-  /**
-   * Charges each search for the furthest byte that it reads, and so interrupts it. Only `matcher`
-   * may be used: the work of `test` depends on a cache of automaton states.
-   */
+  /** Charges each search, and so interrupts it. Only `matcher` may be used: the work of `test` depends on a cache of automaton states. */
   #metered(pattern: RE2JS): RE2JS {
-    const linked = this.#linked;
     const re2 = pattern.re2();
     // It would scan the rest of the text before every match.
     re2.prefilter = null;
     if (re2.prefixUTF8.length > PREFIX_BYTES_MAX)
       Object.assign(re2, { prefix: '', prefixUTF8: [], prefixComplete: false });
+    // A writer runs all expressions with a meter or all without, because it does not outlive its feature level.
+    if (this.#linked.instance.meter.isRunning) this.#chargeVisits(pattern);
+    else this.#chargeWorstCase(pattern);
+    return pattern;
+  }
+
+  /** Charges the work that a search really does. All matchers read the program's `inst` for each instruction. */
+  #chargeVisits(pattern: RE2JS): void {
+    const { meter } = this.#linked.instance;
+    const re2 = pattern.re2();
+    let [visits, perVisit] = [0, 0];
+    function charge(more: number): void {
+      meter.use(more + visits * perVisit);
+      visits = 0;
+    }
+    function counting<T extends { readonly inst: readonly unknown[] }>(program: T): T {
+      const { inst } = program;
+      function get(): unknown {
+        if (++visits === METERED_VISITS) charge(0);
+        return inst;
+      }
+      // The library also asks for the size when it fills its pools, which must not count.
+      return Object.create(program, { inst: { get }, numInst: { value: () => inst.length } });
+    }
+    re2.prog = counting(re2.prog);
+    re2.onepass &&= counting(re2.onepass);
     const execute = re2.executeEngine.bind(re2);
-    re2.executeEngine = (input: Input & { endPos(): number }, from, anchor, captures) => {
+    re2.executeEngine = (input: Input, from, anchor, captures) => {
+      // Every thread of the automaton copies its captures.
+      perVisit = FUEL.visit * (1 + (captures >> 4));
+      visits = 0;
+      const found: number[] | null = execute(input, from, anchor, captures);
+      // The search for a prefix visits no instruction.
+      const passed = re2.prefix === '' ? 0 : (found?.[1] ?? input.endPos()) - from;
+      charge(FUEL.search + passed * FUEL.byte);
+      return found;
+    };
+  }
+
+  /** Charges the whole program for each byte up to the furthest that a search reads. */
+  #chargeWorstCase(pattern: RE2JS): void {
+    const linked = this.#linked;
+    const re2 = pattern.re2();
+    const execute = re2.executeEngine.bind(re2);
+    re2.executeEngine = (input: Input, from, anchor, captures) => {
       // Every thread of the automaton copies its captures.
       const perByte = pattern.programSize() * (1 + (captures >> 4));
       const { step } = input;
@@ -154,7 +199,6 @@ export class Patterns {
       spend(linked, COST.search + (reached - charged + 1) * perByte);
       return found;
     };
-    return pattern;
   }
 }
 

@@ -6,10 +6,11 @@
  */
 import { hexOf } from '../../src/wire/hex.ts';
 import type { Engine } from '../engine.ts';
+import { instrument, isInstrumented } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 import { download, fetchModule, loading } from './fetch-module.ts';
-import { SQLITE_HASH } from './sqlite-hash.ts';
+import { engineHash, SQLITE_HASH } from './sqlite-hash.ts';
 
 /** The URLs of the engine's WebAssembly files. */
 export interface SqliteUrls {
@@ -46,7 +47,10 @@ async function fetchSqlite(
   for (const cache of ['default', 'reload'] as const) {
     const bytes = await download(url, cache === 'default' ? {} : { cache });
     const [sqlite, hash] = await Promise.all([WebAssembly.compile(bytes), sha256(bytes)]);
-    if (WebAssembly.Module.customSections(sqlite, 'split').length === 0) return { sqlite, hash };
+    if (WebAssembly.Module.customSections(sqlite, 'split').length > 0) continue;
+    if (isInstrumented(sqlite)) return { sqlite, hash: engineHash(hash) };
+    // It is an official build, such as the file of Quorlite 0.3.
+    return { sqlite: await WebAssembly.compile(instrument(new Uint8Array(bytes))), hash };
   }
   throw new Error('it belongs to an earlier release; copy it from the package again');
 }

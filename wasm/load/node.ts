@@ -4,10 +4,13 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire as requireFrom } from 'node:module';
 import type { Engine } from '../engine.ts';
+import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
+import { engineHash } from './sqlite-hash.ts';
 
 let cached: Engine | undefined;
+let unmeteredFast: Promise<WebAssembly.Module | null> | undefined;
 let fast: Promise<WebAssembly.Module | null> | undefined;
 
 export interface SqliteFiles {
@@ -36,12 +39,22 @@ export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> 
  * results.
  */
 export function loadFastModule(): Promise<WebAssembly.Module | null> {
-  fast ??= compileFast().catch(() => null);
+  fast ??= compileFast(instrument);
   return fast;
 }
 
-async function compileFast(): Promise<WebAssembly.Module> {
-  return WebAssembly.compile(await readFile(fastPath()));
+/** Like `loadFastModule`, for a thread. It needs no fuel counter, because it can be terminated. */
+export function loadUnmeteredFastModule(): Promise<WebAssembly.Module | null> {
+  unmeteredFast ??= compileFast((bytes) => bytes);
+  return unmeteredFast;
+}
+
+async function compileFast(transform: typeof instrument): Promise<WebAssembly.Module | null> {
+  try {
+    return await WebAssembly.compile(transform(await readFile(fastPath())));
+  } catch {
+    return null;
+  }
 }
 
 export function fastPath(): URL {
@@ -52,7 +65,7 @@ export function trampolinesPath(): URL {
   return new URL('../sqlite/trampolines.wasm', import.meta.url);
 }
 
-/** Compiles the default engine's modules. `hash` is the SHA-256 of `sqlite3.wasm`. */
+/** Compiles the default engine's modules. `hash` is the SHA-256 of the official `sqlite3.wasm`. */
 export function readSqliteModules(files: SqliteFiles = readSqliteFiles()): {
   sqlite: WebAssembly.Module;
   trampolines: WebAssembly.Module;
@@ -60,9 +73,9 @@ export function readSqliteModules(files: SqliteFiles = readSqliteFiles()): {
 } {
   const { sqlite, trampolines } = files;
   return {
-    sqlite: new WebAssembly.Module(sqlite),
+    sqlite: new WebAssembly.Module(instrument(sqlite)),
     trampolines: new WebAssembly.Module(trampolines),
-    hash: createHash('sha256').update(sqlite).digest('hex'),
+    hash: engineHash(createHash('sha256').update(sqlite).digest('hex')),
   };
 }
 
@@ -70,7 +83,7 @@ function readSqliteFiles(): SqliteFiles {
   return { sqlite: readFileSync(sqlitePath()), trampolines: readFileSync(trampolinesPath()) };
 }
 
-/** The build has a copy of `sqlite3.wasm`. The sources use the file from its npm package. */
+/** The build has an instrumented copy of `sqlite3.wasm`. The sources use the file from its npm package. */
 export function sqlitePath(): URL | string {
   const built = new URL('../sqlite/sqlite3.wasm', import.meta.url);
   if (existsSync(built)) return built;

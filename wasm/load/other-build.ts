@@ -4,8 +4,10 @@ import { must } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import { hexOf } from '../../src/wire/hex.ts';
 import type { Engine } from '../engine.ts';
+import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
+import { engineHash } from './sqlite-hash.ts';
 
 /** The engine shares all other modules with `base`, the default engine. Rejects with `CONFIG_INVALID`. */
 export async function loadOtherBuild(
@@ -15,10 +17,10 @@ export async function loadOtherBuild(
 ): Promise<Engine> {
   try {
     const bytes = await read();
-    const sqlite = await WebAssembly.compile(bytes);
+    const sqlite = await WebAssembly.compile(instrument(bytes));
     const trampolines = must(base.parts!.modules['trampolines']);
     return createSqliteEngine(
-      await withProbed({ sqlite, trampolines, hash: hexOf(sha256(bytes)) }),
+      await withProbed({ sqlite, trampolines, hash: engineHash(hexOf(sha256(bytes))) }),
     );
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);

@@ -28,7 +28,6 @@ export const ACTION = {
   RECURSIVE: 33,
 } as const;
 
-/** Actions that are always allowed and therefore never leave WebAssembly: 64 bits, low half first. */
 const ALWAYS_ALLOWED: readonly number[] = [
   ACTION.READ,
   ACTION.SELECT,
@@ -36,9 +35,12 @@ const ALWAYS_ALLOWED: readonly number[] = [
   ACTION.RECURSIVE,
 ];
 
-/** The mask of actions that are passed to JavaScript, as two 32-bit halves. */
+/**
+ * The mask of actions that are passed to JavaScript, as two 32-bit halves: those that may be refused, and SELECT, so
+ * that the meter notices every statement that a virtual table compiles.
+ */
 export const AUTHORIZER_MASK: readonly [number, number] = [0, 1].map((half) =>
-  ALWAYS_ALLOWED.filter((action) => action >> 5 === half).reduce(
+  ALWAYS_ALLOWED.filter((action) => action !== ACTION.SELECT && action >> 5 === half).reduce(
     (mask, action) => mask & ~(1 << action),
     -1,
   ),

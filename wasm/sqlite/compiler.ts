@@ -243,6 +243,8 @@ export abstract class Compiler implements Authorized, StatementOwner {
     const flags = persistent ? PREPARE_PERSISTENT : 0;
     this.isCompiling = true;
     const prepare = () => instance.x.sqlite3_prepare_v3(db, sql, -1, flags, scratch, scratch + 4);
+    instance.meter.enter(true);
+    instance.meter.hasCompiled = true;
     try {
       if (this.featureLevel < 3) return prepare();
       // SQLite draws random suffixes for duplicate column names. Another replica may have the statement cached.
@@ -251,6 +253,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     } catch (error) {
       throw instance.crash(error);
     } finally {
+      instance.meter.leave();
       this.isCompiling = false;
       this.programs = null;
       if (!instance.dead) {

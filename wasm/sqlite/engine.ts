@@ -1,5 +1,6 @@
 /** The default engine: SQLite's official WebAssembly build under Quorlite's host. */
 import { must } from '../../src/wire/assert.ts';
+import { QuorliteError } from '../../src/wire/error.ts';
 import type {
   Engine,
   EngineCapabilities,
@@ -12,6 +13,7 @@ import type {
   Writer,
 } from '../engine.ts';
 import { POOLED_BYTES_MAX, SPARE_BYTES_MAX } from '../limits.ts';
+import { isInstrumented } from '../meter/instrument.ts';
 import type { PageHasher, PageStore } from '../page-store.ts';
 import { installWrapped } from './charged-functions.ts';
 import { installRowidFunction } from './functions.ts';
@@ -28,7 +30,7 @@ const SPARES_MAX = 8;
 
 /** The runtime's loader compiles the modules. */
 export interface SqliteEngineOptions extends EngineModules {
-  /** SHA-256 of `sqlite3.wasm`, lower-case hex. */
+  /** SHA-256 of the official `sqlite3.wasm`, lower-case hex. */
   readonly hash: string;
   /** Probe results for a build other than this release's; see `withProbed`. */
   readonly probed?: Probed | undefined;
@@ -55,6 +57,12 @@ export const SQLITE_CAPABILITIES: EngineCapabilities = {
  */
 export function createSqliteEngine(options: SqliteEngineOptions): Engine {
   const { sqlite, trampolines, hash, start } = options;
+  // Such a node would apply writes that the others defer.
+  if (!isInstrumented(sqlite)) {
+    throw new QuorliteError('CONFIG_INVALID', 'sqlite3.wasm does not belong to this release', {
+      hint: 'copy dist/wasm/sqlite/sqlite3.wasm from the package again',
+    });
+  }
   const probed = hash === SQLITE_PLACES.hash ? SQLITE_PLACES.probed : options.probed;
   return new HostedEngine(
     { name: 'sqlite', hash, modules: { sqlite, trampolines } },

@@ -113,6 +113,12 @@ function messageOf(kind: SqlErrorKind, text: string, compiling: boolean): string
   }
 }
 
+/** The error that a caller sees if its statement has exhausted the fuel. */
+export function interruptedError(kind: 'steps' | 'timeout'): SqlError {
+  const code = SQLITE.INTERRUPT;
+  return new SqlError(kind, code, codeName(code), messageOf(kind, '', false));
+}
+
 /** An error for a statement that was refused before SQLite saw it. */
 export function refusedError(refusal: string): SqlError {
   return new SqlError('not-allowed', SQLITE.AUTH, 'SQLITE_AUTH', refusal);

@@ -7,8 +7,9 @@
  * later use fails the same way.
  */
 import { assert } from '../../src/wire/assert.ts';
-import { type EngineHost, SqlError } from '../engine.ts';
+import { type EngineHost, OUT_OF_FUEL, SqlError } from '../engine.ts';
 import { INSTANCE_PAGES_MAX, STACK_BYTES_MAX, STACK_FLOOR_BYTES } from '../limits.ts';
+import { Meter } from '../meter/meter.ts';
 import { CONTROL_BYTES, NO_HEAP_LIMIT, WORD } from './control.ts';
 import {
   MEMORY_METHODS,
@@ -68,6 +69,7 @@ export class Instance {
   x: SqliteExports;
   /** The trampolines' exports; after a crash each of them throws. */
   t: TrampolineExports;
+  readonly meter: Meter;
   /** Address of the control block. */
   readonly control: Pointer;
   /**
@@ -110,6 +112,7 @@ export class Instance {
     this.#i32 = new Int32Array(buffer);
     this.#f64 = new Float64Array(buffer);
     this.x = exported as unknown as SqliteExports;
+    this.meter = new Meter(exported);
     this.#table = this.x.__indirect_function_table;
     this.x.__wasm_call_ctors();
     this.control = this.x.malloc(CONTROL_BYTES);
@@ -307,6 +310,7 @@ export class Instance {
     if (memory === NO_MEMORY) return null;
     this.crash(new Error('it was closed'));
     this.#memory = NO_MEMORY;
+    this.meter.release();
     this.#table = this.#exported = null;
     this.#renewViews();
     return memory;
@@ -319,7 +323,8 @@ export class Instance {
   crash(cause: unknown): SqlError {
     if (this.#death !== null) return this.#death;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    this.#death = new SqlError('crash', -1, 'CRASH', `the SQL engine's instance ended: ${reason}`, {
+    const name = this.meter.isExhausted ? OUT_OF_FUEL : 'CRASH';
+    this.#death = new SqlError('crash', -1, name, `the SQL engine's instance ended: ${reason}`, {
       cause,
     });
     const death = this.#death;

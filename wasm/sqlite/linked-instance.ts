@@ -5,6 +5,7 @@
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
+import { HOST_FUEL } from '../meter/meter.ts';
 import type { PageStore } from '../page-store.ts';
 import { ACTION, mayBeRefused, type Permissions, refuse, refuseTempInsert } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
@@ -91,8 +92,14 @@ export class LinkedInstance {
       expired: (ahead) => (this.timer?.isOver(ahead) ? 1 : 0),
       authorize: (id, action, first, second, database, trigger) =>
         this.#authorize(id, action, first, second, database, trigger),
-      call: (fn, context, argc, argv) => must(this.functions[fn])(context, argc, argv),
-      table: (method, self, a, b, c) => this.tables!.call(method, self, a, b, c),
+      call: (fn, context, argc, argv) => {
+        this.instance.meter.use(HOST_FUEL.call);
+        must(this.functions[fn])(context, argc, argv);
+      },
+      table: (method, self, a, b, c) => {
+        this.instance.meter.use(HOST_FUEL.call);
+        return this.tables!.call(method, self, a, b, c);
+      },
     };
     this.instance = new Instance(modules, host, callbacks, used);
     this.files = new PageFiles(this.instance, store, writable, options?.spill === true);
@@ -134,6 +141,9 @@ export class LinkedInstance {
     const connection = must(this.#connections.get(id));
     const { instance } = this;
     const { collector } = connection;
+    instance.meter.hasCompiled = true;
+    instance.meter.use(HOST_FUEL.call);
+    if (action === ACTION.SELECT && collector === null) return SQLITE.OK;
     const name = instance.text(first) ?? '';
     const schema = instance.text(database) ?? '';
     // Nothing outside the command depends on a TEMP table, which may have the name of an ordinary one.
@@ -166,6 +176,7 @@ export class LinkedInstance {
    */
   charge(bytes: number): boolean {
     const { instance } = this;
+    instance.meter.use(bytes * HOST_FUEL.byte);
     if (instance.word(WORD.armed) === 0) return true;
     this.chargedBytes += bytes;
     const steps = Math.floor(this.chargedBytes / CHARGE_BYTES);

@@ -2,8 +2,11 @@
  * Tracks a read's remaining engine time. Reading the clock costs as much as a short step, so only
  * one in sixteen short steps is timed, and counts for all of them. Any other step is timed from the
  * engine's first deadline check.
+ *
+ * SQLite checks only between instructions, so fuel bounds the work from one check to the next.
  */
 import type { EngineHost } from '../engine.ts';
+import { FUEL_PER_MS, FUEL_PER_STEP, type Meter } from '../meter/meter.ts';
 
 const SAMPLED = 16;
 /** A longer step counts only for itself, and the next step is timed too. */
@@ -18,6 +21,8 @@ const PATTERN_UNIT_MS = 0.1;
  * starts no match that might take longer.
  */
 const TRIAL_MS = 50;
+/** Fuel may overestimate time by this factor, and must not stop a read that would meet its deadline. */
+const FUEL_MARGIN = 4;
 
 export class ReadTimer {
   leftMs: number = Infinity;
@@ -27,11 +32,19 @@ export class ReadTimer {
   /** Steps until the next sample. */
   #untimed = 0;
 
-  constructor(host: EngineHost) {
+  readonly #meter: Meter | undefined;
+  /** The fuel between two checks of the running step. */
+  #fuel = Infinity;
+
+  constructor(host: EngineHost, meter?: Meter) {
+    this.#meter = meter;
     this.#host = host;
   }
 
-  begin(): void {
+  /** See `Reader.graceMs`. */
+  begin(graceMs: number = Infinity): void {
+    this.#fuel = Math.max(graceMs, this.leftMs * FUEL_MARGIN) * FUEL_PER_MS;
+    this.#refill(this.#fuel);
     this.#start = --this.#untimed > 0 ? -1 : this.#host.monotonicMs();
   }
 
@@ -40,6 +53,7 @@ export class ReadTimer {
    * matching.
    */
   isOver(ahead: number = 0): boolean {
+    this.#refill(this.#fuel);
     this.#host.worked?.(1, 0);
     const now = this.#host.monotonicMs();
     if (this.#start < 0) this.#start = now;
@@ -47,8 +61,21 @@ export class ReadTimer {
     return now - this.#start + aheadMs >= this.leftMs;
   }
 
+  /** Returns the fuel used since the last refill, if that is more than an ordinary step uses; otherwise 0. */
+  #refill(fuel: number): number {
+    const used = this.#fuel === Infinity ? 0 : this.#meter!.refill(fuel);
+    if (used < FUEL_PER_STEP) return 0;
+    this.#host.worked?.(used / FUEL_PER_STEP, 0);
+    return used;
+  }
+
   end(): void {
-    if (this.#start < 0) return;
+    const used = this.#refill(Infinity);
+    if (this.#start < 0) {
+      // The step was not short, so the next one is timed.
+      if (used > 0) this.#untimed = 0;
+      return;
+    }
     const ms = this.#host.monotonicMs() - this.#start;
     const isSample = this.#untimed <= 0 && ms < SHORT_MS;
     this.leftMs -= isSample ? ms * SAMPLED : ms;

@@ -5,6 +5,7 @@
 import {
   type CompileMode,
   type EngineLimits,
+  isOutOfFuel,
   type Reader,
   type ReaderHost,
   SqlError,
@@ -19,6 +20,7 @@ import {
 import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
+import { interruptedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import { installFunctions } from './extension.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
@@ -38,6 +40,10 @@ export class Readers implements ReaderHost {
     this.#onRelease = onRelease;
     this.#linked = linked;
     this.openReader = openReader;
+  }
+
+  get isDead(): boolean {
+    return this.#linked.instance.dead;
   }
 
   memoryBytes(): number {
@@ -61,6 +67,7 @@ export class Readers implements ReaderHost {
 export class ReaderConnection extends Connection implements Reader {
   readonly interruptKind = 'timeout' as const;
   compileMode: CompileMode = 'ordinary';
+  graceMs: (() => number) | undefined;
   readonly #file: Pointer;
   readonly #timer: ReadTimer;
   #heapLimit = NO_HEAP_LIMIT;
@@ -81,7 +88,7 @@ export class ReaderConnection extends Connection implements Reader {
       linked.registerLocal(this.db);
     }
     this.#file = linked.files.lastOpened;
-    this.#timer = new ReadTimer(linked.host);
+    this.#timer = new ReadTimer(linked.host, linked.instance.meter);
     this.applyTextLimits(limits);
     this.exec(`PRAGMA cache_size = ${cachePages}`);
     if (linked.files.temp) this.exec('PRAGMA temp_store = FILE');
@@ -138,6 +145,7 @@ export class ReaderConnection extends Connection implements Reader {
 
   step(statement: Pointer): number {
     const { instance } = this;
+    instance.alive();
     const timed = this.#timer.leftMs !== Infinity && !this.unlimited;
     const words = instance.i32;
     const at = instance.control >> 2;
@@ -150,7 +158,8 @@ export class ReaderConnection extends Connection implements Reader {
     try {
       return timed ? this.#stepTimed(statement) : instance.x.sqlite3_step(statement);
     } catch (error) {
-      throw error instanceof SqlError ? error : instance.crash(error);
+      const thrown = error instanceof SqlError ? error : instance.crash(error);
+      throw timed && isOutOfFuel(thrown) ? interruptedError('timeout') : thrown;
     } finally {
       // Otherwise this deadline would apply to what the next read allocates while it binds its parameters.
       if (timed && !instance.dead) instance.setWord(WORD.armed, 0);
@@ -164,7 +173,7 @@ export class ReaderConnection extends Connection implements Reader {
       return SQLITE.INTERRUPT;
     }
     this.linked.timer = timer;
-    timer.begin();
+    timer.begin(this.graceMs?.());
     const rc = this.instance.x.sqlite3_step(statement);
     timer.end();
     return rc;

@@ -234,7 +234,7 @@ export class CompiledStatement implements Statement {
   }
 
   clearBindings(): void {
-    this.#instance.x.sqlite3_clear_bindings(this.#pointer);
+    if (!this.#instance.dead) this.#instance.x.sqlite3_clear_bindings(this.#pointer);
   }
 
   step(): boolean {
@@ -341,7 +341,7 @@ export class CompiledStatement implements Statement {
   reset(): void {
     if (!this.running) return;
     this.running = false;
-    this.#instance.x.sqlite3_reset(this.#pointer);
+    if (!this.#instance.dead) this.#instance.x.sqlite3_reset(this.#pointer);
     if (this.#retired) this.finalize();
   }
 

@@ -2,8 +2,10 @@
  * The VFS: a single database file, `main.db`, backed by a page store. Only a spilling instance has
  * journals and temporary files. An instance has either one writer or any number of readers.
  */
+
 import { assert, must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
+import { HOST_FUEL } from '../meter/meter.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
 import { SQLITE } from './codes.ts';
 import { WORD } from './control.ts';
@@ -71,6 +73,7 @@ export class PageFiles {
   }): Omit<Callbacks, 'expired' | 'authorize' | 'call' | 'table'> {
     const view = (at: Pointer, bytes: number) => owner.files.#instance.u8.subarray(at, at + bytes);
     const count = (bytes: number): void => {
+      owner.files.#instance.meter.use((HOST_FUEL.page * bytes) / PAGE_SIZE);
       owner.files.pagesLeft -= bytes / PAGE_SIZE;
       owner.host.worked?.(0, bytes / PAGE_SIZE);
     };

@@ -4,6 +4,7 @@
  */
 import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
+import { FUEL_PER_STEP } from '../meter/meter.ts';
 import type { PageStore } from '../page-store.ts';
 import type { StatementRights } from './authorizer.ts';
 import { Connection } from './connection.ts';
@@ -113,12 +114,23 @@ export class WriterConnection extends Connection implements Writer {
   step(statement: Pointer, first: boolean): number {
     const { instance } = this;
     if (first && this.#statementSteps !== Infinity) this.#allot();
+    instance.meter.enter(first);
     try {
       if (first) instance.x.sqlite3_stmt_status(statement, STMTSTATUS_VM_STEP, 1);
       return instance.x.sqlite3_step(statement);
     } catch (error) {
       throw instance.crash(error);
+    } finally {
+      instance.meter.leave();
     }
+  }
+
+  get usedFuel(): number {
+    return this.instance.meter.used;
+  }
+
+  get compiledFuel(): number {
+    return this.instance.meter.compiled;
   }
 
   /** Limits the starting statement to `#statementSteps`. */
@@ -275,6 +287,7 @@ export class WriterConnection extends Connection implements Writer {
     words[at + WORD.heapRefused] = 0;
     words[at + WORD.heapFailed] = 0;
     words[at + WORD.armed] = 1;
+    instance.meter.beginCommand(budget.fuel, budget.statementFuel);
   }
 
   endCommand(): { steps: number; memoryBytes: number } {
@@ -289,7 +302,8 @@ export class WriterConnection extends Connection implements Writer {
     const steps = this.#stepsAtBegin - words[at + WORD.remaining]! - this.#withheld;
     // An exhausted page budget takes all remaining steps, which were never run.
     const { host, files } = this.linked;
-    host.worked?.(steps - files.forfeitedSteps, 0);
+    host.worked?.(Math.max(steps - files.forfeitedSteps, this.usedFuel / FUEL_PER_STEP), 0);
+    instance.meter.endCommand();
     files.forfeitedSteps = 0;
     files.pagesLeft = Infinity;
     return {
@@ -298,9 +312,9 @@ export class WriterConnection extends Connection implements Writer {
     };
   }
 
-  /** False in a canonical attempt, whose memory use decides the result. */
+  /** Below feature level 4, false in a canonical attempt. From then on, it must not need more fuel than another attempt. */
   protected override get mayNumberParameters(): boolean {
-    return this.#prepareBytes < PREPARE_BYTES.hard;
+    return this.featureLevel > 3 || this.#prepareBytes < PREPARE_BYTES.hard;
   }
 
   /** Only an attempt that a thread can repeat has both a watch and a step limit for single statements. */

@@ -11,6 +11,7 @@ import { hardStepLimit } from '../../../wasm/limits.ts';
 import { tokens } from '../../modules/tokens/state.ts';
 import { randomId } from '../../platform/contract.ts';
 import { cpuBudget } from '../../state-machine/cpu-budget.ts';
+import { LONG_FUEL_PER_STEP, longFuel } from '../../state-machine/database/fuel.ts';
 import type { TrialEnd } from '../../state-machine/database/trial.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { shapeOf } from '../../telemetry/sql-shape.ts';
@@ -271,7 +272,7 @@ export class LongWrites {
     };
     // The trial may end in the middle of an entry, or before it has been returned.
     this.#discard = stateMachine.trial(
-      { ...run, pages: cpu?.pages, body, scope, progress },
+      { ...run, pages: cpu?.pages, fuel: longFuel(run.steps, this.#cpuMs), body, scope, progress },
       (end) => this.#soon(() => this.#tried(job, run, end, this.#node.now() - startedAt)),
     );
   }
@@ -313,9 +314,10 @@ export class LongWrites {
   #explain(error: QuorliteError, steps: number, { command, status }: Job): QuorliteError {
     const { maxSteps } = status!;
     const isTokenLimit = maxSteps === command.maxSteps;
-    if (error.code !== 'SQL_TIMEOUT' || steps < maxSteps) return error;
     const cpuMs = this.#cpuMs;
-    if (cpuMs > 0 && maxSteps === cpuBudget(cpuMs).steps)
+    if (error.code !== 'SQL_TIMEOUT' || steps * LONG_FUEL_PER_STEP < longFuel(maxSteps, cpuMs))
+      return error;
+    if (cpuMs > 0 && (steps < maxSteps || maxSteps === cpuBudget(cpuMs).steps))
       return overCpuLimit(`the write might not finish within the CPU limit of ${cpuMs} ms`);
     if (
       !isTokenLimit &&

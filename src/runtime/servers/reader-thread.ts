@@ -4,7 +4,7 @@
  */
 import { parentPort } from 'node:worker_threads';
 import { withFastReads } from '../../../wasm/fast/engine.ts';
-import { loadFastModule } from '../../../wasm/load/node.ts';
+import { loadUnmeteredFastModule } from '../../../wasm/load/node.ts';
 import type { ToThread } from '../../../wasm/reader-thread/protocol.ts';
 import { createReaderThread } from '../../../wasm/reader-thread/serve.ts';
 import type { ToApplier } from '../../node/replica/apply-protocol.ts';
@@ -22,7 +22,7 @@ const read = createReaderThread({
   random: (out) => entropy.fill(out),
   send: (message) => port.postMessage(message),
   check: checkInThread,
-  speedUp: (engine) => withFastReads(engine, loadFastModule),
+  speedUp: (engine) => withFastReads(engine, loadUnmeteredFastModule),
   scratchFor: threadScratch,
 });
 let apply: Awaited<ReturnType<typeof openApplier>>;

@@ -6,11 +6,19 @@
  * the same result from it. An entry that would block the event loop moves to a thread.
  *
  * From feature level 3 on, a command that reaches a hard limit is *deferred*. It returns as a *long* command, with the
- * budget of the leader's trial run (`trial.ts`), and then runs on a fresh spilling writer.
+ * budget of the leader's trial run (`trial.ts`), and then runs on a fresh spilling writer. From level 4 on, fuel is
+ * one more limit (`fuel.ts`).
  */
-import { type Budget, type Engine, SqlError, type StatementWatch } from '../../../wasm/engine.ts';
+import {
+  type Budget,
+  type Engine,
+  isOutOfFuel,
+  SqlError,
+  type StatementWatch,
+} from '../../../wasm/engine.ts';
 import { hardStepLimit, PREPARE_BYTES } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
+import { interruptedError } from '../../../wasm/sqlite/errors.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { Op, operationIsSlow } from '../../wire/operation.ts';
@@ -26,6 +34,7 @@ import { runBatch } from './batch.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
+import { LONG_FUEL_PER_STEP } from './fuel.ts';
 import { runMigrate } from './migrations.ts';
 import { startCalls } from './module-calls.ts';
 import { adopt, applyInThread, type EntryThread, type Prepared } from './offload.ts';
@@ -74,7 +83,7 @@ export class Database {
   readonly context: CommandContext;
   /** Observes the steps of a long command. It must not interrupt them. */
   watch: StatementWatch | undefined;
-  /** The largest number of steps that any attempt has taken. A trial reads it from its own instance. */
+  /** The largest number of steps that any attempt has taken, or that its fuel amounts to. A trial reads it from its own instance. */
   mostSteps = 0;
   readonly #transaction: EntryTransaction;
   readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
@@ -147,7 +156,7 @@ export class Database {
     context.wall = context.host.wall = wall;
     context.host.entropy.seed(seed);
     context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
-    const hasWriter = this.#transaction.start();
+    const hasWriter = this.#transaction.start(mode === 'fresh' || long !== null);
     this.tables.begin();
     if (trial && (yield* adopt(trial, this.store, context, admission)))
       return trial.result.schemaChanged;
@@ -238,6 +247,14 @@ export class Database {
       const attempt = next ?? (yield* this.#attempt(ordinal, skip));
       if ('ok' in attempt) return attempt;
       const { error, canonical, before } = attempt;
+      if (isOutOfFuel(error)) {
+        this.#endCommand();
+        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
+        const failure = this.#failureOf(interruptedError('steps'));
+        yield* this.#undo(true);
+        transaction.omit();
+        return { ok: false, index: this.context.index, error: failure };
+      }
       if (isCrash(error)) {
         transaction.crashed(error);
         yield* transaction.renew();
@@ -352,8 +369,15 @@ export class Database {
   /** Also called after a failure, because the migrations before a failed one stay applied. */
   #endAttempt(): void {
     const { writer } = this.#transaction;
-    this.mostSteps = Math.max(this.mostSteps, writer.endCommand().steps);
+    this.#endCommand();
     if (writer.schemaOrStatisticsChanged()) this.#schemaChanged = true;
+  }
+
+  #endCommand(): void {
+    const { writer, fuel } = this.#transaction;
+    const { steps } = writer.endCommand();
+    fuel.used += writer.usedFuel;
+    this.mostSteps = Math.max(this.mostSteps, steps, Math.ceil(fuel.used / LONG_FUEL_PER_STEP));
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
@@ -428,6 +452,10 @@ export class Database {
     const mayLeave = this.context.mayOffload && !canonical;
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
     budget.watch = mayLeave ? this.context.pace : this.watch;
+    const { fuel, writer } = this.#transaction;
+    const longFuel = long ? (long.fuel ?? long.steps * LONG_FUEL_PER_STEP) : undefined;
+    budget.fuel = this.context.level > 3 ? fuel.limit(writer, longFuel) : undefined;
+    budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
     return budget;
   }
 
@@ -456,6 +484,7 @@ export class Database {
 
   /** A failed canonical attempt may have left its instance short of memory. */
   #undo(canonical: boolean): Sliced<void> {
+    this.#transaction.fuel.undo(this.#transaction.writer);
     return canonical ? this.#transaction.renew() : this.#transaction.redo(this.#schemaChanged);
   }
 
@@ -479,8 +508,14 @@ export class Database {
     // The instance's page cache is about to become stale.
     this.#transaction.dropInstance();
     this.tables.revert();
-    const result = yield* applyInThread(this.#thread!, this.store, this.context, admission);
-    if (result === null) return yield* this.apply(admission, index, 'local');
+    const { context } = this;
+    const result = context.mayOffload
+      ? yield* applyInThread(this.#thread!, this.store, context, admission)
+      : null;
+    if (result === null) {
+      if (context.pace.due()) yield;
+      return yield* this.apply(admission, index, context.level > 3 ? 'fresh' : 'local');
+    }
     this.#offloadedEntries++;
     return result.schemaChanged;
   }
@@ -580,7 +615,8 @@ export class Database {
     const { writer, host } = this.#transaction;
     host.entropy.start(0);
     const isLong = this.#admission!.long !== null;
-    const budget = this.#budgetOf(0, canonical || isLong);
+    // VACUUM copies rows without evaluating expressions, so its steps and pages bound its time.
+    const budget = { ...this.#budgetOf(0, canonical || isLong), fuel: undefined };
     writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
     try {
       return runToCompletion(this.#run(0));
@@ -588,7 +624,7 @@ export class Database {
       // The first attempt of a long command is already canonical.
       throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;
     } finally {
-      this.mostSteps = Math.max(this.mostSteps, writer.endCommand().steps);
+      this.#endCommand();
     }
   }
 

@@ -21,9 +21,11 @@ import { engineLimits } from '../settings-state.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { CannotApply, isCrash, isLimit } from './errors.ts';
 import type { CommandContext, EntryHost } from './executor.ts';
+import { EntryFuel } from './fuel.ts';
 
 /** The budget of commands that are known to terminate. */
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
+const METERED = { ...UNLIMITED, fuel: Infinity };
 
 /**
  * From feature level 3 on, the soft memory limit of a write that can be deferred is at most this. Every replica wastes
@@ -59,6 +61,7 @@ export function* awaitWriter(engine: Engine): Sliced<void> {
 export class EntryTransaction {
   readonly stats: TransactionStats = { redos: 0, canonicalRuns: 0, crashes: 0 };
   readonly host: EntryHost;
+  readonly fuel: EntryFuel = new EntryFuel();
   /** Between entries, a pool may evict the writer. That is like a restart, so no result changes. */
   readonly claim: InstanceClaim = { use: 'idle' };
   #writer: Writer | null = null;
@@ -124,7 +127,9 @@ export class EntryTransaction {
   }
 
   /** Resets the state for a new entry. Returns whether a writer is open. */
-  start(): boolean {
+  start(isFreshRun: boolean): boolean {
+    this.fuel.start(this.#settings, this.#store.pageCount, isFreshRun);
+    if (this.#writer !== null && this.fuel.isTooWarm(this.#writer)) this.#drop();
     this.claim.use = 'busy';
     this.#finishedCommands.length = 0;
     this.pristine = false;
@@ -273,7 +278,7 @@ export class EntryTransaction {
   *#repeat(): Sliced<void> {
     for (const past of this.#finishedCommands) {
       this.host.entropy.start(past.ordinal);
-      this.writer.beginCommand(UNLIMITED);
+      this.writer.beginCommand(this.#context.level > 3 ? METERED : UNLIMITED);
       try {
         yield* this.#rerun(past);
       } catch (error) {
@@ -282,6 +287,7 @@ export class EntryTransaction {
         this.#context.capture?.forget(error);
       }
       this.writer.endCommand();
+      this.fuel.redone(this.writer);
       assert(!this.writer.autocommit(), () => `command ${past.ordinal} ended its transaction`);
       if (this.#context.pace.due()) yield;
     }

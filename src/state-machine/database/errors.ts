@@ -16,7 +16,7 @@ export class CannotApply extends Error {
   override readonly name = 'CannotApply';
 }
 
-/** The entry would block the event loop for too long. A thread applies it from the start. */
+/** The entry would block the event loop for too long, or is out of fuel. A fresh run applies it from the start, in a thread if there is one. */
 export class OffloadRequired extends Error {
   override readonly name = 'OffloadRequired';
 }

@@ -55,8 +55,8 @@ export class Trial {
 
   /** Runs between two entries, while the store has no writer. `index` is the next log index. */
   start(context: CommandContext, index: LogIndex): void {
-    const { body, scope, steps, pages, wall, seed } = this.#request;
-    const long = { steps, pages, wall, seed };
+    const { body, scope, steps, pages, fuel, wall, seed } = this.#request;
+    const long = { steps, pages, fuel, wall, seed };
     const entry = { ...loneEntry(body, long), long, scopes: [tablesPart(scope)] };
     const forecast = runToCompletion(runModules(context, entry, () => true));
     if (entry.calls > 0) context.modules().restart();

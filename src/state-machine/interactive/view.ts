@@ -3,11 +3,19 @@
  * statements run before the commit. It serves one transaction at a time, and switches to another by
  * rerunning those of its earlier statements that are not in its pages.
  */
-import { type Engine, type InstanceClaim, SqlError, type Writer } from '../../../wasm/engine.ts';
+import {
+  type Engine,
+  type InstanceClaim,
+  isOutOfFuel,
+  SqlError,
+  type Writer,
+} from '../../../wasm/engine.ts';
 import { PREPARE_BYTES } from '../../../wasm/limits.ts';
+import { FUEL_PER_STEP } from '../../../wasm/meter/meter.ts';
 import type { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { SwitchedPages } from '../../../wasm/page-store/switched.ts';
 import { PageStoreFull } from '../../../wasm/page-store.ts';
+import { interruptedError } from '../../../wasm/sqlite/errors.ts';
 import { must } from '../../wire/assert.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -19,6 +27,7 @@ import { LOOP_STEPS } from '../database/database.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { CommandContext, type CommandModules } from '../database/executor.ts';
+import { longFuel } from '../database/fuel.ts';
 import { TableMarks } from '../database/table-marks.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-state.ts';
@@ -109,10 +118,11 @@ export class View {
       if (yield* plan.add(must(this.#instance).context, statement, statement.bytes))
         yield* this.#resume({ ...current, past }, pages, plan);
       return yield* ids ? this.#runWithIds(statement, ids) : this.#runStatement(statement);
-    } catch (error) {
+    } catch (thrown) {
       const mayLeave = this.#open?.opening.mayLeave;
-      if (isCrash(error)) this.close();
+      if (isCrash(thrown)) this.close();
       else this.leave();
+      const error = isOutOfFuel(thrown) ? interruptedError('steps') : thrown;
       if (error === WRITES) return { type: 'writes' };
       if (isLimit(error) && mayLeave) return { type: 'takesLong' };
       return { type: 'ended', answer: reasonOf(error) };
@@ -180,12 +190,15 @@ export class View {
     context.host.entropy.seed(opening.seed);
     context.writer.exec('BEGIN');
     const cpu = settings.cpuMs > 0 ? cpuBudget(settings.cpuMs) : undefined;
+    const statementSteps = mayLeave ? LOOP_STEPS : slow ? Infinity : settings.hardSteps;
     context.writer.beginCommand({
       steps: Math.min(opening.steps, cpu?.steps ?? Infinity),
       pages: cpu?.pages,
       memoryBytes: settings.softMemoryBytes,
       prepareBytes: mayLeave ? PREPARE_BYTES.soft : PREPARE_BYTES.hard,
-      statementSteps: mayLeave ? LOOP_STEPS : slow ? Infinity : settings.hardSteps,
+      statementSteps,
+      fuel: opening.level > 3 ? longFuel(opening.steps, settings.cpuMs) : undefined,
+      statementFuel: longFuel(statementSteps, settings.cpuMs),
       watch: mayLeave ? this.#pace : undefined,
     });
     if (opening.progress) context.writer.setCounters(...opening.progress.counters);
@@ -267,7 +280,8 @@ export class View {
     const { writer, keys, settings } = context;
     try {
       const isLarge = pages.target.bytesHeld > settings.softMemoryBytes / 2;
-      const steps = writer.endCommand().steps + (opening.progress?.steps ?? 0);
+      const own = Math.max(writer.endCommand().steps, Math.floor(writer.usedFuel / FUEL_PER_STEP));
+      const steps = own + (opening.progress?.steps ?? 0);
       const isSlow = steps > settings.softSteps / 2 || keys.mustCheck || isLarge;
       if (mayHaveOtherSchema(writer)) this.#schemaAt = null;
       const isKept =

@@ -16,6 +16,8 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { LocalFunctions } from './local-functions.ts';
 
 const IDLE_READERS = 8;
+/** See `Reader.graceMs`. Ending the instance also ends the cursors of other reads, so with those it is the last resort. */
+const GRACE_MS = { alone: 50, shared: 1000 } as const;
 
 export interface ReaderOptions {
   readonly host: EngineHost;
@@ -59,7 +61,7 @@ export class ReaderPool {
   /** The shared connection for reads that finish synchronously. */
   instant(): Reader {
     const lease = this.#current();
-    return (lease.instant ??= this.#openReader(lease.host));
+    return (lease.instant ??= this.#openReader(lease, 0));
   }
 
   /** Whether the cursors of other databases hold all instances that a pool allows. */
@@ -71,7 +73,7 @@ export class ReaderPool {
   take(): TakenReader {
     if (this.isExhausted) throw noInstance();
     const lease = this.#current();
-    const reader = lease.idle.pop() ?? this.#openReader(lease.host);
+    const reader = lease.idle.pop() ?? this.#openReader(lease, 1);
     lease.cursors++;
     lease.claim.use = 'busy';
     return {
@@ -111,7 +113,7 @@ export class ReaderPool {
 
   #current(): Lease {
     this.#options.functions?.refuseNestedRead();
-    if (this.#lease?.host.isOutdated?.()) this.retire();
+    if (this.#lease?.host.isDead || this.#lease?.host.isOutdated?.()) this.retire();
     if (this.#lease === null) {
       const { host: readHost, limits, functions } = this.#options;
       const claim: InstanceClaim = { use: 'idle' };
@@ -124,8 +126,9 @@ export class ReaderPool {
     return this.#lease;
   }
 
-  #openReader(host: ReaderHost): Reader {
-    const reader = host.openReader();
+  #openReader(lease: Lease, ownCursors: number): Reader {
+    const reader = lease.host.openReader();
+    reader.graceMs = () => (lease.cursors > ownCursors ? GRACE_MS.shared : GRACE_MS.alone);
     reader.setMemoryLimit(this.#options.memoryBytes);
     return reader;
   }

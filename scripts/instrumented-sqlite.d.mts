@@ -1,0 +1,2 @@
+/** The path of the file. */
+export const INSTRUMENTED_SQLITE: string;

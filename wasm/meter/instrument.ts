@@ -1,0 +1,331 @@
+/**
+ * Adds a fuel counter to SQLite's WebAssembly module (decision 0052). Every loop iteration, every call of a function
+ * that calls others, and every bulk copy subtracts from it, and the module traps when it is negative. Nothing else
+ * changes: results, memory layout and function indexes stay the same.
+ *
+ * The amounts decide which writes are deferred, so they are part of feature level 4.
+ */
+
+/** The exports that `instrument` adds. */
+export interface FuelExports {
+  getFuel(): number;
+  /** `Infinity` sets the largest amount, which is also the initial one. */
+  setFuel(fuel: number): void;
+  /** Subtracts like the module's own code, and so may trap. */
+  useFuel(fuel: number): void;
+}
+
+/** A loop or function costs its number of instructions up to this. Longer code has branches, and runs only in part. */
+const COST_MAX = 48;
+/** A bulk copy or fill costs one unit for 2^this bytes. */
+const BULK_SHIFT = 1;
+/** These exports use no fuel, because their work depends on earlier allocations. The values are their parameter counts. */
+const ALLOCATOR: ReadonlyMap<string, number> = new Map([
+  ['malloc', 1],
+  ['realloc', 2],
+  ['free', 1],
+]);
+
+const HEADER_BYTES = 8;
+const SECTION = { type: 1, import: 2, function: 3, global: 6, export: 7, code: 10 } as const;
+const KIND = { function: 0, table: 1, memory: 2, global: 3 } as const;
+const TYPE = { i32: 0x7f, i64: 0x7e, f64: 0x7c, none: 0x40, function: 0x60 } as const;
+const OP = {
+  unreachable: 0x00,
+  block: 0x02,
+  loop: 0x03,
+  if: 0x04,
+  end: 0x0b,
+  brTable: 0x0e,
+  call: 0x10,
+  callIndirect: 0x11,
+  localGet: 0x20,
+  localSet: 0x21,
+  globalGet: 0x23,
+  globalSet: 0x24,
+  i32Const: 0x41,
+  i64Const: 0x42,
+  f32Const: 0x43,
+  f64Const: 0x44,
+  i64Less: 0x53,
+  i32ShiftRight: 0x76,
+  i64Subtract: 0x7d,
+  i64FromU32: 0xad,
+  f64FromI64: 0xb9,
+  /** The second byte of these is in the low bits. */
+  memoryCopy: 0xfc0a,
+  memoryFill: 0xfc0b,
+} as const;
+const I64_FROM_F64 = [0xfc, 0x06];
+const I64_MAX = [OP.i64Const, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x00];
+
+type Bytes = ArrayLike<number>;
+
+export function isInstrumented(module: WebAssembly.Module): boolean {
+  return WebAssembly.Module.exports(module).some(({ name }) => name === 'useFuel');
+}
+
+/**
+ * Returns the instrumented copy of a module, or the module itself if it is such a copy. Throws if it has an instruction
+ * that no build of SQLite uses.
+ */
+export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  if (String.fromCharCode(...module.subarray(0, 4)) !== '\0asm')
+    throw new Error('it is not a WebAssembly module');
+  const input = new Reader(module.subarray(HEADER_BYTES));
+  const sections: { id: number; content: Uint8Array }[] = [];
+  while (!input.isDone) sections.push({ id: input.byte(), content: input.sized() });
+  function section(id: number): { content: Uint8Array } {
+    const found = sections.find((one) => one.id === id);
+    if (found === undefined) throw new Error('it is not a complete build of SQLite');
+    return found;
+  }
+  const read = (id: number): Reader => new Reader(section(id).content);
+  /** Returns the position of the new item. */
+  function append(id: number, item: Bytes): number {
+    const items = read(id);
+    const count = items.uint();
+    section(id).content = join([uint(count + 1), items.rest(), item]);
+    return count;
+  }
+
+  const exports = read(SECTION.export).list((item) => ({
+    name: String.fromCharCode(...item.sized()),
+    kind: item.byte(),
+    index: item.uint(),
+  }));
+  if (exports.some(({ name }) => name === 'useFuel')) return module;
+
+  const imports = read(SECTION.import).list(readImportKind);
+  const imported = (kind: number): number => imports.filter((one) => one === kind).length;
+  const addGlobal = (type: number, value: number[]): number =>
+    imported(KIND.global) + append(SECTION.global, [type, 1, ...value, OP.end]);
+  const fuel = fuelCode(addGlobal(TYPE.i64, I64_MAX), addGlobal(TYPE.i32, [OP.i32Const, 0]));
+  const types = read(SECTION.function).list((item) => item.uint());
+  const originals = read(SECTION.code).list((item) => item.sized());
+  const bodies: Bytes[] = originals.map((body) => instrumentBody(body, fuel));
+  function addFunction(type: number, body: number[]): number {
+    bodies.push([...body, OP.end]);
+    return imported(KIND.function) + append(SECTION.function, uint(type));
+  }
+  function addExport(name: keyof FuelExports, signature: number[], code: number[]): void {
+    const type = append(SECTION.type, [TYPE.function, ...signature]);
+    exports.push({ name, kind: KIND.function, index: addFunction(type, [0, ...code]) });
+  }
+
+  for (const exported of exports) {
+    const parameters = ALLOCATOR.get(exported.name);
+    if (parameters === undefined) continue;
+    const at = exported.index - imported(KIND.function);
+    bodies[at] = originals[at]!;
+    exported.index = addFunction(types[at]!, unmeteredCall(exported.index, parameters, fuel));
+  }
+  const amount = [OP.localGet, 0, ...I64_FROM_F64];
+  addExport('getFuel', [0, 1, TYPE.f64], [...fuel.get, OP.f64FromI64]);
+  addExport('setFuel', [1, TYPE.f64, 0], [...amount, ...fuel.set]);
+  addExport('useFuel', [1, TYPE.f64, 0], fuel.use(amount));
+
+  section(SECTION.code).content = join([uint(bodies.length), ...bodies.flatMap(sized)]);
+  section(SECTION.export).content = join([
+    uint(exports.length),
+    ...exports.flatMap(({ name, kind, index }) => [
+      ...sized(Array.from(name, (character) => character.charCodeAt(0))),
+      [kind, ...uint(index)],
+    ]),
+  ]);
+  const encoded = sections.flatMap(({ id, content }) => [[id], ...sized(content)]);
+  return join([module.subarray(0, HEADER_BYTES), ...encoded]);
+}
+
+/** The instruction sequences that access the counter. */
+interface FuelCode {
+  readonly get: number[];
+  readonly set: number[];
+  /** Subtracts the value that `amount` pushes, and traps below zero. */
+  use(amount: number[]): number[];
+  /** `use` of each constant up to `COST_MAX`. */
+  readonly constants: number[][];
+  /** Precedes a bulk instruction, whose length is on the stack. */
+  readonly bulk: number[];
+}
+
+/** The parameters are indexes of globals. */
+function fuelCode(counter: number, scratch: number): FuelCode {
+  const get = [OP.globalGet, ...uint(counter)];
+  const set = [OP.globalSet, ...uint(counter)];
+  const check = [...get, OP.i64Const, 0, OP.i64Less, OP.if, TYPE.none, OP.unreachable, OP.end];
+  const use = (amount: number[]): number[] => [...get, ...amount, OP.i64Subtract, ...set, ...check];
+  const length = [OP.globalGet, ...uint(scratch)];
+  const cost = [...length, OP.i32Const, BULK_SHIFT, OP.i32ShiftRight, OP.i64FromU32];
+  return {
+    get,
+    set,
+    use,
+    constants: Array.from({ length: COST_MAX + 1 }, (_, amount) => use([OP.i64Const, amount])),
+    bulk: [OP.globalSet, ...uint(scratch), ...use(cost), ...length],
+  };
+}
+
+/** The body of a function that calls `callee` with unlimited fuel, and then restores the counter from a local. */
+function unmeteredCall(callee: number, parameters: number, fuel: FuelCode): number[] {
+  return [
+    [1, 1, TYPE.i64],
+    [...fuel.get, OP.localSet, parameters, ...I64_MAX, ...fuel.set],
+    ...Array.from({ length: parameters }, (_, i) => [OP.localGet, i]),
+    [OP.call, ...uint(callee), OP.localGet, parameters, ...fuel.set],
+  ].flat();
+}
+
+/** A place where fuel is used. `instructions` excludes nested loops, and is -1 before a bulk instruction. */
+interface Site {
+  readonly at: number;
+  instructions: number;
+}
+
+function instrumentBody(body: Uint8Array, fuel: FuelCode): Uint8Array {
+  const input = new Reader(body);
+  input.list((locals) => locals.skipNumbers(2));
+  let current: Site = { at: input.at, instructions: 0 };
+  const sites = [current];
+  const enclosing = [current];
+  let hasCalls = false;
+  while (!input.isDone) {
+    const { at } = input;
+    const op = readInstruction(input);
+    current.instructions++;
+    if (op === OP.block || op === OP.if) enclosing.push(current);
+    else if (op === OP.end) current = enclosing.pop()!;
+    else if (op === OP.call || op === OP.callIndirect) hasCalls = true;
+    else if (op === OP.memoryCopy || op === OP.memoryFill) sites.push({ at, instructions: -1 });
+    else if (op === OP.loop) {
+      enclosing.push(current);
+      current = { at: input.at, instructions: 0 };
+      sites.push(current);
+    }
+  }
+  const pieces: Bytes[] = [];
+  let copied = 0;
+  // A function without calls cannot recurse, so its loops bound its time.
+  for (const { at, instructions } of hasCalls ? sites : sites.slice(1)) {
+    const code = instructions < 0 ? fuel.bulk : fuel.constants[Math.min(instructions, COST_MAX)]!;
+    pieces.push(body.subarray(copied, at), code);
+    copied = at;
+  }
+  return join([...pieces, body.subarray(copied)]);
+}
+
+/** Returns the opcode and skips the immediates. The ranges are those of the WebAssembly 2.0 binary format. */
+function readInstruction(input: Reader): number {
+  const op = input.byte();
+  const isIn = (first: number, last: number): boolean => op >= first && op <= last;
+  // Variables, memory size, integer constants, blocks, branches and direct calls.
+  if (
+    isIn(0x20, 0x24) ||
+    isIn(0x3f, 0x42) ||
+    isIn(0x02, 0x04) ||
+    isIn(0x0c, 0x0d) ||
+    op === OP.call
+  )
+    input.skipNumbers(1);
+  // Loads and stores.
+  else if (isIn(0x28, 0x3e) || op === OP.callIndirect) input.skipNumbers(2);
+  else if (op === OP.brTable) input.skipNumbers(input.uint() + 1);
+  else if (op === OP.f32Const) input.at += 4;
+  else if (op === OP.f64Const) input.at += 8;
+  else if (op === 0xfc) return readExtended(input);
+  else if (op === 0xfd) skipVector(input);
+  // Arithmetic, and control instructions without immediates.
+  else if (!isIn(0x45, 0xc4) && !isIn(0x1a, 0x1b) && op > 0x05 && op !== OP.end && op !== 0x0f)
+    throw unsupported(op);
+  return op;
+}
+
+/** Saturating conversions and bulk memory instructions. */
+function readExtended(input: Reader): number {
+  const op = 0xfc00 + input.uint();
+  if (op === OP.memoryCopy) input.skipNumbers(2);
+  else if (op === OP.memoryFill) input.skipNumbers(1);
+  else if (op > 0xfc07) throw unsupported(op);
+  return op;
+}
+
+/** A SIMD instruction may have a memory operand, a lane, or 16 bytes. */
+function skipVector(input: Reader): void {
+  const op = input.uint();
+  if (op <= 11 || (op >= 84 && op <= 93)) input.skipNumbers(2);
+  if ((op >= 21 && op <= 34) || (op >= 84 && op <= 91)) input.at++;
+  if (op === 12 || op === 13) input.at += 16;
+}
+
+function unsupported(op: number): Error {
+  return new Error(`its instruction 0x${op.toString(16)} cannot be metered`);
+}
+
+function readImportKind(input: Reader): number {
+  input.sized();
+  input.sized();
+  const kind = input.byte();
+  if (kind === KIND.table) input.byte();
+  if (kind === KIND.table || kind === KIND.memory) input.skipNumbers(1 + (input.byte() & 1));
+  else input.skipNumbers(kind === KIND.function ? 1 : 2);
+  return kind;
+}
+
+/** Numbers are in LEB128, which a linker may pad. */
+class Reader {
+  readonly #bytes: Uint8Array;
+  at = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  get isDone(): boolean {
+    return this.at >= this.#bytes.length;
+  }
+
+  byte(): number {
+    return this.#bytes[this.at++]!;
+  }
+
+  uint(): number {
+    const byte = this.byte();
+    return byte > 0x7f ? byte - 0x80 + 0x80 * this.uint() : byte;
+  }
+
+  skipNumbers(count: number): void {
+    for (let i = 0; i < count; i++) this.uint();
+  }
+
+  sized(): Uint8Array {
+    const length = this.uint();
+    this.at += length;
+    return this.#bytes.subarray(this.at - length, this.at);
+  }
+
+  list<T>(readItem: (input: Reader) => T): T[] {
+    return Array.from({ length: this.uint() }, () => readItem(this));
+  }
+
+  rest(): Uint8Array {
+    return this.#bytes.subarray(this.at);
+  }
+}
+
+function uint(value: number): number[] {
+  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...uint(value >>> 7)];
+}
+
+function sized(content: Bytes): Bytes[] {
+  return [uint(content.length), content];
+}
+
+function join(pieces: readonly Bytes[]): Uint8Array<ArrayBuffer> {
+  const joined = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    joined.set(piece, at);
+    at += piece.length;
+  }
+  return joined;
+}

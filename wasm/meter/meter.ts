@@ -1,0 +1,99 @@
+/**
+ * The host's side of an instance's fuel counter (decision 0052). The counter is finite only while SQLite compiles or
+ * steps a statement, because those calls handle a trap.
+ */
+import type { FuelExports } from './instrument.ts';
+
+/** Fuel for about 0.1 ms of CPU time. Ordinary statements use less in each step. */
+export const FUEL_PER_STEP = 1_000_000;
+export const FUEL_PER_MS: number = 10 * FUEL_PER_STEP;
+
+/** The fuel for work outside SQLite's module. */
+export const HOST_FUEL = {
+  /** Reading a page into SQLite's cache, or moving one to or from a temporary file. */
+  page: 20_000,
+  /** A call of a function, table or authorizer in JavaScript. */
+  call: 2_000,
+  /** A byte that such a function scans. */
+  byte: 100,
+} as const;
+
+/** Days of work, and small enough for exact arithmetic. */
+const FUEL_MAX = 2 ** 52;
+
+/** For a module that is not instrumented, such as sql.js. */
+const NO_COUNTER: FuelExports = { getFuel: () => Infinity, setFuel() {}, useFuel() {} };
+
+export class Meter {
+  /** The fuel that the last command has used. */
+  used = 0;
+  /** The fuel of all calls that compiled SQL. It bounds what the instance's caches can save a later command. */
+  compiled = 0;
+  /** Set by whatever compiles SQL during the current call. */
+  hasCompiled = false;
+  #counter: FuelExports;
+  /** Undefined while no metered command runs. */
+  #limit: number | undefined;
+  #statementLimit = Infinity;
+  /** The value of `used` at which the current statement reaches that limit. */
+  #statementEnd = 0;
+  #depth = 0;
+  #filled = Infinity;
+
+  constructor(exported: WebAssembly.Exports) {
+    this.#counter = 'useFuel' in exported ? (exported as unknown as FuelExports) : NO_COUNTER;
+  }
+
+  /** Whether a metered command is running SQL. */
+  get isRunning(): boolean {
+    return this.#depth > 0;
+  }
+
+  get isExhausted(): boolean {
+    return this.#counter.getFuel() < 0;
+  }
+
+  /** Without a `limit`, the command is not metered. */
+  beginCommand(limit: number | undefined, statementLimit: number = Infinity): void {
+    this.#limit = this.#counter === NO_COUNTER ? undefined : limit;
+    this.#statementEnd = this.#statementLimit = Math.min(statementLimit, FUEL_MAX);
+    this.used = 0;
+  }
+
+  endCommand(): void {
+    this.#limit = undefined;
+  }
+
+  /** Precedes a call into SQLite. Calls may nest. */
+  enter(startsStatement: boolean): void {
+    if (this.#limit === undefined || this.#depth++ > 0) return;
+    this.hasCompiled = false;
+    if (startsStatement) this.#statementEnd = this.used + this.#statementLimit;
+    this.refill(Math.min(this.#limit, this.#statementEnd) - this.used);
+  }
+
+  leave(): void {
+    if (this.#limit === undefined || --this.#depth > 0) return;
+    const used = this.refill(Infinity);
+    this.used += used;
+    if (this.hasCompiled) this.compiled += used;
+  }
+
+  /** Charges a metered command for work of the host. Traps if the fuel is exhausted. */
+  use(fuel: number): void {
+    if (this.#depth > 0) this.#counter.useFuel(fuel);
+  }
+
+  /** Sets the counter, and returns the fuel used since it was last set to a finite amount. */
+  refill(fuel: number): number {
+    const used = this.#filled === Infinity ? 0 : this.#filled - this.#counter.getFuel();
+    this.#filled = Math.floor(fuel);
+    this.#counter.setFuel(this.#filled);
+    return Math.max(0, used);
+  }
+
+  /** The exports would retain the instance's memory. */
+  release(): void {
+    this.#counter = NO_COUNTER;
+  }
+}
