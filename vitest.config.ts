@@ -16,7 +16,7 @@ const SLOW_UNIT_TESTS = `
   src/adapters/limited-writes
   src/modules/cache/get-or-set
   src/modules/changes/rebuild
-  src/state-machine/{observed,poison-limits}
+  src/state-machine/{fuel,observed,poison-limits}
   src/storage/checkpoint/snapshot-store.faults
   test/unit/{endless-reads,read-fairness,reader-thread-bounds,cluster-recover}
   wasm/sqljs/engine

@@ -1,7 +1,7 @@
 /**
  * Searches for the statements that take the most time for each step of a write's budget. It generates statements for
  * every SQL function, operator and kind of table, with values of several kinds and sizes. Each runs under a small
- * budget, and the slowest run again under a larger one.
+ * budget, and the slowest run again under that of an ordinary write.
  *
  *   node bench/step-cost.mjs [--samples 4] [--sizes 16,1000,60000,2000000] [--seed 1] [--only REGEXP] [--top 15]
  */
@@ -27,6 +27,7 @@ const LIMITS = { ...DEFAULT_ENGINE_LIMITS, valueBytes: 12 * 2 ** 20 };
 const ROWS = 'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c)';
 /** An expression is repeated in each row, so that it takes most of the instructions. */
 const REPEATS = 8;
+const HARD_STEPS = 4000;
 
 const list = (count, item) => Array.from({ length: Math.ceil(count) }, (_, i) => item(i));
 const VALUES = {
@@ -115,7 +116,7 @@ for (const { label, sql } of templates()) {
 const median = slowestFirst(found)[found.length >> 1].microseconds;
 const slowest = found.slice(0, 2 * flags.top).map((run) => ({
   ...run,
-  microseconds: Math.min(...list(3, () => measure(run, 500) ?? 0)),
+  microseconds: (1000 * execute(run, HARD_STEPS).ms) / HARD_STEPS,
 }));
 console.table(
   slowestFirst(slowest)
@@ -157,15 +158,20 @@ function sample(label, sql, size) {
     const first = randomKind();
     const kinds = [first, tries % 2 ? first : randomKind(), randomKind()];
     const run = { label, sql, size, kinds: kinds.filter((_, i) => sql.includes(`$${'abc'[i]}`)) };
-    const microseconds = measure(run, 50);
+    const microseconds = measure(run);
     if (microseconds !== null) runs.push({ ...run, microseconds });
   }
   return runs;
 }
 
 /** Returns the time for each step, or null if the statement fails early. The budget grows with the size of the values. */
-function measure({ sql, kinds, size }, least) {
-  const steps = least + Math.ceil(size / 2500);
+function measure(run) {
+  const steps = 50 + Math.ceil(run.size / 2500);
+  const { ms, used } = execute(run, steps);
+  return used < 10 && ms < 10 ? null : (1000 * ms) / Math.min(steps, Math.max(10, used));
+}
+
+function execute({ sql, kinds, size }, steps) {
   const writer = openWriter();
   let start;
   try {
@@ -178,11 +184,11 @@ function measure({ sql, kinds, size }, least) {
     while (statement.step());
   } catch (error) {
     if (error.name !== 'SqlError' || (error.kind === 'crash' && !isOutOfFuel(error))) throw error;
-    if (start === undefined) return null;
+    if (start === undefined) return { ms: 0, used: 0 };
   }
   const ms = performance.now() - start;
   const used = Math.max(writer.endCommand().steps, writer.usedFuel / FUEL_PER_STEP);
-  return used < 10 && ms < 10 ? null : (1000 * ms) / Math.min(steps, Math.max(10, used));
+  return { ms, used };
 }
 
 function openWriter() {

@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
-import { execute } from '../../test/kit/entries.ts';
-import { seededChooser, Trio } from '../../test/kit/trio.ts';
+import { applyNext, execute, MemoryCheckpoint, raiseLevel } from '../../test/kit/entries.ts';
+import { open, overriding, sameThread, seededChooser, Trio } from '../../test/kit/trio.ts';
+import type { Engine } from '../../wasm/engine.ts';
+import { FUEL_PER_STEP } from '../../wasm/meter/meter.ts';
+import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { Operation } from '../wire/operation.ts';
+import { DEFAULT_SETTINGS } from './settings.ts';
 
 /** Ordinary tables replace the virtual ones that an engine lacks. */
 const { fts5, rtree } = engineUnderTest().capabilities;
@@ -118,5 +122,71 @@ describe('three replicas under a random workload', { timeout: 120_000 }, () => {
     expect(dumps[1]).toEqual(dumps[0]);
     expect(dumps[2]).toEqual(dumps[0]);
     trio.close();
+  });
+});
+
+describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 120_000 }, () => {
+  /** An engine that records the fuel of each attempt in `used`. With `isFresh`, only fresh runs get any. */
+  function recording(used: { fuel: number; saved: number }[], isFresh: boolean): Engine {
+    const engine = engineUnderTest();
+    return {
+      id: engine.id,
+      capabilities: engine.capabilities,
+      openReaders: (...args) => engine.openReaders(...args),
+      openWriter(...args) {
+        const writer = engine.openWriter(...args);
+        let [counts, saved] = [false, 0];
+        return overriding(writer, {
+          beginCommand(budget) {
+            const { fuel = Infinity } = budget;
+            const fails = isFresh && fuel < DEFAULT_SETTINGS.hardSteps * FUEL_PER_STEP;
+            [counts, saved] = [!fails && fuel < Infinity, writer.compiledFuel];
+            writer.beginCommand(fails ? { ...budget, fuel: 0 } : budget);
+          },
+          endCommand() {
+            if (counts) used.push({ fuel: writer.usedFuel, saved });
+            return writer.endCommand();
+          },
+        });
+      },
+    };
+  }
+
+  it.each([0, 1e9])('is exact in fresh runs, and bounded in others (changeMs %i)', (changeMs) => {
+    const choose = seededChooser(changeMs + 5);
+    const used: { fuel: number; saved: number }[][] = [[], [], [], []];
+    const engines = used.map((list, i) => recording(list, i < 3));
+    const machines = engines.map((one, i) =>
+      open(one, null, i === 1 ? sameThread(one) : undefined),
+    );
+    for (const machine of machines) {
+      raiseLevel(machine);
+      applyNext(machine, { op: 'settings', patch: { changeMs } });
+      applyNext(machine, { op: 'batch', sql: SCHEMA, atomic: true });
+    }
+    const regexp = execute(
+      "DELETE FROM a WHERE printf('%.3000c', name) || name REGEXP '[b-d]{1,90}ta7'",
+    );
+    for (let entry = 0; entry < 40; entry++) {
+      const commands = Array.from({ length: 8 }, () => MAKERS[choose(MAKERS.length)]!(choose));
+      for (const machine of machines) applyNext(machine, ...(entry % 10 ? commands : [regexp]));
+      const checkpoint = new MemoryCheckpoint().add(machines[2]!.cut(0, EMPTY_MEMBERSHIP));
+      machines[2]!.close();
+      machines[2] = open(engines[2]!, checkpoint.content());
+    }
+    const [local, threaded, restored, warm] = used.map((list) =>
+      list.filter(({ fuel }) => fuel > 0),
+    );
+    expect(threaded).toEqual(local);
+    expect(restored).toEqual(local);
+    expect(warm).toHaveLength(local!.length);
+    // The database is so small that its page cache saves less than two steps.
+    for (const [i, { fuel, saved }] of warm!.entries())
+      expect(local![i]!.fuel).toBeLessThan(1.1 * fuel + saved + 2 * FUEL_PER_STEP);
+    // Part of feature level 4: another total could change which writes of a stored log are deferred.
+    expect(local!.reduce((sum, { fuel }) => sum + fuel, 0)).toBe(
+      changeMs ? 1_443_795_626 : 903_453_963,
+    );
+    for (const machine of machines) machine.close();
   });
 });

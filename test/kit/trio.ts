@@ -161,7 +161,7 @@ function leaving(engine: Engine): Engine {
 }
 
 /** Does a thread's work synchronously, and copies its input and output. */
-function sameThread(engine: Engine): EntryThread {
+export function sameThread(engine: Engine): EntryThread {
   return {
     isUsable: true,
     runInView: (_work, _store, done) => done(null),
@@ -179,7 +179,7 @@ function sameThread(engine: Engine): EntryThread {
   };
 }
 
-function overriding(writer: Writer, overrides: Partial<Writer>): Writer {
+export function overriding(writer: Writer, overrides: Partial<Writer>): Writer {
   return new Proxy(writer, {
     get(target, name) {
       const own = overrides[name as keyof Writer];
@@ -344,7 +344,7 @@ function forObserver(machine: StateMachine): CheckpointContent {
   return checkpoint.content();
 }
 
-function open(
+export function open(
   engine: Engine,
   checkpoint: CheckpointContent | null,
   thread?: EntryThread,

@@ -6,6 +6,7 @@ import { describe, expect, type TestContext, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import { EXPENSIVE } from '../kit/expensive-sql.ts';
 import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
 import {
   MISSING_WORKERD,
@@ -109,6 +110,21 @@ describe.skipIf(MISSING_WORKERD !== '')(`the strict profile ${MISSING_WORKERD}`,
       'WITH RECURSIVE c(x) AS (VALUES (1) UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c';
     expect(await worker.post('/v1/query', { sql })).toMatchObject({ code: 'SQL_TIMEOUT' });
     expect((await strictProfile(worker)).resets.cpu).toBe(0);
+  });
+
+  test('statements with few but slow instructions time out', { timeout }, async (context) => {
+    const worker = await started(context, {
+      variables: () => ({ ...LIMIT, QUORLITE_ELECTION_MS: '2000' }),
+    });
+    await worker.post('/v1/execute', { sql: 'CREATE TABLE t (a)' });
+    for (const sql of [EXPENSIVE.comparisons, EXPENSIVE['one quadratic call']]) {
+      const write = { sql: `INSERT INTO t ${sql}`, slow: true };
+      expect(await worker.post('/v1/execute', write)).toMatchObject(REFUSED);
+      expect(await worker.post('/v1/query', { sql })).toMatchObject(REFUSED);
+    }
+    await worker.kill();
+    await worker.start();
+    expect(await count(connectSql(worker.url, { timeoutMs: 60_000 }))).toBe(0);
   });
 
   test('a write whose trial resets the object is refused after two resets', {

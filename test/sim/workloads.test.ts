@@ -66,6 +66,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
     'numbered',
     'transactions',
     'keyed',
+    'metered',
     'cancelled',
     'over budget',
   ],

@@ -21,8 +21,10 @@ const PATTERN_UNIT_MS = 0.1;
  * starts no match that might take longer.
  */
 const TRIAL_MS = 50;
-/** Fuel may overestimate time by this factor, and must not stop a read that would meet its deadline. */
-const FUEL_MARGIN = 4;
+/** Fuel may overestimate time, so a read gets more than its remaining time: this multiple, up to a maximum. */
+const FUEL_MARGIN = { factor: 3, maxMs: 500 } as const;
+/** Steps of a read that take as long as `FUEL_PER_STEP`. */
+const READ_STEPS = 5;
 
 export class ReadTimer {
   leftMs: number = Infinity;
@@ -43,7 +45,8 @@ export class ReadTimer {
 
   /** See `Reader.graceMs`. */
   begin(graceMs: number = Infinity): void {
-    this.#fuel = Math.max(graceMs, this.leftMs * FUEL_MARGIN) * FUEL_PER_MS;
+    const marginMs = Math.min(this.leftMs * FUEL_MARGIN.factor, FUEL_MARGIN.maxMs);
+    this.#fuel = Math.max(graceMs, this.leftMs + marginMs) * FUEL_PER_MS;
     this.#refill(this.#fuel);
     this.#start = --this.#untimed > 0 ? -1 : this.#host.monotonicMs();
   }
@@ -65,7 +68,7 @@ export class ReadTimer {
   #refill(fuel: number): number {
     const used = this.#fuel === Infinity ? 0 : this.#meter!.refill(fuel);
     if (used < FUEL_PER_STEP) return 0;
-    this.#host.worked?.(used / FUEL_PER_STEP, 0);
+    this.#host.worked?.((READ_STEPS * used) / FUEL_PER_STEP, 0);
     return used;
   }
 

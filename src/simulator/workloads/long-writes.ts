@@ -43,6 +43,12 @@ function insert(id: number, weight: number, number: string = 'NULL'): string {
     VALUES (${id}, ${weight}, ${number}) RETURNING token`;
 }
 
+/** An expression with the value NULL. Each search takes few steps and little time, but the fuel of 50 steps. */
+function searches(count: number): string {
+  return `(WITH b(v) AS MATERIALIZED (SELECT printf('%.*c', 1000000, 'a'))
+    SELECT value FROM b CROSS JOIN generate_series(1, ${count}) WHERE iif(value, v, 0) REGEXP 'z')`;
+}
+
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const tokens = new Map<number, string>();
@@ -53,7 +59,7 @@ function create(context: WorkloadContext): WorkloadRun {
   /** By write id: a term that had begun before an operator cancelled it. */
   const cancelled = new Map<number, number>();
   /** The kinds of write rotate, so that a short run has all of them. */
-  const others = [batch, numbered, interactive, keyed, numbered];
+  const others = [batch, numbered, interactive, keyed, numbered, metered];
   let otherCount = 0;
   let longCount = 0;
 
@@ -127,6 +133,18 @@ function create(context: WorkloadContext): WorkloadRun {
       return tokenOf(results[1] as Rows);
     });
     ledger.note(id, await record(actor, 'batches', id, call));
+  }
+
+  /** Writes that only their fuel makes long, or too long. */
+  async function metered(actor: Actor): Promise<void> {
+    const status = await actor.attempt('looks', actor.db.status());
+    if (status.ending !== 'ok' || (status.value.features?.level ?? 0) < 4) return;
+    const [id, fits] = [ledger.next(), actor.random.chance(0.5)];
+    const sql = insert(id, WEIGHT.short, searches(fits ? 150 : 600));
+    const call = actor.db.execute(sql, [], { slow: true }).then(tokenOf);
+    const result = await record(actor, 'metered', id, call, fits);
+    demand(fits || result.ending !== 'ok', () => `write ${id} exceeded its fuel, but succeeded`);
+    ledger.note(id, result);
   }
 
   /** The counter may change during the trial, which makes the trial's row stale. */

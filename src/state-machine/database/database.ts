@@ -453,8 +453,7 @@ export class Database {
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
     budget.watch = mayLeave ? this.context.pace : this.watch;
     const { fuel, writer } = this.#transaction;
-    const longFuel = long ? (long.fuel ?? long.steps * LONG_FUEL_PER_STEP) : undefined;
-    budget.fuel = this.context.level > 3 ? fuel.limit(writer, longFuel) : undefined;
+    budget.fuel = this.context.level > 3 ? fuel.limit(writer, long) : undefined;
     budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
     return budget;
   }

@@ -6,6 +6,7 @@
  */
 import type { Writer } from '../../../wasm/engine.ts';
 import { FUEL_PER_STEP, HOST_FUEL } from '../../../wasm/meter/meter.ts';
+import type { LongRun } from '../../wire/command.ts';
 import { cpuBudget } from '../cpu-budget.ts';
 import type { ClusterSettings } from '../settings.ts';
 
@@ -31,6 +32,7 @@ export class EntryFuel {
   #base = 0;
   /** The most that a warm page cache saves, including SQLite's own work for each page. */
   #pageCache = 0;
+  #cpuMs = 0;
 
   start(
     { hardSteps, cpuMs, cachePages }: ClusterSettings,
@@ -38,6 +40,7 @@ export class EntryFuel {
     isFreshRun: boolean,
   ): void {
     this.isFreshRun = isFreshRun;
+    this.#cpuMs = cpuMs;
     this.used = this.#wasted = 0;
     this.#base = Math.min(hardSteps * FUEL_PER_STEP, cpuFuel(cpuMs));
     this.#pageCache = 2 * HOST_FUEL.page * Math.min(cachePages, pages);
@@ -48,9 +51,10 @@ export class EntryFuel {
     return writer.compiledFuel > this.#base / 2;
   }
 
-  /** The budget of the next attempt. `long` is the total of a long command. */
-  limit(writer: Writer, long: number | undefined): number {
-    if (long !== undefined) return long - this.used;
+  /** The budget of the next attempt. */
+  limit(writer: Writer, long: LongRun | null): number {
+    // A committed long command gets a margin beyond the CPU budget of its trial.
+    if (long) return (long.fuel ?? longFuel(long.steps, 1.5 * this.#cpuMs)) - this.used;
     // The third half is the margin for differences that grow with the work, such as the lengths of hash chains.
     if (this.isFreshRun) return 1.5 * this.#base + this.#pageCache - this.#wasted;
     return Math.min(this.#base / 2, this.#base - writer.compiledFuel) - this.#wasted;

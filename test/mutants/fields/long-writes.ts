@@ -51,6 +51,27 @@ export const LONG_WRITES: readonly Mutant[] = [
     runs: CALM,
   },
   {
+    name: 'a write with few steps may use any amount of fuel',
+    file: 'src/state-machine/database/database.ts',
+    find: 'fuel.limit(writer, long)',
+    put: 'Infinity',
+    runs: CALM,
+  },
+  {
+    name: "the budget of a long command does not cover its trial's fuel",
+    file: 'src/state-machine/database/database.ts',
+    find: 'Math.ceil(fuel.used / LONG_FUEL_PER_STEP)',
+    put: '0',
+    runs: CALM,
+  },
+  {
+    name: 'a regular expression is charged for its worst case instead of its fuel',
+    file: 'wasm/functions/patterns.ts',
+    find: 'this.#linked.instance.meter.isRunning',
+    put: 'false',
+    runs: CALM,
+  },
+  {
     name: 'the rollback journal is read from the open transaction',
     file: 'wasm/sqlite/temp-files.ts',
     find: 'this.#store.read(this.#store.epoch,',
