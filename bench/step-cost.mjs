@@ -7,9 +7,8 @@
  */
 import { parseArgs } from 'node:util';
 import { isOutOfFuel } from '../dist/wasm/engine.js';
-import { DEFAULT_ENGINE_LIMITS } from '../dist/wasm/limits.js';
+import { DEFAULT_ENGINE_LIMITS, FUEL_PER_STEP } from '../dist/wasm/limits.js';
 import { loadSqliteEngine } from '../dist/wasm/load/node.js';
-import { FUEL_PER_STEP } from '../dist/wasm/meter/meter.js';
 import { createMemoryPageStore } from '../dist/wasm/page-store/memory.js';
 
 const { values: flags } = parseArgs({

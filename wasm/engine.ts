@@ -432,4 +432,10 @@ export function isOutOfFuel(error: unknown): boolean {
   return error instanceof SqlError && error.codeName === OUT_OF_FUEL;
 }
 
+/** The error of a statement that was stopped, also by its fuel. */
+export function interruptedError(kind: 'steps' | 'timeout'): SqlError {
+  const reason = kind === 'steps' ? 'its budget of steps is used up' : 'its deadline has passed';
+  return new SqlError(kind, 9, 'SQLITE_INTERRUPT', `the statement ran too long: ${reason}`);
+}
+
 export type Counters = readonly [lastInsertRowid: bigint, changes: number, total: number];

@@ -8,6 +8,20 @@ import type { EngineLimits } from './engine.ts';
 /** SQLite VM instructions per step of a `Budget`. It is the interval of the progress handler. */
 export const STEP_UNIT = 1000;
 
+/** Fuel for about 0.1 ms of CPU time (decision 0052). Ordinary statements use less in each step. */
+export const FUEL_PER_STEP = 1_000_000;
+export const FUEL_PER_MS: number = 10 * FUEL_PER_STEP;
+
+/** The fuel for work outside SQLite's module. */
+export const HOST_FUEL = {
+  /** Reading a page into SQLite's cache, or moving one to or from a temporary file. */
+  page: 20_000,
+  /** A call of a function, table or authorizer in JavaScript. */
+  call: 2_000,
+  /** A byte that such a function scans. */
+  byte: 100,
+} as const;
+
 /** Bytes that a linear function may scan per step. */
 export const CHARGE_BYTES = 4096;
 

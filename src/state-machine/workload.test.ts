@@ -3,7 +3,7 @@ import { engineUnderTest } from '../../test/kit/engine.ts';
 import { applyNext, execute, MemoryCheckpoint, raiseLevel } from '../../test/kit/entries.ts';
 import { open, overriding, sameThread, seededChooser, Trio } from '../../test/kit/trio.ts';
 import type { Engine } from '../../wasm/engine.ts';
-import { FUEL_PER_STEP } from '../../wasm/meter/meter.ts';
+import { FUEL_PER_STEP } from '../../wasm/limits.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { Operation } from '../wire/operation.ts';
 import { DEFAULT_SETTINGS } from './settings.ts';

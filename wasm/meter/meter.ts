@@ -4,20 +4,6 @@
  */
 import type { FuelExports } from './instrument.ts';
 
-/** Fuel for about 0.1 ms of CPU time. Ordinary statements use less in each step. */
-export const FUEL_PER_STEP = 1_000_000;
-export const FUEL_PER_MS: number = 10 * FUEL_PER_STEP;
-
-/** The fuel for work outside SQLite's module. */
-export const HOST_FUEL = {
-  /** Reading a page into SQLite's cache, or moving one to or from a temporary file. */
-  page: 20_000,
-  /** A call of a function, table or authorizer in JavaScript. */
-  call: 2_000,
-  /** A byte that such a function scans. */
-  byte: 100,
-} as const;
-
 /** Days of work, and small enough for exact arithmetic. */
 const FUEL_MAX = 2 ** 52;
 

@@ -3,7 +3,7 @@
  * refusal, or crash.
  */
 import { codeName } from '../../src/wire/sqlite-codes.ts';
-import { SqlError, type SqlErrorKind } from '../engine.ts';
+import { interruptedError, SqlError, type SqlErrorKind } from '../engine.ts';
 import { SQLITE } from './codes.ts';
 import { TOO_DEEP, WORD } from './control.ts';
 import type { Instance } from './instance.ts';
@@ -101,9 +101,8 @@ function messageOf(kind: SqlErrorKind, text: string, compiling: boolean): string
   }
   switch (kind) {
     case 'steps':
-      return 'the statement ran too long: its budget of steps is used up';
     case 'timeout':
-      return 'the statement ran too long: its deadline has passed';
+      return interruptedError(kind).message;
     case 'memory':
       return 'the statement needs more memory than its limit allows';
     default:
@@ -111,12 +110,6 @@ function messageOf(kind: SqlErrorKind, text: string, compiling: boolean): string
       // it.
       return compiling ? text.replace(/\bpragma_\w+/gi, (name) => name.toLowerCase()) : text;
   }
-}
-
-/** The error that a caller sees if its statement has exhausted the fuel. */
-export function interruptedError(kind: 'steps' | 'timeout'): SqlError {
-  const code = SQLITE.INTERRUPT;
-  return new SqlError(kind, code, codeName(code), messageOf(kind, '', false));
 }
 
 /** An error for a statement that was refused before SQLite saw it. */

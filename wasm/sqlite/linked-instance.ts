@@ -4,8 +4,7 @@
  */
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
-import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
-import { HOST_FUEL } from '../meter/meter.ts';
+import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import { ACTION, mayBeRefused, type Permissions, refuse, refuseTempInsert } from './authorizer.ts';
 import { SQLITE } from './codes.ts';

@@ -6,7 +6,8 @@
  * SQLite checks only between instructions, so fuel bounds the work from one check to the next.
  */
 import type { EngineHost } from '../engine.ts';
-import { FUEL_PER_MS, FUEL_PER_STEP, type Meter } from '../meter/meter.ts';
+import { FUEL_PER_MS, FUEL_PER_STEP } from '../limits.ts';
+import type { Meter } from '../meter/meter.ts';
 
 const SAMPLED = 16;
 /** A longer step counts only for itself, and the next step is timed too. */

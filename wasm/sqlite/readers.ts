@@ -5,6 +5,7 @@
 import {
   type CompileMode,
   type EngineLimits,
+  interruptedError,
   isOutOfFuel,
   type Reader,
   type ReaderHost,
@@ -20,7 +21,6 @@ import {
 import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
-import { interruptedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import { installFunctions } from './extension.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';

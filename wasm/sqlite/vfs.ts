@@ -5,7 +5,7 @@
 
 import { assert, must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
-import { HOST_FUEL } from '../meter/meter.ts';
+import { HOST_FUEL } from '../limits.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
 import { SQLITE } from './codes.ts';
 import { WORD } from './control.ts';

@@ -3,8 +3,7 @@
  * replica.
  */
 import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
-import { INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
-import { FUEL_PER_STEP } from '../meter/meter.ts';
+import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import type { StatementRights } from './authorizer.ts';
 import { Connection } from './connection.ts';

@@ -59,7 +59,7 @@ function create(context: WorkloadContext): WorkloadRun {
   /** By write id: a term that had begun before an operator cancelled it. */
   const cancelled = new Map<number, number>();
   /** The kinds of write rotate, so that a short run has all of them. */
-  const others = [batch, numbered, interactive, keyed, numbered, metered];
+  const others = [batch, numbered, interactive, keyed, metered, keyed, numbered];
   let otherCount = 0;
   let longCount = 0;
 

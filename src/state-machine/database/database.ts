@@ -12,13 +12,13 @@
 import {
   type Budget,
   type Engine,
+  interruptedError,
   isOutOfFuel,
   SqlError,
   type StatementWatch,
 } from '../../../wasm/engine.ts';
 import { hardStepLimit, PREPARE_BYTES } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
-import { interruptedError } from '../../../wasm/sqlite/errors.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { Op, operationIsSlow } from '../../wire/operation.ts';

@@ -5,7 +5,7 @@
  * decide that a command has exhausted it. Any other run gets so much less that its success implies that of a fresh run.
  */
 import type { Writer } from '../../../wasm/engine.ts';
-import { FUEL_PER_STEP, HOST_FUEL } from '../../../wasm/meter/meter.ts';
+import { FUEL_PER_STEP, HOST_FUEL } from '../../../wasm/limits.ts';
 import type { LongRun } from '../../wire/command.ts';
 import { cpuBudget } from '../cpu-budget.ts';
 import type { ClusterSettings } from '../settings.ts';

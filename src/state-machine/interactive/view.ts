@@ -6,16 +6,15 @@
 import {
   type Engine,
   type InstanceClaim,
+  interruptedError,
   isOutOfFuel,
   SqlError,
   type Writer,
 } from '../../../wasm/engine.ts';
-import { PREPARE_BYTES } from '../../../wasm/limits.ts';
-import { FUEL_PER_STEP } from '../../../wasm/meter/meter.ts';
+import { FUEL_PER_STEP, PREPARE_BYTES } from '../../../wasm/limits.ts';
 import type { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { SwitchedPages } from '../../../wasm/page-store/switched.ts';
 import { PageStoreFull } from '../../../wasm/page-store.ts';
-import { interruptedError } from '../../../wasm/sqlite/errors.ts';
 import { must } from '../../wire/assert.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
