@@ -387,6 +387,8 @@ export interface NodeService {
    * may share a reading.
    */
   now?(): number;
+  /** @deprecated Does nothing: a node needs no preloading. */
+  loadRest?(): Promise<void>;
   /** Runs a write. Returns a function that aborts the wait; the write may still take effect. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void;
   /**

@@ -24,6 +24,8 @@ export interface FeedSource {
    * were compacted.
    */
   entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null;
+  /** @deprecated Use `entriesAfter`. */
+  readonly entriesBehind: FeedSource['entriesAfter'];
   /** Whether the state can be frozen now, because no entry is partly applied. */
   readonly isWhole: boolean;
   /**

@@ -74,6 +74,10 @@ export class NodeFeed implements FeedSource {
     return index > applied.index ? null : this.#node.replica.raft.termAt(index);
   }
 
+  entriesBehind(index: LogIndex, maxBytes: number): readonly Entry[] | null {
+    return this.entriesAfter(index, maxBytes);
+  }
+
   entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null {
     const { applied, skipped } = this.#state;
     const { raft } = this.#node.replica;

@@ -8,6 +8,8 @@ import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/neg
 import { problemResponse } from '../../api/problem.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
 import { isBuffered } from '../../api/responses.ts';
+import type { Client } from '../../client/contract.ts';
+import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Consistency, NodeService } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -56,6 +58,14 @@ export interface ObjectNode {
   /** It may hibernate while the cluster keeps running: it is a learner or an observer. */
   readonly mayHibernate: boolean;
   shutdown(): Promise<void>;
+  /** @deprecated Use `connect`, or `startNode` in your own Durable Object. */
+  readonly client: Client;
+  /** @deprecated Use `activeRequests`. */
+  readonly uses: number;
+  /** @deprecated Use `configuredMembers`. */
+  readonly configured: number;
+  /** @deprecated Use `mayHibernate`. */
+  readonly naps: boolean;
 }
 
 export interface ObjectServerOptions {
@@ -104,6 +114,7 @@ class ObjectServer implements ObjectNode {
   #catchingUp: Promise<void> | null = null;
   readonly #lifecycle: Lifecycle;
   #isStopping = false;
+  #client: Client | undefined;
 
   constructor(parts: ObjectServerOptions) {
     const { resolved, platform, core, pathId, wakeConsistency } = parts;
@@ -251,6 +262,22 @@ class ObjectServer implements ObjectNode {
     return !members.some((member) => member.voter && member.replica === replica);
   }
 
+  get client(): Client {
+    return (this.#client ??= createEmbeddedClient(this.service, { platform: this.platform }));
+  }
+
+  get uses(): number {
+    return this.activeRequests;
+  }
+
+  get configured(): number {
+    return this.configuredMembers;
+  }
+
+  get naps(): boolean {
+    return this.mayHibernate;
+  }
+
   async #catchUp(consistency: Consistency): Promise<void> {
     const request = { consistency, timeoutMs: CATCH_UP_MS };
     await new Promise<unknown>((resolve) => this.service.whenFresh(request, resolve)).catch(
@@ -266,6 +293,7 @@ class ObjectServer implements ObjectNode {
   async #disconnectClients(): Promise<void> {
     await new Promise<void>((resolve) => this.#api.stream.close(resolve));
     await this.#api.hrana.close();
+    await this.#client?.close();
     // A checkpoint speeds up the next start, which may come soon.
     if (this.#options.entriesToReplay() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));

@@ -61,6 +61,7 @@ function guardedService(guard: Guard): EveryCall {
     });
   }
   return {
+    loadRest: undefined,
     write: guardedWrite(guard),
     query: guardedQuery(guard),
     stream: guardedStream(guard),
