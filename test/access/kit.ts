@@ -73,6 +73,20 @@ export function ask(
   return fetch(url + path, { method, headers, body: JSON.stringify(body) });
 }
 
+/** Requests a ticket for event streams. */
+export async function ticketOf(url: string, token: string): Promise<string> {
+  const response = await ask(url, token, 'POST /v1/tokens/sse');
+  if (!response.ok) throw new Error(await response.text());
+  return (await response.json()).token;
+}
+
+/** The HTTP status of a live query that is opened with a ticket. */
+export async function liveStatus(url: string, ticket: string): Promise<number> {
+  const response = await fetch(`${url}/v1/live?sql=SELECT+1&access_token=${ticket}`);
+  await response.body?.cancel();
+  return response.status;
+}
+
 /** A query that returns rows forever. */
 export const ENDLESS =
   'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, zeroblob(9000) FROM n';

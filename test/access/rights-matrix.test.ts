@@ -2,37 +2,32 @@
  * Checks every route, frame and protocol against every kind of token, on a real process. A new
  * route fails this test until it has a row.
  */
-import { once } from 'node:events';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import WebSocket from 'ws';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ROUTES } from '../../src/api/app.ts';
 import { routes as hranaRoutes } from '../../src/api/hrana/routes.ts';
 import { RouteTable } from '../../src/api/route-table.ts';
 import { routes as rqliteRoutes } from '../../src/api/rqlite/routes.ts';
 import type { Client } from '../../src/client/contract.ts';
+import type { JwtConfig } from '../../src/config/jwt-config.ts';
+import { type NodeConfig, startNode } from '../../src/exports/index.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
-import { writeObserve } from '../../src/wire/observe.ts';
-import { FrameWriter, STREAM_MEDIA_TYPE } from '../../src/wire/stream.ts';
-import * as StreamFrame from '../../src/wire/stream-frames.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { startProxy } from '../proxy/kit.ts';
 import { Provider } from './jwt-provider.ts';
-import { all, ask, first, inTransaction, SECRET } from './kit.ts';
-
-/**
- * The right that a row requires. `+` means access outside a restricted token's scope. A row with
- * `NAME` runs for `mine`, and with `+` for `other`.
- */
-type Need =
-  | 'nothing'
-  | 'read'
-  | 'read+'
-  | 'edit'
-  | 'edit+'
-  | 'write'
-  | 'write+'
-  | 'observe'
-  | 'admin';
+import { all, ask, first, inTransaction, liveStatus, SECRET, ticketOf } from './kit.ts';
+import {
+  CREATE,
+  DELETE,
+  expectRefusedEverywhere,
+  HTTP,
+  type Need,
+  named,
+  observe,
+  overHranaSocket,
+  overHttp,
+  SELECT,
+  verdictOf,
+} from './requests.ts';
 
 const READER = ['read', 'read+'] as const;
 const EDITOR = [...READER, 'edit', 'edit+'] as const;
@@ -61,107 +56,6 @@ const KINDS = {
   admin: [...WRITER, 'observe', 'admin'],
   secret: [...WRITER, 'observe', 'admin'],
 } as const satisfies Record<string, readonly Need[]>;
-
-const SELECT = 'SELECT * FROM NAME';
-const DELETE = 'DELETE FROM NAME';
-const CREATE = 'CREATE TABLE IF NOT EXISTS more (a)';
-const GROUP = '/v1/topics/NAME/groups/g';
-const RECEIPT = { receipt: '1.1' };
-
-type Row = readonly [Need, route: string, body?: unknown];
-
-function rows(need: Need, routes: string): Row[] {
-  return routes.split(/,\s+/).map((route) => [need, route]);
-}
-
-function hranaRows(need: Need, sql: string): Row[] {
-  const pipeline = { requests: [{ type: 'execute', stmt: { sql } }, { type: 'close' }] };
-  return [
-    [need, 'POST /v2/pipeline', pipeline],
-    [need, 'POST /v3/pipeline', pipeline],
-    [need, 'POST /v3/cursor', { batch: { steps: [{ stmt: { sql } }] } }],
-  ];
-}
-
-/**
- * `TX` is a new transaction of the caller. Admin rows name resources that do not exist, or omit
- * their bodies.
- */
-const HTTP: readonly Row[] = [
-  ...rows(
-    'nothing',
-    `GET /livez, GET /readyz, GET /, GET /console/x, GET /openapi.json, GET /v1/stream,
-    GET /v2, GET /v3, GET /health, POST /v9/pipeline, POST /v9/cursor,
-    GET /info, GET /export/1, GET /sync/1/0/1, POST /sync/1/0/1, POST /wal_log.ReplicationLog/Hello, POST /proxy.Proxy/Execute`,
-  ),
-  ...rows(
-    'read',
-    `GET /v1/cluster, GET /v1/settings, GET /v1/version, GET /metrics, GET /v1/whoami, POST /v1/tokens/sse,
-    POST /v1/stream, GET /v1/export?table=NAME, GET /v1/live?sql=SELECT+*+FROM+NAME, GET /v1/changes?tables=NAME,
-    GET /v1/counters/NAME, GET /v1/counters?prefix=NAME, GET /v1/cache/NAME, GET /v1/cache/NAME/k,
-    GET /v1/topics/NAME/events, POST /v1/transactions/TX/commit, DELETE /v1/transactions/TX,
-    GET /db/query?q=SELECT+*+FROM+NAME, GET /status, GET /nodes, GET /leader, GET /version`,
-  ),
-  ...rows(
-    'read+',
-    `GET /v1/export, GET /v1/log, GET /v1/counters, GET /v1/cache, GET /v1/locks, GET /v1/topics,
-    GET /v1/log/search, GET /v1/groups, GET /db/backup, GET /dump`,
-  ),
-  ...rows(
-    'write',
-    `DELETE /v1/counters/NAME, DELETE /v1/cache/NAME/k, DELETE /v1/cache/NAME,
-    DELETE /v1/locks/NAME?token=1, DELETE ${GROUP}`,
-  ),
-  ...rows(
-    'admin',
-    `POST /v1/cluster/members, DELETE /v1/cluster/members/9, POST /v1/cluster/members/9/promote,
-    POST /v1/cluster/members/9/demote,
-    PATCH /v1/settings, POST /v1/snapshot, POST /v1/backups, GET /v1/backups, GET /v1/backups/x,
-    POST /v1/backups/search, POST /v1/backups/delete, POST /v1/restore/tables,
-    POST /v1/backups/verify, POST /v1/restore, POST /v1/import, DELETE /v1/import, GET /v1/slow-queries,
-    POST /v1/config/reload, GET /v1/webhooks, PUT /v1/webhooks/x, DELETE /v1/webhooks/x, GET /v1/tokens,
-    POST /v1/tokens, DELETE /v1/tokens/x, POST /db/load, POST /boot, DELETE /remove, POST /snapshot`,
-  ),
-  ...rows('admin', 'GET /v1/statements, DELETE /v1/statements/1-00000000'),
-  ['admin', 'POST /v1/compact', { vacuum: false, backup: false }],
-  ...rows('admin', 'GET /v1/compact'),
-  ['admin', 'PATCH /v1/webhooks/x', {}],
-  ['admin', 'POST /v1/cluster/transfer', { to: 9 }],
-  ['admin', 'POST /v1/cluster/engine', { engine: 'none' }],
-  ['admin', 'POST /leader', { id: '9' }],
-  ['read', 'POST /v1/query', { sql: SELECT }],
-  ['read', 'POST /v1/live', { sql: SELECT }],
-  ['read', 'POST /v1/transactions', { mode: 'readonly' }],
-  ['read', 'POST /v1/transactions/TX/execute', { sql: SELECT }],
-  ['edit', 'POST /v1/transactions/TX/batch', { sql: DELETE }],
-  ['edit', 'POST /v1/execute', { sql: DELETE }],
-  ['edit', 'POST /v1/batch', { sql: DELETE }],
-  ['edit', 'POST /v1/txn', { statements: [{ sql: DELETE }] }],
-  ['write', 'POST /v1/txn', { statements: [{ counter: 'NAME', add: 1 }] }],
-  ['write+', 'POST /v1/migrate', { migrations: [{ id: 1, name: 'a', sql: 'SELECT 1' }] }],
-  ['write', 'POST /v1/counters/NAME', { add: 1 }],
-  ['write', 'PUT /v1/cache/NAME/k', 1],
-  ['write', 'POST /v1/locks/NAME', { waitMs: 0 }],
-  ['write', 'POST /v1/locks/NAME/renew', { token: 1 }],
-  ['write', 'POST /v1/topics/NAME', 1],
-  ['write', `POST ${GROUP}/take`, { waitMs: 0 }],
-  ...['ack', 'renew', 'retry'].map((verb): Row => ['write', `POST ${GROUP}/${verb}`, RECEIPT]),
-  ['read', 'POST /db/query', [SELECT]],
-  ['read', 'POST /db/query?transaction', [SELECT, SELECT]],
-  ['read', 'POST /db/request', [SELECT]],
-  ['edit', 'POST /db/request', [DELETE]],
-  ['edit', 'POST /db/execute', [DELETE]],
-  ['edit', 'POST /db/execute?queue&wait', [DELETE]],
-  ...hranaRows('read', SELECT),
-  ...hranaRows('edit', DELETE),
-  ['write+', 'POST /v1/transactions/TX/batch', { sql: CREATE }],
-  ['write+', 'POST /v1/execute', { sql: CREATE }],
-  ['write+', 'POST /v1/batch', { sql: CREATE }],
-  ['write+', 'POST /v1/txn', { statements: [{ sql: CREATE }] }],
-  ['write+', 'POST /db/request', [CREATE]],
-  ['write+', 'POST /db/execute', [CREATE]],
-  ...hranaRows('write+', CREATE),
-];
 
 /** The frames `query`, `write` and `call`. A function that takes a name runs for both names. */
 const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<unknown>])[] = [
@@ -197,10 +91,12 @@ const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<un
 const provider = new Provider();
 let cluster: ProcessCluster;
 let url = '';
+let jwtConfig: JwtConfig;
 let tokens: Record<keyof typeof KINDS, string | null>;
 
 beforeAll(async () => {
-  const jwt = Object.entries(await provider.listen())
+  jwtConfig = await provider.listen();
+  const jwt = Object.entries(jwtConfig)
     .map((pair) => pair.join('='))
     .join();
   cluster = await ProcessCluster.create(1, ['--secret-api', SECRET, '--jwt', jwt, '--sync', 'os']);
@@ -242,21 +138,6 @@ afterAll(async () => {
   await cluster?.dispose();
 });
 
-function named<T>(value: T, name: string): T {
-  return value && JSON.parse(JSON.stringify(value).replaceAll('NAME', name));
-}
-
-/**
- * Protocols put an error in different places, but use the same message. The rqlite protocol also
- * returns 401 for missing rights.
- */
-function verdictOf(answer: string): string {
-  const lacksRight =
-    /this token may not|requires the \w+ right|not available to a (restricted )?token|limit cannot|a read-only transaction/;
-  if (/^(403|"FORBIDDEN) /.test(answer) || lacksRight.test(answer)) return 'forbidden';
-  return /^(401|429|"UNAUTHENTICATED) |hello_error/.test(answer) ? 'not let in' : 'passes';
-}
-
 /** Checks one request against the expected verdict for a kind of token. */
 async function hold(
   kind: string,
@@ -274,24 +155,6 @@ async function hold(
     expect.soft(verdictOf(answer), told).toBe(wanted);
     expect.soft(answer, told).not.toMatch(/^500|"CORRUPT /);
   }
-}
-
-async function overHttp(
-  at: string,
-  token: string | null,
-  route: string,
-  body: unknown,
-): Promise<string> {
-  const begun =
-    route.includes('TX') && (await (await ask(at, token, 'POST /v1/transactions')).json());
-  const response = await ask(at, token, route.replace('TX', begun.id), body);
-  // Skip the body: event streams never finish, and the OpenAPI document contains every error
-  // message.
-  const isPassed =
-    /event-stream/.test(response.headers.get('content-type') ?? '') || route.includes('openapi');
-  const text = isPassed ? await response.body?.cancel() : await response.text();
-  if (begun.id) await ask(at, token, `DELETE /v1/transactions/${begun.id}`);
-  return `${response.status} ${text}`;
 }
 
 async function holdFrames(
@@ -314,51 +177,6 @@ async function holdFrames(
   await db.close();
 }
 
-async function overHranaSocket(token: string | null, sql: string): Promise<string> {
-  const socket = new WebSocket(url.replace('http', 'ws'), 'hrana2');
-  await once(socket, 'open');
-  socket.send(JSON.stringify({ type: 'hello', jwt: token }));
-  for (const [id, request] of [
-    { type: 'open_stream' },
-    { type: 'execute', stmt: { sql } },
-  ].entries()) {
-    socket.send(
-      JSON.stringify({ type: 'request', request_id: id, request: { ...request, stream_id: 1 } }),
-    );
-  }
-  const answer = await new Promise<string>((resolve) =>
-    socket.on(
-      'message',
-      (data) => /hello_error|"request_id":1/.test(`${data}`) && resolve(`${data}`),
-    ),
-  );
-  socket.terminate();
-  return answer;
-}
-
-async function observe(token: string | null): Promise<string> {
-  const frames = new FrameWriter();
-  frames.begin(StreamFrame.observe, 1);
-  writeObserve(frames.out, {
-    history: '',
-    index: 0,
-    term: 0,
-    engine: '',
-    credit: 1,
-    wakeMs: 0,
-    snapshot: true,
-    hashes: new Uint8Array(0),
-  });
-  frames.end();
-  const headers = { 'content-type': STREAM_MEDIA_TYPE, authorization: `Bearer ${token}` };
-  const response = await fetch(`${url}/v1/stream`, {
-    method: 'POST',
-    headers,
-    body: frames.take().slice(),
-  });
-  return `${response.status} ${Buffer.from(await first(response.body!))}`;
-}
-
 test('every route has a row', () => {
   const routes = [...ROUTES, ...rqliteRoutes, ...hranaRoutes];
   const table = new RouteTable<object>();
@@ -378,10 +196,14 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])('%s', async (kind) => {
   }
   await holdFrames(url, kind, token);
   if (KINDS[kind].length > 0) await holdFrames(url, kind, token, { webSocket: false });
-  await hold(kind, 'observe', 'observe', false, () => observe(token));
-  await hold(kind, 'read', 'Hrana', true, (name) => overHranaSocket(token, named(SELECT, name)));
-  await hold(kind, 'edit', 'Hrana', true, (name) => overHranaSocket(token, named(DELETE, name)));
-  await hold(kind, 'write+', 'Hrana', false, () => overHranaSocket(token, CREATE));
+  await hold(kind, 'observe', 'observe', false, () => observe(url, token));
+  await hold(kind, 'read', 'Hrana', true, (name) =>
+    overHranaSocket(url, token, named(SELECT, name)),
+  );
+  await hold(kind, 'edit', 'Hrana', true, (name) =>
+    overHranaSocket(url, token, named(DELETE, name)),
+  );
+  await hold(kind, 'write+', 'Hrana', false, () => overHranaSocket(url, token, CREATE));
 });
 
 test('a ticket in a URL opens the event streams of its token, and nothing else', async () => {
@@ -408,3 +230,32 @@ test('a proxy with a local replica enforces the same rights', async () => {
     );
   }
 }, 60_000);
+
+/** Starts another node with the same secret, and returns its URL. */
+async function startAlike(config: NodeConfig): Promise<string> {
+  const alike = { secretApi: SECRET, listen: '127.0.0.1:0' };
+  const node = await startNode({ ...alike, storage: 'memory', log: 'silent', ...config });
+  onTestFinished(() => node.shutdown());
+  await node.client.ready({ timeoutMs: 30_000 });
+  return node.url;
+}
+
+test.each(['member', 'observer', 'proxy'])(
+  'the %s of another cluster with the same secret refuses tokens and tickets',
+  async (role) => {
+    let other = await startAlike({ jwt: jwtConfig });
+    if (role === 'observer') other = await startAlike({ observe: [other], token: SECRET });
+    if (role === 'proxy') other = (await startProxy([other], [])).url;
+    expect(await liveStatus(other, await ticketOf(other, SECRET))).toBe(200);
+    await expectRefusedEverywhere(other, tokens.admin!);
+    for (const token of [SECRET, tokens.jwt!, tokens.admin!])
+      await expectRefusedEverywhere(other, await ticketOf(url, token));
+  },
+  120_000,
+);
+
+test("an observer accepts the ticket of its cluster's secret, but not that of a JWT", async () => {
+  const observer = await startAlike({ observe: [url], token: SECRET });
+  expect(await liveStatus(observer, await ticketOf(url, SECRET))).toBe(200);
+  expect(await liveStatus(observer, await ticketOf(url, tokens.jwt!))).toBe(401);
+});

@@ -107,9 +107,9 @@ test('a ticket is valid on every node for a minute, unless it is altered or its 
   const { cluster, admin } = await secured('ticket');
   const [here, there] = cluster.alive.map(gateAt);
   const caller = await here!.admit((await admin.tokens.create('app', WRITER)).token);
-  const { token } = here!.ticketFor(caller);
+  const { token } = await here!.ticketFor(caller);
   expect((await there!.redeem(token)).id).toBe(caller.id);
-  const ofOwner = here!.ticketFor(here!.owner).token;
+  const ofOwner = (await here!.ticketFor(here!.owner)).token;
   expect(await codeOf(there!.redeem(ofOwner.slice(0, -64) + token.slice(-64)))).toBe(
     'UNAUTHENTICATED',
   );

@@ -6,6 +6,7 @@
 
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import type { StoredToken } from '../../modules/tokens/state.ts';
+import type { ClusterStatus } from '../../node/contract.ts';
 import { ADMIN } from '../../node/pools.ts';
 import { reword } from '../../state-machine/rewording.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
@@ -24,7 +25,7 @@ import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secret
 import { equalsSecret } from './credentials/bearer.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
-import { TICKET_MS, Tickets } from './credentials/tickets.ts';
+import { type BoundHolder, TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
 import { VerificationQueue } from './credentials/verification-queue.ts';
 import type { GuardContext } from './guard/guard.ts';
@@ -44,6 +45,8 @@ const CACHE_SIZE = 10_000;
 const JWT_TTL_MS = 600_000;
 /** A JWT is cached under the last characters of its signature. */
 const JWT_KEY_LENGTH = 16;
+/** How long a ticket waits for a node that is starting. */
+const READY_MS = 5000;
 const NOT_VALID = 'the token is invalid, revoked or expired';
 /** Signs the tickets of a node that requires no token, which never checks them. */
 const NO_SECRET = new ApiSecret('');
@@ -165,32 +168,57 @@ export class NodeGate implements Gate {
     throw new QuorliteError('UNAUTHENTICATED', NOT_VALID);
   }
 
-  ticketFor(caller: Caller): ReturnType<Gate['ticketFor']> {
+  async ticketFor(caller: Caller): ReturnType<Gate['ticketFor']> {
     const { holder } = caller;
+    const named =
+      holder.kind === 'token' || holder.kind === 'open'
+        ? holder.id
+        : { ...holder, realm: await this.#realmOf(holder) };
     const { accepted } = this.#secrets;
     // A ticket for a secret is signed with that secret, so that it is withdrawn with it.
     const signer = accepted.find((one) => this.#owners.get(one) === caller) ?? accepted[0];
     if (holder.kind === 'secret') caller.needs('read');
     const expiresAt = Math.floor(this.#options.platform.clock.wallMs()) + TICKET_MS;
-    const token = this.#tickets(signer ?? NO_SECRET).issue(
-      holder.kind === 'jwt' ? holder : holder.id,
-      expiresAt,
-    );
-    return { token, expiresAt };
+    return { token: this.#tickets(signer ?? NO_SECRET).issue(named, expiresAt), expiresAt };
   }
 
   async redeem(ticket: string): Promise<Caller> {
     if (!this.required) return this.owner;
     for (const secret of this.#secrets.accepted) {
-      const holder = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
-      if (holder === null) continue;
-      if (holder === this.owner.id) return this.ownerOf(secret);
-      if (typeof holder === 'object') return this.#requireValid(this.#createCaller(holder)).caller;
-      return (await this.#stored(holder, () => true)).caller;
+      const named = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
+      if (named === null) continue;
+      // Releases before 0.4 name the secret's holder by its id.
+      const holder = named === this.owner.id ? this.owner.holder : named;
+      if (typeof holder === 'string') return (await this.#stored(holder, () => true)).caller;
+      if (!(await this.#isOwn(holder))) break;
+      if (holder.kind === 'secret') return this.ownerOf(secret);
+      return this.#requireValid(this.#createCaller(holder)).caller;
     }
     throw this.#failure(
-      'access_token must be a token from POST /v1/tokens/sse, at most one minute old',
+      'access_token must be a token from POST /v1/tokens/sse of this database, at most one minute old',
     );
+  }
+
+  /** Where a ticket is valid: in this cluster, and for a JWT only on nodes with the same provider. */
+  async #realmOf({ kind }: Holder): Promise<string> {
+    const { service, jwt } = this.#options;
+    const cluster = service.status().clusterId || (await this.#readyStatus()).clusterId;
+    return kind === 'jwt' ? JSON.stringify([cluster, jwt?.issuer, jwt?.audience]) : cluster;
+  }
+
+  /** A ticket without a realm is accepted only while another member may run a release before 0.4. */
+  async #isOwn(holder: BoundHolder): Promise<boolean> {
+    if (holder.realm !== undefined) return holder.realm === (await this.#realmOf(holder));
+    const { role, members, features } = await this.#readyStatus();
+    return role !== 'observer' && members.length > 1 && features!.level < 4;
+  }
+
+  /** Until a node is ready, it may know neither its cluster nor the current feature level. */
+  #readyStatus(): Promise<ClusterStatus> {
+    const { service } = this.#options;
+    return new Promise((resolve, reject) => {
+      service.ready(READY_MS, (error) => (error ? reject(error) : resolve(service.status())));
+    });
   }
 
   refusalDelay(): Promise<void> | undefined {

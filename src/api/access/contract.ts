@@ -73,8 +73,8 @@ export interface Gate {
   prove(identity: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Caller>;
   /** The caller for the API secret, or for every client if the node requires no token. */
   readonly owner: Caller;
-  /** Issues a ticket: a token for use in a URL that represents `caller` for one minute. */
-  ticketFor(caller: Caller): { readonly token: string; readonly expiresAt: number };
+  /** Issues a ticket: a token for use in a URL that represents `caller` in this database for one minute. */
+  ticketFor(caller: Caller): Promise<{ readonly token: string; readonly expiresAt: number }>;
   /** Authenticates a ticket. */
   redeem(ticket: string): Promise<Caller>;
   /**

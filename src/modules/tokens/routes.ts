@@ -155,7 +155,8 @@ export const tokenRoutes: readonly AnyRoute[] = [
     summary: 'Create a one-minute token that opens event streams through `?access_token=`',
     access: 'read',
     response: responseShape('EventTokenAnswer', { token: STRING, expiresAt }),
-    handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(api.gate.ticketFor(caller))),
+    handle: async ({ api, caller }) =>
+      jsonResponse(api, JSON.stringify(await api.gate.ticketFor(caller))),
   }),
   route({
     method: 'DELETE',

@@ -6,6 +6,7 @@ import { type Grant, readGrant } from '../../wire/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
 import { forwardToObject } from './forward.ts';
+import { INCARNATION_HEADER } from './incarnation.ts';
 import { signToken } from './issued-tokens.ts';
 import { callObject } from './platform-errors.ts';
 
@@ -60,7 +61,7 @@ export async function forwardToDatabase(
 
 /**
  * Deletes the standalone database with this name, and everything that its Durable Object stores. The next request for
- * that name gets an empty database.
+ * that name gets an empty database, which accepts no token of the deleted one.
  *
  * The token needs the `admin` right. Rejects with the object's error, such as `UNAUTHENTICATED`.
  *
@@ -113,26 +114,39 @@ export async function issueToken(
     throw badRequest('ttlMs must be an integer of at least 1000');
   if (readGrant(grant).rights.includes('admin'))
     throw badRequest('an issued token cannot have the admin right');
+  const objectId = String(namespace.idFromName(name));
+  const incarnation = await fetchIncarnation(database);
   const iat = Date.now() / 1000;
   const claims = { sub: user, iat, exp: iat + ttlMs / 1000, quorlite: grant };
-  const token = await signToken(secret, String(namespace.idFromName(name)), claims);
+  const token = await signToken(secret, { objectId, incarnation }, claims);
   await callDatabase(database, 'GET', '/v1/whoami', token);
   return token;
 }
 
-/** Throws the database's error. */
+/** Creates the database if it does not exist. */
+async function fetchIncarnation(database: Fetcher): Promise<string> {
+  try {
+    return (await callDatabase(database, 'GET', '', undefined)).get(INCARNATION_HEADER) ?? '';
+  } catch (error) {
+    // During a deployment, the object may still run release 0.3, which has no such route.
+    if (asQuorliteError(error).code === 'NOT_FOUND') return '';
+    throw error;
+  }
+}
+
+/** Returns the headers of the response, or throws the database's error. */
 async function callDatabase(
   database: Fetcher,
   method: string,
   path: string,
   token: string | undefined,
-): Promise<void> {
+): Promise<Headers> {
   const response = await callObject(database, `http://localhost${nodePath(STANDALONE)}${path}`, {
     method,
     headers: token === undefined ? {} : { authorization: bearerHeader(token) },
   });
   const body = await response.text();
-  if (response.ok) return;
+  if (response.ok) return response.headers;
   const { code, detail, outcome } = JSON.parse(body) as Problem;
   throw new QuorliteError(code, detail, { outcome });
 }

@@ -1,6 +1,6 @@
 /**
  * JWTs that a Worker signs for one standalone database. The key is derived from the API secret and
- * the object's ID, so the database needs no configuration and no other database accepts them.
+ * the database's identity, so the database needs no configuration and no other database accepts them.
  */
 import type { JwtClaims, ResolvedJwt } from '../../config/jwt-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -13,32 +13,40 @@ const HEADER = 'eyJhbGciOiJIUzI1NiIsImtpZCI6InF1b3JsaXRlIn0';
 const CLAIM = 'quorlite';
 const encoder = new TextEncoder();
 
+export interface DatabaseIdentity {
+  readonly objectId: string;
+  readonly incarnation: string;
+}
+
 export async function signToken(
   secret: string,
-  objectId: string,
+  database: DatabaseIdentity,
   claims: JwtClaims,
 ): Promise<string> {
   const signed = `${HEADER}.${toBase64Url(encoder.encode(JSON.stringify(claims)))}`;
-  const key = await keyOf(secret, objectId);
+  const key = await keyOf(secret, database);
   const signature = await crypto.subtle.sign('HMAC', key, encoder.encode(signed));
   return `${signed}.${toBase64Url(new Uint8Array(signature))}`;
 }
 
 /** Makes a database accept its issued tokens, beside the JWTs of a configured provider. */
-export function withIssuedTokens(resolved: ResolvedConfig, objectId: string): ResolvedConfig {
+export function withIssuedTokens(
+  resolved: ResolvedConfig,
+  database: DatabaseIdentity,
+): ResolvedConfig {
   const { secretApi, secretApiAlternate, jwt: provider } = resolved;
   if (secretApi === null) return resolved;
   const secrets = [secretApi, secretApiAlternate].filter((secret) => secret !== null);
   const jwt: ResolvedJwt = {
     jwksUrl: '',
     issuer: '',
-    audience: objectId,
+    audience: database.objectId,
     claim: CLAIM,
     rights: ['write', 'observe'],
     ...provider,
     async verify(token, logger) {
       if (provider && !token.startsWith(`${HEADER}.`)) return provider.verify(token, logger);
-      const claims = await verified(token, secrets, objectId);
+      const claims = await verified(token, secrets, database);
       return { ...claims, [jwt.claim]: claims[CLAIM] };
     },
   };
@@ -49,12 +57,12 @@ export function withIssuedTokens(resolved: ResolvedConfig, objectId: string): Re
 async function verified(
   token: string,
   secrets: readonly string[],
-  objectId: string,
+  database: DatabaseIdentity,
 ): Promise<JwtClaims> {
   const [header, payload = '', signature = ''] = token.split('.');
   const signed = encoder.encode(`${header}.${payload}`);
   for (const secret of secrets) {
-    const key = await keyOf(secret, objectId);
+    const key = await keyOf(secret, database);
     if (await crypto.subtle.verify('HMAC', key, fromBase64Url(signature), signed))
       return JSON.parse(new TextDecoder().decode(fromBase64Url(payload)));
   }
@@ -62,9 +70,9 @@ async function verified(
 }
 
 /** The key is stretched, because a token allows offline guessing of the secret. */
-async function keyOf(secret: string, objectId: string): Promise<CryptoKey> {
+async function keyOf(secret: string, database: DatabaseIdentity): Promise<CryptoKey> {
   const { subtle } = crypto;
-  const salt = encoder.encode(`Quorlite issued tokens ${objectId}`);
+  const salt = encoder.encode(`Quorlite issued tokens ${database.objectId}${database.incarnation}`);
   return subtle.deriveKey(
     { name: 'PBKDF2', hash: 'SHA-256', salt, iterations: PROOF_ITERATIONS },
     await subtle.importKey('raw', encoder.encode(secret), 'PBKDF2', false, ['deriveKey']),

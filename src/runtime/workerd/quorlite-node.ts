@@ -17,6 +17,7 @@ import {
   type WorkerEnvironment,
 } from './contract.ts';
 import { EXISTING_ONLY } from './databases.ts';
+import { createIncarnation, INCARNATION_HEADER, incarnationOf } from './incarnation.ts';
 import { withIssuedTokens } from './issued-tokens.ts';
 import { migrateAtStart } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
@@ -95,6 +96,10 @@ export class QuorliteNode {
       if (request.method === 'DELETE' && pathname === nodePath(STANDALONE)) {
         return await this.#delete(node, request);
       }
+      if (request.method === 'GET' && pathname === nodePath(STANDALONE)) {
+        const headers = { [INCARNATION_HEADER]: incarnationOf(this.ctx.storage) };
+        return new Response(null, { status: 204, headers });
+      }
       return await node.fetch(request);
     } catch (error) {
       return refusalOf(request, asQuorliteError(error, 'not-applied'));
@@ -172,6 +177,7 @@ export class QuorliteNode {
   }
 
   #start(id: number): ObjectNode {
+    if (id === STANDALONE && this.#storedId() === null) createIncarnation(this.ctx.storage);
     this.#storeId(id);
     const node = this.openNode(id);
     this.#node = node;
@@ -197,8 +203,9 @@ export class QuorliteNode {
   protected openNode(id: number): ObjectNode {
     const resolved = resolveObjectConfig(this.configure(id), id);
     const own = id === STANDALONE ? this.ctx.id : undefined;
+    const database = own && { objectId: String(own), incarnation: incarnationOf(this.ctx.storage) };
     return openObjectNode({
-      resolved: own ? withIssuedTokens(resolved, String(own)) : resolved,
+      resolved: database ? withIssuedTokens(resolved, database) : resolved,
       storage: this.ctx.storage,
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
       ownsAlarm: true,

@@ -16,8 +16,14 @@ export const TICKET_MS = 60_000;
 const FORM = /^(qls_(\d{1,16})\.([\w~-]{1,16000}))\.([\da-f]{64})$/;
 const encoder = new TextEncoder();
 
-/** The whole holder for a JWT, otherwise its id. */
-export type TicketHolder = Holder | string;
+/** Databases may share their secrets, so a signature alone does not show which one issued a ticket. */
+export interface BoundHolder extends Holder {
+  /** Identifies that database. Releases before 0.4 omit and ignore it. */
+  readonly realm?: string;
+}
+
+/** A stored token is named by its random id, which only its own database knows. */
+export type TicketHolder = BoundHolder | string;
 
 export class Tickets {
   readonly #key: Uint8Array;
