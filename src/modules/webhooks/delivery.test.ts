@@ -25,12 +25,14 @@ class Scene {
   readonly db: Client;
   respond: (bytes: number) => number = () => 200;
   retryAfterMs = 0;
+  readonly #levels: { [node: number]: number };
 
-  constructor(level: number, size = 1) {
+  constructor(level: number, size = 1, seed = 'webhooks') {
+    this.#levels = { 1: level, 2: level, 3: level };
     const ids = [1, 2, 3].slice(0, size);
-    this.cluster = new ServedCluster('webhooks', {
+    this.cluster = new ServedCluster(seed, {
       size,
-      featureLevel: { 1: level, 2: level, 3: level },
+      featureLevel: this.#levels,
       leading: (node) =>
         sendWebhooks(node, (name, revision) =>
           new Delivery(node, name, revision, this.#post).run(),
@@ -88,6 +90,15 @@ class Scene {
     return this.attempts.slice(1).map(({ atMs }, i) => atMs - this.attempts[i]!.atMs);
   }
 
+  async upgrade(): Promise<void> {
+    for (const { id, process } of this.cluster.members) {
+      process.kill();
+      delete this.#levels[id];
+      process.restart();
+      await this.pass(5000);
+    }
+  }
+
   async replaceLeader(): Promise<void> {
     const { process } = this.cluster.leader()!;
     process.kill();
@@ -100,7 +111,7 @@ function upTo(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-describe.each([2, 3])('at feature level %i', (level) => {
+describe.each([2, 3, 4])('at feature level %i', (level) => {
   test('413 halves the body, and a message id always has the same body', async () => {
     const scene = new Scene(level);
     scene.respond = (bytes) => (bytes > 3000 ? 413 : 200);
@@ -252,4 +263,50 @@ test.each([429, 502, 504, 500])('status %i throttles only if it means overload',
   const isSlowed = [4000, 2000, 1000, 500].map((ms, i) => gapsMs[i]! >= ms);
   expect(isSlowed).toEqual(Array(4).fill(status !== 500));
   expect(gapsMs.at(-1)).toBeLessThan(200);
+});
+
+test('two clusters with the same history send different ids, and name themselves in the body', async () => {
+  const ids = new Set<string>();
+  for (const seed of ['ada', 'bob']) {
+    const scene = new Scene(4, 1, seed);
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(1000);
+    const { id, body } = scene.attempts[0]!;
+    ids.add(id);
+    expect(JSON.parse(body).cluster).toBe(scene.cluster.status(1).clusterId);
+  }
+  expect(ids.size).toBe(2);
+});
+
+test.each([3, 4])(
+  'a message of level %i keeps its id and body through an upgrade and a failover',
+  async (level) => {
+    const scene = new Scene(level, 3);
+    scene.respond = () => 500;
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(1000);
+    await scene.upgrade();
+    const { clusterId } = scene.cluster.status(1);
+    await scene.run(scene.db.webhooks.update('w'));
+    await scene.pass(1000);
+    await scene.replaceLeader();
+    scene.respond = () => 200;
+    await scene.pass(20_000);
+    expect(scene.rowids).toEqual([1]);
+    expect(new Set(scene.attempts.map(({ id, body }) => id + body)).size).toBe(1);
+    await scene.insert(1);
+    await scene.pass(1000);
+    expect(scene.attempts.at(-1)!.id).toContain(clusterId);
+  },
+);
+
+test('a webhook that is idle during the upgrade names the cluster in its next message', async () => {
+  const scene = new Scene(3, 3);
+  await scene.run(scene.db.webhooks.set('w', TARGET));
+  await scene.upgrade();
+  await scene.insert(1);
+  await scene.pass(1000);
+  expect(scene.attempts[0]!.id).toContain(scene.cluster.status(1).clusterId);
 });

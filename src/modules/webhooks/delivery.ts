@@ -5,6 +5,7 @@
  */
 import type { NodeParts } from '../../node/parts.ts';
 import { ModuleReads } from '../../node/reads/module-reads.ts';
+import { formatId } from '../../node/reports/format-id.ts';
 import { randomId } from '../../platform/contract.ts';
 import { reword } from '../../state-machine/rewording.ts';
 import { crc32c } from '../../wire/crc32c.ts';
@@ -133,11 +134,14 @@ export class Delivery {
   }
 
   async #step(webhook: Webhook): Promise<void> {
-    const batch = await this.#next(webhook);
+    // An idle webhook from before level 4 reports immediately, so that its next message names the cluster.
+    const isOutdated = !webhook.namesCluster && this.#node.replica.stateMachine.level >= 4;
+    const batch = await this.#next(webhook, isOutdated ? 0 : QUIET_MS);
     // A new leader may have applied more meanwhile.
     if (this.#webhook?.turn !== webhook.turn) return;
     if (batch.events.length === 0 && batch.gap === undefined) {
-      if (this.#hasPassedOthers(webhook)) await this.#report(webhook, batch.reached, null);
+      if (isOutdated || this.#hasPassedOthers(webhook))
+        await this.#report(webhook, batch.reached, null);
       return;
     }
     const request = this.#request(webhook, batch);
@@ -209,9 +213,9 @@ export class Delivery {
     return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
   }
 
-  async #next({ after, tables }: Webhook): Promise<Batch> {
+  async #next({ after, tables }: Webhook, waitMs: number): Promise<Batch> {
     try {
-      return await this.#page(after, tables, QUIET_MS);
+      return await this.#page(after, tables, waitMs);
     } catch (thrown) {
       const { code, message } = reword(asQuorliteError(thrown));
       if (code !== 'INDEX_GONE') throw thrown;
@@ -230,13 +234,18 @@ export class Delivery {
   }
 
   /** Takes as many events as fit into a body, but at least one. */
-  #request({ after, setAt, maxBodyBytes = Infinity }: Webhook, batch: Batch): Request {
+  #request(
+    { after, setAt, namesCluster, maxBodyBytes = Infinity }: Webhook,
+    batch: Batch,
+  ): Request {
     const { gap } = batch;
     const first = batch.events[0];
+    const cluster = namesCluster && formatId(this.#node.identity.cluster);
     const head = {
       type: 'quorlite.changes',
       ...(first && { timestamp: new Date(first.time).toISOString() }),
       webhook: this.#name,
+      ...(cluster && { cluster }),
       ...(gap && { gap }),
     };
     const start = `${changeJson(head).slice(0, -1)},"events":[`;
@@ -251,7 +260,7 @@ export class Delivery {
       encoded.push(json);
     }
     const events = batch.events.slice(0, encoded.length);
-    const span = [setAt, after, events[0]?.id, events.at(-1)?.id];
+    const span = [...(cluster ? [cluster] : []), setAt, after, events[0]?.id, events.at(-1)?.id];
     // Full stops separate the signed fields, so the id must have none.
     const id = `msg_${crc32c(encoder.encode(this.#name))}_${span.join('_')}`.replaceAll('.', '-');
     const reached = events.length < batch.events.length ? events.at(-1)!.id : batch.reached;

@@ -50,6 +50,16 @@ export interface Webhook {
   readonly previous?: { readonly secret: string; readonly until: number } | undefined;
   /** Absent if the webhook was created at level 2: smaller bodies would lower its throughput. */
   readonly maxBodyBytes?: number | undefined;
+  /** Its messages contain the cluster id. From level 4. */
+  readonly namesCluster?: true;
+}
+
+/**
+ * The fields for a change after which no earlier message is retried. Only then may the form of
+ * message ids change, because a retry must have the id that an older release gave it.
+ */
+function nextMessage(level: number): Pick<Webhook, 'namesCluster'> {
+  return level >= 4 ? { namesCluster: true } : {};
 }
 
 const set: Operate<Webhook> = ([name, given, key, named = null, from = null], level = 2) => {
@@ -77,7 +87,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null], le
     }
     // Writes that were sent after this one may share its entry.
     const after = (from as string | null) ?? old?.after ?? String(index - 1);
-    const fresh = { setAt: index, turn: index, failures: 0, error: null };
+    const fresh = { setAt: index, turn: index, failures: 0, error: null, ...nextMessage(level) };
     const kept = level >= 3 && {
       // Applications call `set` at every start, which must not end a rotation.
       previous: old?.secret === secret ? old.previous : undefined,
@@ -88,13 +98,10 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null], le
   };
 };
 
-const update: Operate<Webhook> = ([
-  name,
-  key = null,
-  overlap = null,
-  from = null,
-  bytes = null,
-]) => {
+const update: Operate<Webhook> = (
+  [name, key = null, overlap = null, from = null, bytes = null],
+  level = 3,
+) => {
   const id = nameIn(name);
   const secret = key === null ? null : standardSecretIn(key);
   if (secret === null && overlap !== null) throw badRequest('overlapMs needs a secret');
@@ -111,7 +118,7 @@ const update: Operate<Webhook> = ([
     records.set(id, {
       ...old,
       ...(secret !== null && { secret, previous }),
-      ...(from !== null && { after: from as string, setAt: index }),
+      ...(from !== null && { after: from as string, setAt: index, ...nextMessage(level) }),
       ...(maxBodyBytes !== null && { maxBodyBytes }),
       updatedAt: index,
       turn: index,
@@ -163,7 +170,8 @@ const tried: Operate<Webhook> = ([name, turn, reached, problem = null, time = nu
     if (old === undefined || old.turn !== turn) return affected(false);
     const failures = error === null ? 0 : old.failures + 1;
     const timed = level >= 3 && { retryAt, previous: previousAt(old, wall) };
-    records.set(id, { ...old, after: reached as string, turn: index, failures, error, ...timed });
+    const next = { after: reached as string, ...(error === null && nextMessage(level)) };
+    records.set(id, { ...old, ...next, turn: index, failures, error, ...timed });
     return affected(true);
   };
 };
