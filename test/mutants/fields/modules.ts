@@ -102,6 +102,13 @@ export const MODULES: readonly Mutant[] = [
     runs: nodes({ workloads: ['topics'] }),
   },
   {
+    name: 'webhook ids do not name their cluster',
+    file: 'src/modules/webhooks/delivery.ts',
+    find: '...(cluster ? [cluster] : []), ',
+    put: '',
+    runs: nodes({ workloads: ['feed'] }),
+  },
+  {
     name: 'the feed tells of rows that were rolled back',
     file: 'src/state-machine/database/savepoint.ts',
     find: 'context.capture?.undo(noted!);',

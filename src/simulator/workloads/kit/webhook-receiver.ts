@@ -31,6 +31,8 @@ export class WebhookReceiver {
     if (this.#isChecked) return true;
     demandEqual(`the body of message ${id}`, body, this.#bodies.get(id) ?? body);
     this.#bodies.set(id, body);
+    if (context.conditions.firstLevel >= 4)
+      demand(id.includes(`_${JSON.parse(body).cluster}_`), () => `message ${id} names no cluster`);
     const fails = context.running && random.chance(0.2);
     if (!fails || random.chance(0.5)) {
       const { events, gap } = JSON.parse(body);
