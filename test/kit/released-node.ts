@@ -64,16 +64,18 @@ const FIRST_ENTRY = `
 const ENTRY = `
   import { DEFAULT_LIMITS } from './src/config/limits.ts';
   import { thisRelease } from './src/simulator/cluster/machine.ts';
-  import { provideLateCode } from './src/simulator/late-code.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
   ${SHARED_CLASSES}
-
-  provideLateCode();
 
   export function release(runtime, given) {
     const options = { ...given.options, limits: { ...DEFAULT_LIMITS, ...given.options.limits } };
     return thisRelease(runtime, { ...given, options, engine: loadSqliteEngine() });
   }`;
+
+/** Release 0.2 loads parts of the node lazily. */
+const SECOND_ENTRY = `${ENTRY}
+  import { provideLateCode } from './src/simulator/late-code.ts';
+  provideLateCode();`;
 
 const MACHINE_ENTRY = `
   import * as modules from './src/state-machine/modules.ts';
@@ -109,7 +111,7 @@ function importBundle(commit: string, name: string, contents: string) {
 
 /** The node of `commit`, for the simulator. */
 export async function releasedNode(commit: string): Promise<Release> {
-  const entry = commit === RELEASES[0] ? FIRST_ENTRY : ENTRY;
+  const entry = [FIRST_ENTRY, SECOND_ENTRY][RELEASES.indexOf(commit)] ?? ENTRY;
   const bundle = await importBundle(commit, 'virtual-node', entry);
   // Workloads that call a node directly receive its error objects unconverted.
   Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);

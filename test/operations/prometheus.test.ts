@@ -69,7 +69,7 @@ const TROUBLES: { readonly [alert: string]: Series } = {
   DataDamaged: { damage_set_aside: '1+0' },
   ClockSkew: { time_seconds: '30+60' },
   CertificateExpiring: { tls_certificate_expiry_seconds: '500000-60' },
-  MixedVersions: { 'build_info version="0.4.0"': '1+0' },
+  MixedVersions: { 'build_info version="0.3.0"': '1+0' },
   ReloadFailed: { config_reload_ok: '0+0' },
   LogLinesDropped: { log_lines_dropped_total: '9+1' },
 };

@@ -136,7 +136,7 @@ test('vector SQL fails until the cluster reaches feature level 3', async () => {
   cluster.member(3).process.kill();
   cluster.member(3).process.restart();
   cluster.opened(3);
-  cluster.until(() => cluster.status(1).features?.level === 3, 30_000, 'the level does not rise');
+  cluster.until(() => cluster.status(1).features!.level >= 3, 30_000, 'the level does not rise');
   const db = cluster.embedded(1);
   await drive(cluster.world, db.execute(INDEX));
   await drive(cluster.world, fill(db, 20));

@@ -1,8 +1,8 @@
 /**
- * Released feature levels are frozen. The state machine of release 0.2 and the current one apply the same log, and must
- * agree on every result, every error text and every hash. The log holds what level 3 handles differently.
+ * Released feature levels are frozen. The state machine of a release and the current one apply the same log, and must
+ * agree on every result, every error text and every hash. The log holds what later levels handle differently.
  */
-import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { moduleOperation } from '../../src/modules/operations.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { type Entry, EntryKind, makeEntry } from '../../src/wire/entry.ts';
@@ -10,7 +10,9 @@ import { encodeLevelChange } from '../../src/wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
+import { hardStepLimit } from '../../wasm/limits.ts';
 import { applyEntry, entryOf, execute, MemoryCheckpoint, openTestMachine } from '../kit/entries.ts';
+import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedMachines } from '../kit/released-node.ts';
 
 const RESET = `DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS parent; DROP TABLE IF EXISTS next;
@@ -57,6 +59,53 @@ const SCRIPTS: readonly (readonly string[])[] = [
   ['pragma/**/main . "foreign_keys"(0)', 'DELETE FROM parent', "ATTACH 'x' AS y"],
 ];
 
+const LEVEL_3_SCRIPTS: readonly (readonly string[])[] = [
+  // Generated keys.
+  [
+    'CREATE TABLE next (id DEFAULT (uuid7()), n)',
+    'INSERT INTO next (n) VALUES (uuid4()), (random()) RETURNING *',
+  ],
+  [
+    'CREATE TABLE next (id INTEGER PRIMARY KEY AUTOINCREMENT)',
+    'INSERT INTO next VALUES (NULL)',
+    'UPDATE sqlite_sequence SET seq = 9',
+    'INSERT INTO next VALUES (NULL) RETURNING id',
+  ],
+  ['CREATE TEMP TABLE few AS SELECT 1', 'DELETE FROM child ORDER BY note LIMIT 1'],
+  [
+    'CREATE TABLE next (e F32_BLOB(2))',
+    'CREATE INDEX near ON next (libsql_vector_idx(e))',
+    "INSERT INTO next VALUES (vector32('[1, 2]'))",
+  ],
+];
+
+/** Writes on both sides of a low step budget, with small and large values. */
+const COSTLY: readonly Operation[] = [
+  'upper(v)',
+  "v REGEXP 'a+b'",
+  'sha256(v)',
+  'CAST(v AS BLOB)',
+  'v < v || 1',
+].flatMap((expression) =>
+  [
+    [10, 1000],
+    [10, 10_000],
+    [10, 100_000],
+    [10_000, 1000],
+    [500_000, 20],
+  ].map(([bytes, rows]) =>
+    execute(`INSERT INTO child SELECT 1, sum(length(${expression}))
+      FROM (SELECT hex(zeroblob(${bytes} / 2)) || value AS v FROM generate_series(1, ${rows}))`),
+  ),
+);
+
+const LEVEL_3_OPERATIONS: readonly Operation[] = [
+  call('webhooks.update', 'w', null, null, '0', 5000),
+  call('cache.reserve', 'c', 'reserved'),
+  { op: 'settings', patch: { softSteps: 100, hardSteps: hardStepLimit(100) } },
+  ...COSTLY,
+];
+
 /** Each way in which a script can enter the log. */
 function formsOf(statements: readonly string[], number: number): Operation[][] {
   const sql = statements.join(';');
@@ -91,11 +140,6 @@ const MODULE_CALLS: readonly Operation[] = [
   call('topics.take', 'orders', 'billing', 10_000, 5, null),
 ];
 
-let openReleased: () => StateMachine;
-beforeAll(async () => {
-  openReleased = await releasedMachines('55af0e44');
-});
-
 /** The outcomes of an entry and the hash after it, without the classes of either release. */
 function effectOf(machine: StateMachine, entry: Entry): unknown {
   const outcomes = JSON.stringify(
@@ -109,9 +153,15 @@ function effectOf(machine: StateMachine, entry: Entry): unknown {
   return { outcomes: JSON.parse(outcomes), hash: machine.databaseHash() };
 }
 
-test.each([1, 2])(
-  'a log at level %i has the effects that it had in 0.2',
-  (level) => {
+/** Each release from 0.2 on, with each of its levels. */
+const CASES = RELEASES.slice(1).flatMap((release) =>
+  Array.from({ length: RELEASED_LEVELS[release]! }, (_, at) => [at + 1, release] as const),
+);
+
+test.each(CASES)(
+  'a log at level %i has the effects that it had in %s',
+  async (level, release) => {
+    const openReleased = await releasedMachines(release);
     const [released, current] = [openReleased(), openTestMachine()];
     onTestFinished(() => {
       released.close();
@@ -124,11 +174,18 @@ test.each([1, 2])(
       compare(makeEntry(1, 1, EntryKind.level, founding), 'the bootstrap');
     }
     const reset: Operation = { op: 'batch', sql: RESET, atomic: true };
-    const scripts = SCRIPTS.flatMap(formsOf).flatMap((operations) => [reset, ...operations]);
-    for (const operation of [...MODULE_CALLS, ...scripts]) {
-      const entry = entryOf({ index: current.applied.index + 1 }, [operation]);
-      compare(entry, JSON.stringify(operation));
-    }
+    const scripts = [...SCRIPTS, ...(level >= 3 ? LEVEL_3_SCRIPTS : [])]
+      .flatMap(formsOf)
+      .flatMap((operations) => [reset, ...operations]);
+    const apply = (operation: Operation): void =>
+      compare(
+        entryOf({ index: current.applied.index + 1 }, [operation]),
+        JSON.stringify(operation),
+      );
+    for (const operation of [...MODULE_CALLS, ...scripts]) apply(operation);
+    apply(call('webhooks.set', 'w', 'http://127.0.0.1/', 'a secret of this test', null, null));
+    apply(call('webhooks.tried', 'w', current.applied.index, '1', null));
+    if (level >= 3) for (const operation of LEVEL_3_OPERATIONS) apply(operation);
     const [stored, expected] = [current, released].map((machine) =>
       new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).dump(),
     );

@@ -4,8 +4,9 @@ import { createHash } from 'node:crypto';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { startNode } from '../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
 import { eventually, MAIN, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
@@ -22,12 +23,18 @@ interface Expected {
   readonly sql: Queries;
   readonly kept?: { readonly token: string; readonly feedAfter: number };
   readonly features?: { readonly [name: string]: unknown };
+  readonly level3?: {
+    readonly kept: { readonly editor: string };
+    /** Queries, and the state of other features under lower-case names. */
+    readonly found: Queries;
+  };
 }
 
 const SECRET_API = 'released-data-api-secret';
 const SECRETS = ['--secret-api', SECRET_API, '--secret-raft', 'released-data-raft-secret'];
 /** Stored topic events and changes expire after a year, so the processes run on a clock that starts shortly after they were written. */
-const CLOCK = `const now = Date.now, shift = ${Date.parse('2026-12-27')} - ${Date.now()}; Date.now = () => now() + shift;`;
+const SHIFT_MS = Date.parse('2026-12-29') - Date.now();
+const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
 const COMMAND = [
   process.execPath,
   '--import',
@@ -81,10 +88,27 @@ async function featuresOf(client: Client, feedAfter: number): Promise<object> {
   };
 }
 
+async function expectLevel3(client: Client, { level3 }: Expected): Promise<void> {
+  if (level3 === undefined) return;
+  const { settings, editor, structured, webhook, ...queries } = level3.found;
+  await expectRows(client, queries);
+  expect(await client.settings.get()).toMatchObject(settings!);
+  const cache = client.cache('structured', { encoding: 'structured' });
+  expect(await cache.get('s')).toEqual({
+    at: new Date(0),
+    set: new Set([2n ** 62n]),
+    map: new Map([['a', NaN]]),
+    floats: Float32Array.of(1.5),
+  });
+}
+
 /** Starts a node on a copy of each data directory, and waits for the newest feature level. */
-async function startOn(directories: readonly string[]): Promise<[Client, string[]]> {
+async function startOn(
+  directories: readonly string[],
+  flags: readonly string[] = [],
+): Promise<[Client, string[]]> {
   const commands = directories.map(() => COMMAND);
-  const cluster = await ProcessCluster.create(directories.length, SECRETS, commands);
+  const cluster = await ProcessCluster.create(directories.length, [...SECRETS, ...flags], commands);
   const client = patientClient(cluster.urls, { token: SECRET_API });
   onTestFinished(async () => {
     await client.close();
@@ -123,7 +147,7 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     ['one node that was killed', 'killed', ['']],
     ['three nodes, with a slow command behind everything', 'cluster', ['1', '2', '3']],
   ])('%s', { timeout: 120_000 }, async (_, name, nodes) => {
-    const { sql, kept, features } = expectedOf(name);
+    const { sql, kept, features, level3 } = expectedOf(name);
     const [client, urls] = await startOn(nodes.map((node) => join(folder, name, node)));
     await expectRows(client, sql);
     if (kept === undefined) return;
@@ -132,6 +156,18 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     onTestFinished(() => reader.close());
     expect(await reader.query('SELECT * FROM fed')).toHaveLength(3);
     await expect(reader.query('SELECT * FROM people')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    if (level3 === undefined) return;
+    await expectLevel3(client, expectedOf(name));
+    const webhooks = await client.webhooks.list();
+    expect(webhooks.map(({ maxBodyBytes }) => maxBodyBytes)).toEqual(level3.found['webhook']);
+    const { rights, begin, limits } = (await client.tokens.list())[0]!;
+    expect([rights, begin, limits?.writeSteps]).toEqual(level3.found['editor']);
+    const editor = patientClient(urls, { token: level3.kept.editor });
+    onTestFinished(() => editor.close());
+    const inserted = await editor.execute("INSERT INTO tickets (who) VALUES ('upgraded')");
+    expect(inserted.lastInsertRowid).toBe(
+      Number(level3.found['SELECT * FROM sqlite_sequence']![0]!['seq']) + 1,
+    );
   });
 
   if (isFirst) return;
@@ -159,5 +195,55 @@ describe.each(RELEASES)('data stored by %s', (release) => {
       41,
       { user: 'ada', n: [1, 2] },
     ]);
+    await expectLevel3(client, expectedOf('single'));
+  });
+
+  if (RELEASED_LEVELS[release] === 2) return;
+
+  test('a log that switches its engine', { timeout: 120_000 }, async () => {
+    const [client] = await startOn([join(folder, 'switched')], ['--extra-engines', 'sqljs']);
+    expect((await client.cluster.status()).engines?.current).toMatch(/^sqlite\//);
+    await expectRows(client, {
+      'SELECT v FROM t': [{ v: 'on sqljs' }],
+      "SELECT v FROM f('sqlite')": [{ v: 'on sqlite' }],
+    });
+  });
+
+  test('a device shows its unsent and rejected writes offline, and then uploads each once', {
+    timeout: 120_000,
+  }, async () => {
+    const { rows, pending, rejected } = expectedOf('device') as unknown as Queries;
+    const todos = { 'SELECT * FROM todos ORDER BY id': rows! };
+    const [client, urls] = await startOn([join(folder, 'killed')]);
+    const { now } = Date;
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + SHIFT_MS);
+    onTestFinished(() => clock.mockRestore());
+    let isSignedIn = false;
+    const device = await startNode({
+      observe: urls,
+      offline: true,
+      dataDir: join(folder, 'device'),
+      log: 'silent',
+      token() {
+        if (!isSignedIn) throw new Error('not signed in');
+        return SECRET_API;
+      },
+    });
+    onTestFinished(() => device.shutdown());
+    const { sync } = device.client;
+    const statementsOf = (writes: Awaited<ReturnType<typeof sync.pending>>) =>
+      writes.map(({ statements }) =>
+        statements.map(({ sql, params }) => [
+          sql,
+          Array.isArray(params) ? params.map(plain) : params,
+        ]),
+      );
+    await expectRows(device.client, todos);
+    expect(statementsOf(await sync.pending())).toEqual(pending);
+    isSignedIn = true;
+    await expect.poll(() => sync.status()).toMatchObject({ pending: 0, held: null });
+    expect(statementsOf(await sync.rejected())).toEqual(rejected);
+    await expectRows(client, todos);
+    await expectRows(device.client, todos);
   });
 });
