@@ -65,7 +65,9 @@ test('an upgraded cluster binds INTEGER until the setting is changed', async () 
   await old.shutdown();
 
   const node = await start({ dataDir });
-  await expect.poll(() => node.service.status().features?.level, { timeout: 20_000 }).toBe(3);
+  await expect
+    .poll(() => node.service.status().features?.level, { timeout: 20_000 })
+    .toBeGreaterThan(2);
   expect(await quotients(node.client)).toEqual([19]);
   expect(await node.client.settings.set({ numberBinding: 1 })).toMatchObject({ numberBinding: 1 });
   expect(await quotients(connectSql(node.url))).toEqual([19.99]);

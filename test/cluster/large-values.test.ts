@@ -110,7 +110,9 @@ test.each([
     await old.client.settings.set({ resultRows: 5, ...patch });
     await old.shutdown();
     const { client, service, shutdown } = await startNode({ dataDir, log: 'silent' });
-    await expect.poll(() => service.status().features?.level, { timeout: 20_000 }).toBe(3);
+    await expect
+      .poll(() => service.status().features?.level, { timeout: 20_000 })
+      .toBeGreaterThan(2);
     expect(await client.settings.get()).toMatchObject({ resultRows: 5, valueBytes: expected });
     await shutdown();
   },

@@ -12,10 +12,11 @@ import { COMMAND, runHere } from '../support/cli.ts';
 import { insert, numbers, Site } from './kit.ts';
 
 test.each([
+  ['sqlite', 4],
   ['sqlite', 3],
   ['sqlite', 2],
   ['sqlite', 1],
-  ['sqljs', 3],
+  ['sqljs', 4],
 ] as const)(
   'a restore to any index or time has the original hash: %s, level %i',
   async (engine, featureLevel) => {

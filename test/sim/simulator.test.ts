@@ -96,7 +96,7 @@ test(
   },
 );
 
-test.each([1, 2])(
+test.each([1, 2, 3])(
   'an upgrade from level %i runs load before the level rises',
   LONG,
   async (from) => {
