@@ -110,6 +110,7 @@ export interface SqliteExports {
   sqlite3_result_error_code(context: Pointer, code: number): void;
   // Only where the build has the pre-update hook.
   sqlite3_preupdate_hook(db: Pointer, callback: number, arg: Pointer): Pointer;
+  sqlite3_preupdate_depth(db: Pointer): number;
   sqlite3_preupdate_old(db: Pointer, column: number, out: Pointer): number;
   sqlite3_preupdate_new(db: Pointer, column: number, out: Pointer): number;
   // For extensions. sql.js has only the first three.

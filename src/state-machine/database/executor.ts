@@ -83,6 +83,8 @@ export class CommandContext {
   writer!: Writer;
   /** Set while the change feed is on. */
   capture: Capture | undefined;
+  /** Called before each statement of a write from a device. */
+  beforeStatement: (() => void) | null = null;
   settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The feature level in force. Every change of behaviour is conditional on it. */
   level = 1;
@@ -246,6 +248,7 @@ export class CommandContext {
     const { writer, schema } = this;
     if (this.scope)
       this.modules().enforceScope(writer, statement, this.scope, this.index, this.level);
+    this.beforeStatement?.();
     if (this.level > 1) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     if (this.level > 2 && !statement.readonly && !statement.explain)
@@ -481,6 +484,8 @@ export class EntryHost implements EngineHost {
   wall = 0;
   /** Set while a write from a device runs: the time at which it was made. */
   idTime: number | null = null;
+  /** The number of calls of `random`. */
+  draws = 0;
 
   wallMs(): number {
     return this.wall;
@@ -491,6 +496,7 @@ export class EntryHost implements EngineHost {
   }
 
   random(out: Uint8Array): void {
+    this.draws++;
     this.entropy.fill(out);
   }
 
