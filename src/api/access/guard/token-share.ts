@@ -54,8 +54,12 @@ export class TokenShare implements ReadClient {
 
   /** Counts a request. Throws `RATE_LIMITED`. */
   count(work: Work): void {
-    const limited = this.#rates.get(work);
-    if (limited?.rate.take(this.#clock.monotonicMs()) === false) throw limited.error;
+    if (!this.take(work)) throw this.#rates.get(work)!.error;
+  }
+
+  /** Counts a request, unless that would exceed the rate. */
+  take(work: Work): boolean {
+    return this.#rates.get(work)?.rate.take(this.#clock.monotonicMs()) ?? true;
   }
 
   #limit(work: Work, perSecond: number | undefined): void {

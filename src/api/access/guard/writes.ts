@@ -36,6 +36,7 @@ import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
 import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
+import { withinRate } from './upload-rate.ts';
 
 /**
  * Above this size, an operation that was encoded here is passed as a function, which skips a slow
@@ -91,6 +92,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       bytes = operationBytes(operation);
       if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
       else admitWrite(guard, bytes);
+      if (share && bytes[0] === Op.upload) bytes = withinRate(bytes, share);
       // The frame's buffer is reused.
       if (bytes === operation) bytes = new Uint8Array(bytes);
       bytes = sessions?.renamed(bytes) ?? bytes;
