@@ -3,6 +3,7 @@
  * serially, so they become durable in order.
  */
 import { QuorliteError } from '../../../wire/error.ts';
+import { IdbConnection, resultOf } from './idb-connection.ts';
 
 export const IDB_STORES = ['log', 'state', 'files', 'blocks'] as const;
 export type IdbStoreName = (typeof IDB_STORES)[number];
@@ -20,16 +21,11 @@ interface Batch {
 
 /** A batch is closed when it reaches this size. */
 const BATCH_BYTES = 4 * 1024 * 1024;
-const VERSION = 1;
 
 /** Opens or creates the database. Rejects with `STORAGE_FAILED`. */
 export async function openIdb(name: string): Promise<IdbDatabase> {
   try {
-    const request = indexedDB.open(name, VERSION);
-    request.onupgradeneeded = () => {
-      for (const store of IDB_STORES) request.result.createObjectStore(store);
-    };
-    return new IdbDatabase(name, await result(request));
+    return new IdbDatabase(name, await IdbConnection.open(name, IDB_STORES, 'state'));
   } catch (error) {
     throw idbFailed(name, error);
   }
@@ -38,7 +34,7 @@ export async function openIdb(name: string): Promise<IdbDatabase> {
 /** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
 export async function deleteIdb(name: string): Promise<void> {
   try {
-    await result(indexedDB.deleteDatabase(name));
+    await resultOf(indexedDB.deleteDatabase(name));
   } catch (error) {
     throw idbFailed(name, error);
   }
@@ -46,17 +42,15 @@ export async function deleteIdb(name: string): Promise<void> {
 
 export class IdbDatabase {
   readonly label: string;
-  readonly #db: IDBDatabase;
+  readonly #connection: IdbConnection;
   #batches: Batch[] = [];
   #running = false;
   #error: QuorliteError | null = null;
   #idle: (() => void)[] = [];
 
-  constructor(name: string, db: IDBDatabase) {
+  constructor(name: string, connection: IdbConnection) {
     this.label = `indexeddb:${name}`;
-    this.#db = db;
-    // The database is being deleted. The next transaction fails.
-    db.onversionchange = () => db.close();
+    this.#connection = connection;
   }
 
   /** Whether some changes are not yet durable. */
@@ -103,10 +97,10 @@ export class IdbDatabase {
   /** All keys and values of a store, in key order. Rejects with `STORAGE_FAILED`. */
   async all(store: IdbStoreName): Promise<[IDBValidKey, unknown][]> {
     try {
-      const objects = this.#db.transaction(store, 'readonly').objectStore(store);
+      const objects = this.#connection.db.transaction(store, 'readonly').objectStore(store);
       const [keys, values] = await Promise.all([
-        result(objects.getAllKeys()),
-        result(objects.getAll()),
+        resultOf(objects.getAllKeys()),
+        resultOf(objects.getAll()),
       ]);
       return keys.map((key, i) => [key, values[i]]);
     } catch (error) {
@@ -116,13 +110,30 @@ export class IdbDatabase {
 
   /** Starts a strict transaction outside the queue. */
   transaction(store: IdbStoreName, mode: IDBTransactionMode): IDBObjectStore {
-    return this.#db.transaction(store, mode, { durability: 'strict' }).objectStore(store);
+    return this.#connection.db
+      .transaction(store, mode, { durability: 'strict' })
+      .objectStore(store);
+  }
+
+  /** Runs an idempotent transaction, and runs it again if the browser had closed the connection. */
+  async reconnecting<T>(run: () => Promise<T>): Promise<T> {
+    const connection = this.#connection;
+    const { db } = connection;
+    try {
+      return await run();
+    } catch (error) {
+      const mayRetry = (await connection.isOpen())
+        ? connection.db !== db
+        : await connection.reopen();
+      if (!mayRetry) throw error;
+      return run();
+    }
   }
 
   /** Flushes, then closes. */
   close(done: Done): void {
     this.flush((error) => {
-      this.#db.close();
+      this.#connection.close();
       done(error);
     });
   }
@@ -162,19 +173,28 @@ export class IdbDatabase {
       this.#finish(batch);
       return;
     }
-    try {
-      const stores = [...new Set(batch.changes.map(({ store }) => store))];
-      const transaction = this.#db.transaction(stores, 'readwrite', { durability: 'strict' });
-      for (const { store, change } of batch.changes) {
+    const values: unknown[] = [];
+    this.reconnecting(() => this.#write(batch, values)).then(
+      () => this.#finish(batch),
+      (error) => this.#failed(batch, error),
+    );
+  }
+
+  /** `values` retains the values of the first attempt for a second one. */
+  #write({ changes }: Batch, values: unknown[]): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stores = [...new Set(changes.map(({ store }) => store))];
+      const transaction = this.#connection.db.transaction(stores, 'readwrite', {
+        durability: 'strict',
+      });
+      for (const [at, { store, change }] of changes.entries()) {
         const objects = transaction.objectStore(store);
-        if (change.op === 'put') objects.put(change.value(), change.key);
+        if (change.op === 'put') objects.put((values[at] ??= change.value()), change.key);
         else objects.delete(change.key);
       }
-      transaction.oncomplete = () => this.#finish(batch);
-      transaction.onabort = () => this.#failed(batch, transaction.error);
-    } catch (error) {
-      this.#failed(batch, error);
-    }
+      transaction.oncomplete = () => resolve();
+      transaction.onabort = () => reject(transaction.error);
+    });
   }
 
   /**
@@ -189,13 +209,6 @@ export class IdbDatabase {
     for (const done of batch.dones) done(this.#error);
     queueMicrotask(() => this.#next());
   }
-}
-
-function result<T>(request: IDBRequest<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    request.onsuccess = () => resolve(request.result);
-    request.onerror = () => reject(request.error ?? new Error('the request failed'));
-  });
 }
 
 /** Converts an IndexedDB error to `STORAGE_FAILED`. */

@@ -32,7 +32,7 @@ export async function openIdbIdentity(database: IdbDatabase): Promise<IdbIdentit
 
   async function save(identity: Identity): Promise<void> {
     try {
-      await set(IDENTITY, identity, useStore);
+      await database.reconnecting(() => set(IDENTITY, identity, useStore));
       unsaved--;
     } catch (error) {
       failure ??= idbFailed(database.label, error);

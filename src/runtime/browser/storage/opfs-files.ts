@@ -7,7 +7,7 @@
  * names durable. A removed file retains its contents until then.
  */
 import { FileError, type FileFolder, type FileHandle } from '../../../platform/files.ts';
-import { fileError } from './opfs-errors.ts';
+import { fileError, openAccess, writeAll } from './opfs-errors.ts';
 import { OpfsIndex } from './opfs-index.ts';
 
 export interface OpfsFolderOptions {
@@ -40,7 +40,7 @@ export async function openOpfsFolder(
   const opened: FileSystemSyncAccessHandle[] = [];
   const open = async (name: string): Promise<FileSystemSyncAccessHandle> => {
     const file = await directory.getFileHandle(name, { create: true });
-    const access = await file.createSyncAccessHandle();
+    const access = await openAccess(file, label);
     opened.push(access);
     return access;
   };
@@ -228,7 +228,8 @@ class OpfsFile implements FileHandle {
   }
 
   write(bytes: Uint8Array, position: number): number {
-    return this.#do((access) => access.write(bytes, { at: position }));
+    this.#do((access) => writeAll(access, bytes, position, this.#path));
+    return bytes.length;
   }
 
   truncate(size: number): void {

@@ -7,7 +7,7 @@
  */
 import { FileError } from '../../../platform/files.ts';
 import { crc32c } from '../../../wire/crc32c.ts';
-import { fileError } from './opfs-errors.ts';
+import { fileError, writeAll } from './opfs-errors.ts';
 
 const MAGIC = 0x504f4c51;
 const HEADER_BYTES = 12;
@@ -50,9 +50,7 @@ export class OpfsIndex {
     bytes.set(text, HEADER_BYTES);
     try {
       const at = (sequence % SLOTS) * SLOT_BYTES;
-      const written = this.#access.write(bytes, { at });
-      if (written < bytes.length)
-        throw new FileError('io', `a write stopped after ${written} bytes`);
+      writeAll(this.#access, bytes, at, `${this.#label}/index`);
       this.#access.flush();
     } catch (error) {
       throw fileError(`${this.#label}/index`, error);
