@@ -16,6 +16,9 @@ export function SyncStatus({ sync }: { sync: Sync }) {
       <p role="status" title={status.lastError?.message}>
         {status.online ? 'Online' : 'Offline'}, {status.pending} waiting to sync
       </p>
+      {!status.online && status.pending > 0 && !status.persistent && (
+        <p>Connect soon: this browser may delete changes that are not synced.</p>
+      )}
       {status.held && (
         <p role="alert">
           Sync is on hold: {status.held}

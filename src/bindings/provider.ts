@@ -6,7 +6,14 @@ import { watch } from './live-store.ts';
 import { type Readable, Store } from './store.ts';
 
 const NOT_OPEN: QuorliteState = { client: null, node: null, error: null };
-const OFFLINE: SyncStatus = { online: false, pending: 0, rejected: 0, held: null, lastError: null };
+const OFFLINE: SyncStatus = {
+  online: false,
+  pending: 0,
+  rejected: 0,
+  held: null,
+  persistent: false,
+  lastError: null,
+};
 /** A live query that reads no table. It costs one idle long poll, and is stale exactly when the cluster is unreachable. */
 const PROBE = { query: 'SELECT 1', options: { timeoutMs: 3000 } };
 

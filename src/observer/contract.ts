@@ -118,8 +118,8 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   readonly threads: ThreadPool | undefined;
   /** Like `write`, but does not wait until the write is applied locally. */
   send: NodeService['write'];
-  /** Writes a checkpoint soon, unless one has `index` already. */
-  store(index: LogIndex): void;
+  /** Calls `done` when a checkpoint has the applied index `index`, or cannot be written. */
+  store(index: LogIndex, done: (error: QuorliteError | null) => void): void;
   /** Stops the observer. */
   fail(error: Error): void;
   follow(follower: ObserverFollower): void;

@@ -452,6 +452,19 @@ export class Observer implements FeedersEvents, ApplierDeps {
     });
   }
 
+  /** See `ObserverInside.store`. */
+  storeThrough(index: LogIndex, done: (error: QuorliteError | null) => void): void {
+    // The request for a snapshot was preceded by a checkpoint that `stored` does not know.
+    const stored = this.#resync.incoming === null ? this.stored.applied : this.store.index;
+    if (this.#stopped || Math.min(index, this.machine.applied.index) <= stored) {
+      done(null);
+      return;
+    }
+    // A running checkpoint may have begun before `index`.
+    if (!this.store.running) this.checkpoint(done);
+    else this.store.whenIdle(() => this.platform.timers.soon(() => this.storeThrough(index, done)));
+  }
+
   failed(error: Error): void {
     if (this.#stopped) return;
     this.logger.error('observer has stopped', { error: error.message });

@@ -185,7 +185,7 @@ class Service implements ObserverService, ObserverDeps {
           this.#saw(outcome.index);
           done(outcome);
         }),
-      store: (index) => observer.wrote(index),
+      store: (index, done) => observer.storeThrough(index, done),
       fail: (error) => observer.failed(error),
       follow: (follower) => {
         this.#follower = follower;

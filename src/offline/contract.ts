@@ -33,7 +33,12 @@ export interface SyncStatus {
   readonly rejected: number;
   /** Set while the outbox waits for `resume` or `discard`. New writes fail meanwhile. */
   readonly held: HoldReason | null;
-  /** The reason why the device is offline, or why its last upload failed. Null when there is none. */
+  /**
+   * Whether the outbox stays until the user deletes it. False with `memory` storage, and in a browser that has not
+   * granted persistent storage, which may evict pending writes.
+   */
+  readonly persistent: boolean;
+  /** The reason why the device is offline, or why its last upload or checkpoint failed. Null when there is none. */
   readonly lastError: QuorliteError | null;
 }
 

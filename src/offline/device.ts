@@ -18,15 +18,23 @@ import type { StateMachine } from '../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import { hexOf } from '../wire/hex.ts';
+import { Op } from '../wire/operation.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
-import { epochPrefix, NO_POSITION, WRITE_SEED_BYTES, type WritePosition } from '../wire/upload.ts';
+import {
+  epochPrefix,
+  NO_POSITION,
+  seedEachStatement,
+  WRITE_SEED_BYTES,
+  type WritePosition,
+} from '../wire/upload.ts';
 import type { HoldReason } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
-import { type LocalWrite, Overlay } from './overlay.ts';
-import { Refusals } from './refusals.ts';
+import { Overlay } from './overlay.ts';
 import { UploadProgress } from './replica-reads.ts';
 import { Uploader } from './uploader.ts';
+import { originalOutcome } from './write-forms.ts';
+import { WriteRunner } from './write-runner.ts';
 
 const MIB = 1024 * 1024;
 /** Limits of the outbox. Pending writes and rejected ones count. */
@@ -42,7 +50,13 @@ const EPOCH_MS = 24 * 3_600_000;
 const QUICK_REBASE_WRITES = 256;
 const REBASE_PAUSE_FACTOR = 9;
 
-export type DeviceOptions = Pick<ObserverOptions, 'platform' | 'limits' | 'logger' | 'functions'>;
+export type DeviceOptions = Pick<
+  ObserverOptions,
+  'platform' | 'limits' | 'logger' | 'functions'
+> & {
+  /** False for `memory` storage. */
+  readonly isDurable: boolean;
+};
 type Done = (error: QuorliteError | null) => void;
 
 export class Device implements ObserverFollower {
@@ -56,7 +70,7 @@ export class Device implements ObserverFollower {
   readonly #options: DeviceOptions;
   readonly #observer: ObserverInside;
   readonly #overlay: Overlay;
-  readonly #refusals: Refusals;
+  readonly #runner: WriteRunner;
   readonly #uploader: Uploader;
   #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
   /** The user of the latest connection in this run. */
@@ -64,6 +78,8 @@ export class Device implements ObserverFollower {
   #isOnline = false;
   /** Reports a restore that needed no hold, until the next upload. */
   #restoreNotice: QuorliteError | null = null;
+  /** Why the rows under the newest write are in no checkpoint. */
+  #storeError: QuorliteError | null = null;
   /** The overlay or the hold is outdated for another reason than a new entry. */
   #isDirty = false;
   #isWaitingForEntry = false;
@@ -84,7 +100,7 @@ export class Device implements ObserverFollower {
     this.#observer = observer;
     this.outbox = new Outbox(folder);
     this.#overlay = new Overlay(host, options.limits, options.functions);
-    this.#refusals = new Refusals(this.#overlay);
+    this.#runner = new WriteRunner(this.#overlay);
     this.reads = new LocalReads(this.#overlay, options, observer.threads);
     this.#uploader = new Uploader({
       outbox: this.outbox,
@@ -104,6 +120,7 @@ export class Device implements ObserverFollower {
 
   get lastError(): QuorliteError | null {
     if (this.failure !== null) return this.failure;
+    if (this.#storeError !== null && this.outbox.pending.size > 0) return this.#storeError;
     if (!this.#isOnline) return this.#observer.connectionError;
     return this.#uploader.lastError ?? this.#restoreNotice;
   }
@@ -143,50 +160,37 @@ export class Device implements ObserverFollower {
 
   /**
    * Runs writes on the overlay and stores those that succeed. Returns the encoded outcome of each, which counts only
-   * after `flush`. Call it from `whenReady`.
+   * after `flushWithBase`. Call it from `whenReady`.
    */
   queue(writes: readonly { readonly key: string; readonly operation: Uint8Array }[]): Uint8Array[] {
     const { outbox } = this;
     const time = this.#wallMs;
     const seeds = new Uint8Array(writes.length * WRITE_SEED_BYTES);
     this.#options.platform.entropy.fill(seeds);
-    const outcomes: Uint8Array[] = [];
-    const admitted: (LocalWrite & { readonly at: number })[] = [];
-    for (const [at, { operation }] of writes.entries()) {
+    // While connected, the application may have the final ids from `confirmed` before the replica has them.
+    const [firstPending = outbox.lastId + 1] = outbox.pending.keys();
+    const since = this.#isOnline ? firstPending : 0;
+    const outcomes = writes.map(({ key, operation }, at) => {
       try {
-        this.#admit(operation, admitted.length);
+        this.#admit();
         const seed = seeds.subarray(at * WRITE_SEED_BYTES, (at + 1) * WRITE_SEED_BYTES);
-        admitted.push({ at, time, seed, operation: operation.slice() });
-      } catch (error) {
-        outcomes[at] = encodeOutcome({
-          ok: false,
-          index: 0,
-          error: asQuorliteError(error, 'not-applied'),
-        });
+        if (this.#overlay.level > 3 && operation[0] !== Op.execute) seedEachStatement(seed);
+        // Ids also increase across a loss of the storage, because clients use them as cursors.
+        const id = Math.max(outbox.lastId + 1, 1000 * time);
+        const write = { id, key, time, seed, operation: operation.slice() };
+        const { uploaded, provisional } = this.#runner.runFirst(write, since);
+        outbox.put({ ...write, ...this.#nextPosition(), uploaded, provisional });
+        return provisional;
+      } catch (thrown) {
+        const error = explain(undefined, asQuorliteError(thrown, 'not-applied'));
+        return encodeOutcome({ ok: false, index: 0, error });
       }
-    }
-    for (const [position, outcome] of this.#overlay.apply(admitted).entries()) {
-      const { at, seed, operation } = admitted[position]!;
-      outcomes[at] = explained(outcome);
-      if (!succeeded(outcome)) continue;
-      // Ids also increase across a loss of the storage, because clients use them as cursors.
-      const id = Math.max(outbox.lastId + 1, 1000 * time);
-      outbox.put({
-        id,
-        key: writes[at]!.key,
-        ...this.#nextPosition(),
-        time,
-        seed,
-        operation,
-        provisional: outcome,
-      });
-    }
+    });
     this.reads.changed();
     return outcomes;
   }
 
-  /** `earlier` is the number of writes of the same call that were admitted before this one. */
-  #admit(operation: Uint8Array, earlier: number): void {
+  #admit(): void {
     const { pending, rejected, liveBytes } = this.outbox;
     const overlay = this.#overlay;
     if (this.held !== null) {
@@ -201,7 +205,7 @@ export class Device implements ObserverFollower {
     }
     if (overlay.level < 3)
       throw new QuorliteError('NOT_SUPPORTED', `offline writes need ${releaseOf(3)} on all nodes`);
-    const count = pending.size + rejected.size + earlier;
+    const count = pending.size + rejected.size;
     if (count >= MAX_WRITES || liveBytes > MAX_BYTES || overlay.bytes > MAX_OVERLAY_BYTES) {
       throw new QuorliteError(
         'OVERLOADED',
@@ -211,8 +215,6 @@ export class Device implements ObserverFollower {
         },
       );
     }
-    overlay.base!.validate(operation);
-    this.#refusals.check(operation);
   }
 
   #nextPosition(): WritePosition {
@@ -238,6 +240,28 @@ export class Device implements ObserverFollower {
     });
   }
 
+  /**
+   * Like `flush`, but also stores the replica under the overlay. After a crash, pending writes run on the checkpoint,
+   * and need the rows that they were made on. A failed checkpoint loses no write, so only the status reports it.
+   */
+  flushWithBase(done: Done): void {
+    if (!this.#options.isDurable) {
+      this.flush(done);
+      return;
+    }
+    let remaining = 2;
+    let failure: QuorliteError | null = null;
+    const finish: Done = (error) => {
+      failure ??= error;
+      if (--remaining === 0) done(failure);
+    };
+    this.flush(finish);
+    this.#observer.store(this.index, (error) => {
+      this.#storeError = error;
+      finish(null);
+    });
+  }
+
   #maySend(): boolean {
     const { cluster, user } = this.outbox.owner;
     const isOwner = this.#observer.user === user && this.#observer.cluster === cluster;
@@ -252,7 +276,7 @@ export class Device implements ObserverFollower {
         id: writes[at]!.id,
         index,
         time,
-        outcome: explained(outcome),
+        outcome: explained(writes[at]!, outcome),
       });
       // A late response may confirm a write that a restore has already removed from the replica.
       if (!isApplied || index < this.index) this.#isDirty = true;
@@ -294,7 +318,12 @@ export class Device implements ObserverFollower {
       const outcome = progress.outcomeOf(write);
       if (outcome === null) break;
       const { index } = machine.applied;
-      outbox.settle({ id: write.id, index, time: this.#wallMs, outcome: explained(outcome) });
+      outbox.settle({
+        id: write.id,
+        index,
+        time: this.#wallMs,
+        outcome: explained(write, outcome),
+      });
     }
     this.#adopt();
     this.#epoch = null;
@@ -384,7 +413,7 @@ export class Device implements ObserverFollower {
       for (const write of outbox.pending.values()) if (isMissing(write)) writes.push(write);
     }
     this.#isDirty = false;
-    this.#overlay.rebase(machine, writes);
+    this.#runner.rebase(machine, writes);
     const now = clock.monotonicMs();
     this.#pausedUntil =
       writes.length > QUICK_REBASE_WRITES ? now + REBASE_PAUSE_FACTOR * (now - startedAt) : 0;
@@ -443,9 +472,6 @@ export class Device implements ObserverFollower {
     this.reads.expire();
     this.changed();
     const { outbox } = this;
-    // After a reload without a connection, pending writes need the rows that they were made on.
-    if (!this.#isOnline && outbox.pending.size > 0)
-      this.#observer.store(this.#observer.machine.applied.index);
     const { size } = outbox.applied;
     for (const [id, { settlement }] of outbox.applied) {
       const isRecent =
@@ -482,7 +508,8 @@ function succeeded(outcome: Uint8Array): boolean {
 }
 
 /** Gives an error the wording and hints that the callers of any node see. */
-function explained(encoded: Uint8Array): Uint8Array {
+function explained(write: Write, uploaded: Uint8Array): Uint8Array {
+  const encoded = originalOutcome(write, uploaded);
   const outcome = succeeded(encoded) ? null : decodeOutcome(encoded);
   if (outcome?.ok !== false) return encoded.slice();
   return encodeOutcome({ ...outcome, error: explain(undefined, outcome.error) });

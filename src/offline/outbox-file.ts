@@ -108,7 +108,7 @@ export class OutboxFile {
     out.u32At(8, crc32c(out.bytes, HEADER_BYTES, out.length));
     for (let rest = out.view(); rest.length > 0; ) {
       const count = file.write(rest, this.#size);
-      if (count === 0) throw new Error('the disk accepts no more bytes');
+      if (count <= 0 || count > rest.length) throw new Error('the disk accepts no more bytes');
       this.#size += count;
       rest = rest.subarray(count);
     }

@@ -25,6 +25,8 @@ export interface Write extends WritePosition {
   readonly time: number;
   readonly seed: Uint8Array;
   readonly operation: Uint8Array;
+  /** The operation that runs in its place, if that differs. */
+  readonly uploaded?: Uint8Array | undefined;
   /** The encoded outcome of its first run on the device. */
   readonly provisional: Uint8Array;
 }
@@ -53,9 +55,9 @@ export interface Owner {
 }
 
 /** Record types. Append only. */
-const RECORD = { owner: 1, write: 2, settlement: 3, removal: 4 } as const;
+const RECORD = { owner: 1, write: 2, settlement: 3, removal: 4, rewrittenWrite: 5 } as const;
 const OWNER = record<Owner>({ cluster: TEXT, user: TEXT, after: POSITION, afterIndex: UINT });
-const WRITE = record<Write>({
+const WRITE = record<Omit<Write, 'uploaded'>>({
   id: UINT,
   key: TEXT,
   epoch: TEXT,
@@ -96,6 +98,8 @@ export class Outbox {
       const type = input.u8();
       if (type === RECORD.owner) this.owner = OWNER.read(input);
       else if (type === RECORD.write) this.#put(WRITE.read(input));
+      else if (type === RECORD.rewrittenWrite)
+        this.#put({ ...WRITE.read(input), uploaded: input.blob() });
       else if (type === RECORD.settlement) this.#settle(SETTLEMENT.read(input));
       else if (type === RECORD.removal) this.#remove(input.uint());
       else throw malformed(`outbox record ${type}`);
@@ -187,8 +191,8 @@ function wasApplied(outcome: Uint8Array): boolean {
   return failure?.ok !== false || failure.error.code === 'RESULT_NOT_KEPT';
 }
 
-function bytesOf({ operation, provisional }: Write): number {
-  return WRITE_OVERHEAD_BYTES + operation.length + provisional.length;
+function bytesOf({ operation, uploaded, provisional }: Write): number {
+  return WRITE_OVERHEAD_BYTES + operation.length + (uploaded?.length ?? 0) + provisional.length;
 }
 
 function writeOwner(out: ByteWriter, owner: Owner): void {
@@ -197,8 +201,9 @@ function writeOwner(out: ByteWriter, owner: Owner): void {
 }
 
 function writeWrite(out: ByteWriter, write: Write): void {
-  out.u8(RECORD.write);
+  out.u8(write.uploaded ? RECORD.rewrittenWrite : RECORD.write);
   WRITE.write(out, write);
+  if (write.uploaded) out.blob(write.uploaded);
 }
 
 function writeSettlement(out: ByteWriter, settlement: Settlement): void {

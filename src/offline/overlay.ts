@@ -32,8 +32,10 @@ import { QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import { NO_POSITION, OUTCOMES, resultBlob } from '../wire/upload.ts';
+import { RowTrace, type TraceListener } from './keys/row-trace.ts';
 import type { Write } from './outbox.ts';
 import { decode } from './protocol.ts';
+import { Schema } from './schema.ts';
 
 /** Writes that run in one SQLite transaction. */
 const GROUP_WRITES = 256;
@@ -43,13 +45,20 @@ const NO_SEED = new Uint8Array(SEED_BYTES);
 /** Queued writes contain only SQL. */
 const NO_MODULES = (): CommandModules => ({}) as CommandModules;
 
-export type LocalWrite = Pick<Write, 'time' | 'seed' | 'operation'>;
+type LocalWrite = Pick<Write, 'time' | 'seed' | 'operation' | 'uploaded'>;
+
+export interface RunOptions {
+  readonly listener?: TraceListener;
+  /** The time that SQL sees. Default: now. */
+  readonly wallMs?: number;
+}
 
 export class Overlay implements ReadableState {
   /** The state machine under the overlay, and the log index that it had at the last rebase. */
   base: StateMachine | null = null;
   baseIndex: LogIndex = 0;
   level = 1;
+  schema: Schema = new Schema(this);
   readonly #host: EngineHost;
   readonly #limits: NodeLimits;
   readonly #functions: ReadFunctions | undefined;
@@ -59,7 +68,8 @@ export class Overlay implements ReadableState {
   /** The tables that the writes since the last rebase have changed. */
   readonly #written = new Set<string>();
   #version = 0;
-  #open: { readonly database: Database; readonly reads: Reads } | null = null;
+  #open: { readonly database: Database; readonly reads: Reads; readonly trace: RowTrace } | null =
+    null;
   #settings: ClusterSettings | null = null;
   #engine: Engine | null = null;
   readonly #unlocked = new WeakSet<Writer>();
@@ -75,8 +85,12 @@ export class Overlay implements ReadableState {
     return this.#pages.bytesHeld;
   }
 
-  /** Moves to the current state of `machine`, which must be between two entries, and applies `writes` again. */
-  rebase(machine: StateMachine, writes: readonly LocalWrite[]): void {
+  get wallMs(): number {
+    return this.#host.wallMs();
+  }
+
+  /** Moves to the current state of `machine`, which must be between two entries, and drops all writes. */
+  rebase(machine: StateMachine): void {
     const { engine } = machine;
     const { pin, tables, settings } = machine.branch();
     const isNew =
@@ -102,7 +116,9 @@ export class Overlay implements ReadableState {
         new Pace(null),
         NO_MODULES,
       );
-      database.setSettings(settings, machine.level);
+      const trace = new RowTrace(database.context.host);
+      database.setSettings(settings, machine.level, trace);
+      this.schema = new Schema(this);
       const options = {
         engine,
         readHost: this.#host,
@@ -111,6 +127,7 @@ export class Overlay implements ReadableState {
       };
       this.#open = {
         database,
+        trace,
         reads: new Reads(
           options,
           database,
@@ -124,15 +141,14 @@ export class Overlay implements ReadableState {
     this.level = machine.level;
     this.#settings = settings;
     this.#engine = engine;
-    this.apply(writes);
   }
 
   /** Returns the encoded outcome of each write. A failed write has no effect. */
-  apply(writes: readonly LocalWrite[]): Uint8Array[] {
+  apply(writes: readonly LocalWrite[], options: RunOptions = {}): Uint8Array[] {
     const outcomes: Uint8Array[] = [];
     for (let size = GROUP_WRITES; outcomes.length < writes.length; ) {
       const group = writes.slice(outcomes.length, outcomes.length + size);
-      const outcome = this.#run(group);
+      const outcome = this.#run(group, options);
       if (outcome.ok) outcomes.push(...decode(OUTCOMES, resultBlob(outcome.result)));
       else if (group.length === 1) outcomes.push(encodeOutcome({ ...outcome, index: 0 }));
       // The writes of a group share one budget.
@@ -142,10 +158,13 @@ export class Overlay implements ReadableState {
   }
 
   /** Runs the code that the cluster runs for an upload, so that the results are the same for the same data. */
-  #run(group: readonly LocalWrite[]): CommandOutcome {
-    const { database } = this.#open!;
+  #run(
+    group: readonly LocalWrite[],
+    { listener, wallMs = this.wallMs }: RunOptions,
+  ): CommandOutcome {
+    const { database, trace } = this.#open!;
     const out = new ByteWriter();
-    const writes = group.map(({ time, seed, operation: body }) => ({
+    const writes = group.map(({ time, seed, operation, uploaded: body = operation }) => ({
       sequence: 0,
       time,
       seed,
@@ -153,14 +172,17 @@ export class Overlay implements ReadableState {
       body,
     }));
     writeOperation(out, { op: 'upload', head: HEAD, writes });
-    const entry = loneEntry(out.view(), { wall: this.#host.wallMs(), seed: NO_SEED });
+    const entry = loneEntry(out.view(), { wall: wallMs, seed: NO_SEED });
     const version = ++this.#version;
+    trace.listener = listener ?? null;
     try {
       runToCompletion(database.apply(entry, version, 'local'));
     } catch (error) {
       if (!(error instanceof CannotApply)) throw error;
       database.reopen();
       return { ok: false, index: 0, error: tooLarge(error.message) };
+    } finally {
+      trace.listener = null;
     }
     const written = database.tables.changedIn(version);
     for (const table of written) this.#written.add(table);

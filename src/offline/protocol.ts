@@ -21,8 +21,11 @@ export function decode<T>(layout: Layout<T>, bytes: Uint8Array): T {
   return layout.read(new ByteReader(bytes));
 }
 
+/** Each client adds `persistent`, because only a web page can request it. */
+type SharedStatus = Omit<SyncStatus, 'persistent'>;
+
 /** A status with the counters that tell a client what to fetch. */
-export interface NodeStatus extends SyncStatus {
+export interface NodeStatus extends SharedStatus {
   /** Changes with any other field, and with every start of the node. */
   readonly version: string;
   /** The log index of the replica. */
@@ -58,7 +61,7 @@ const STATUS = record<NodeStatus>({
 });
 
 /** Errors are compared by their text, because a retry produces a new object. */
-export function isSameStatus(a: SyncStatus, b: SyncStatus): boolean {
+export function isSameStatus(a: SharedStatus, b: SharedStatus): boolean {
   return (
     a.online === b.online &&
     a.pending === b.pending &&

@@ -165,7 +165,7 @@ export class OfflineService {
       if (refusal !== null) return done(amendError(refusal, { outcome: 'not-applied' }), null);
       try {
         const value = change();
-        this.#device.flush((error) => done(error, value));
+        this.#device.flushWithBase((error) => done(error, value));
       } catch (error) {
         done(asQuorliteError(error), null);
       }
@@ -188,7 +188,7 @@ export class OfflineService {
       return known.some(Boolean) ? known.map((outcome) => outcome ?? lostFailure()) : null;
     };
     const outcomes = earlier();
-    if (outcomes !== null) return void device.flush((error) => done(error, outcomes));
+    if (outcomes !== null) return void device.flushWithBase((error) => done(error, outcomes));
     if (this.#options.platform.clock.wallMs() - sentAt > RETAIN_MS / 2) {
       const message = 'the write reached the node too late to tell whether it was queued before';
       throw new QuorliteError('TIMEOUT', message, { outcome: 'unknown', retryable: false });

@@ -44,8 +44,10 @@ export interface SyncClientOptions {
   wallMs(): number;
   /** Receives what a listener throws. */
   listenerFailed(error: unknown): void;
-  /** Called when a write has been queued. */
-  queued?(): void;
+  /** The initial value of `SyncStatus.persistent`. */
+  readonly persistent: boolean;
+  /** Requests persistent storage, and resolves with whether it is granted. Called while writes are pending without it. */
+  persist?(): Promise<boolean>;
 }
 
 interface Waiting {
@@ -80,13 +82,8 @@ export class SyncClient {
   /** The callbacks of `confirmed`, by ascending number. */
   readonly #unconfirmed = new Map<number, (outcome: CommandOutcome) => void>();
   #node: NodeStatus | null = null;
-  #status: SyncStatus = Object.freeze({
-    online: false,
-    pending: 0,
-    rejected: 0,
-    held: null,
-    lastError: null,
-  });
+  #status: SyncStatus;
+  #isPersisting = false;
   readonly #statusListeners = new Set<(status: SyncStatus) => unknown>();
   readonly #subscriptions = new Set<Subscription>();
 
@@ -94,6 +91,14 @@ export class SyncClient {
     this.#driver = driver;
     this.#callLimits = callLimits;
     this.#options = options;
+    this.#status = Object.freeze({
+      online: false,
+      pending: 0,
+      rejected: 0,
+      held: null,
+      persistent: options.persistent,
+      lastError: null,
+    });
     this.#id = [0, 1, 2].map(() => Math.floor(driver.random() * 2 ** 32).toString(36)).join('.');
     this.sync = this.#createSync();
     this.started = new Promise((resolve) => void this.#watch(resolve));
@@ -230,7 +235,7 @@ export class SyncClient {
         });
     }
     this.#lastQueued = first + group.length - 1;
-    this.#options.queued?.();
+    void this.#persist();
     // After a retry, the writes may be settled already, so that the running poll would see no further change.
     if (isFirst && this.#node!.pending === 0) this.#poll?.abort();
   }
@@ -282,12 +287,21 @@ export class SyncClient {
   #takeStatus(node: NodeStatus): void {
     const { online, pending, rejected, held, lastError } = node;
     this.#node = node;
-    this.#setStatus({ online, pending, rejected, held, lastError });
+    this.#setStatus({ ...this.#status, online, pending, rejected, held, lastError });
+    if (pending > 0) void this.#persist();
     for (const subscription of this.#subscriptions) void this.#fetch(subscription);
   }
 
+  async #persist(): Promise<void> {
+    if (this.#status.persistent || this.#isPersisting || !this.#options.persist) return;
+    this.#isPersisting = true;
+    const persistent = await this.#options.persist();
+    this.#isPersisting = false;
+    this.#setStatus({ ...this.#status, persistent });
+  }
+
   #setStatus(status: SyncStatus): void {
-    if (isSameStatus(status, this.#status)) return;
+    if (isSameStatus(status, this.#status) && status.persistent === this.#status.persistent) return;
     this.#status = Object.freeze(status);
     for (const listener of [...this.#statusListeners]) void this.#notify(() => listener(status));
   }

@@ -81,7 +81,7 @@ export class Uploader {
     let bytes = 0;
     for (const write of pending.values()) {
       const [first = write] = writes;
-      bytes += write.operation.length;
+      bytes += (write.uploaded ?? write.operation).length;
       if (write.id > durableId || write.epoch !== first.epoch) break;
       if (write !== first && (writes.length === this.#maxWrites || bytes > UPLOAD_BYTES)) break;
       writes.push(write);
@@ -101,12 +101,12 @@ export class Uploader {
     writeOperation(out, {
       op: 'upload',
       head: { cluster, user, epoch: writes[0]!.epoch, after },
-      writes: writes.map(({ sequence, time, seed, operation }) => ({
+      writes: writes.map(({ sequence, time, seed, operation, uploaded }) => ({
         sequence,
         time,
         seed,
         isRejected: failure !== null,
-        body: failure ?? operation,
+        body: failure ?? uploaded ?? operation,
       })),
     });
     this.sentId = Math.max(this.sentId, writes.at(-1)!.id);
@@ -126,8 +126,11 @@ export class Uploader {
   #ended(writes: readonly Write[], outcome: CommandOutcome, wasRejection: boolean): void {
     if (outcome.ok) {
       this.reset();
-      this.#maxWrites = Math.min(2 * this.#maxWrites, MAX_UPLOAD_WRITES);
-      this.#options.settled(writes, decode(OUTCOMES, resultBlob(outcome.result)), outcome.index);
+      const outcomes = decode(OUTCOMES, resultBlob(outcome.result));
+      // The cluster takes only the first writes if the token's rate or the size of their results limits it.
+      const taken = outcomes.length < writes.length ? outcomes.length : this.#maxWrites;
+      this.#maxWrites = Math.min(2 * taken, MAX_UPLOAD_WRITES);
+      this.#options.settled(writes, outcomes, outcome.index);
       return;
     }
     const { error } = outcome;

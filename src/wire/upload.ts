@@ -16,6 +16,21 @@ import { encodeOutcome, type OperationResult } from './result.ts';
 export const WRITE_SEED_BYTES = 16;
 export const MAX_UPLOAD_WRITES = 1024;
 
+/**
+ * From feature level 4, a seed that ends in these bytes gives each statement its own random values. Earlier releases
+ * choose all bytes at random, and their writes keep the values that the device has seen.
+ */
+const STATEMENT_SEEDS = [0x51, 0x53, 0x34, 0xa7];
+const STATEMENT_SEEDS_AT = 12;
+
+export function seedEachStatement(seed: Uint8Array): void {
+  seed.set(STATEMENT_SEEDS, STATEMENT_SEEDS_AT);
+}
+
+export function seedsEachStatement(seed: Uint8Array): boolean {
+  return STATEMENT_SEEDS.every((byte, at) => seed[STATEMENT_SEEDS_AT + at] === byte);
+}
+
 /** The table in which the cluster records how far it has applied each epoch. */
 export const UPLOADS_TABLE = 'quorlite_uploads';
 export const HAS_UPLOADS: string = `SELECT 1 FROM sqlite_schema WHERE name = '${UPLOADS_TABLE}'`;

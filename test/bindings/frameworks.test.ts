@@ -225,6 +225,7 @@ describe.each(APPS)('$file $versions $member', (which) => {
       pending: 2,
       rejected: 1,
       held: null,
+      persistent: true,
       lastError: null,
     };
     const listeners = new Set<(status: SyncStatus) => void>();
@@ -247,7 +248,10 @@ describe.each(APPS)('$file $versions $member', (which) => {
     expect([spy.calls.length, spy.closes]).toEqual([0, 0]);
 
     mount(spy.client, props);
-    await shows({ online: true, pending: 0, rejected: 0, held: null, lastError: null }, 'status');
+    await shows(
+      { online: true, pending: 0, rejected: 0, held: null, persistent: false, lastError: null },
+      'status',
+    );
   });
 
   test('a server renders the initial rows and opens nothing, and hydration matches', async () => {

@@ -41,6 +41,7 @@ describe('a write without a connection', () => {
       pending: 0,
       rejected: 0,
       held: null,
+      persistent: true,
       lastError: null,
     });
   });

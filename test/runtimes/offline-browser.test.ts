@@ -129,6 +129,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
           pending: 0,
           rejected: 0,
           held: null,
+          persistent: false,
           lastError: null,
         });
         expect(await server.client.queryColumn(IDS)).toEqual([...'abcde']);
@@ -285,6 +286,107 @@ describe.skipIf(NO_CHROMIUM !== null)(
       expect(await tryStart(page, true)).toBe('NOT_READY');
       await plain.close();
       expect(await tryStart(page, true)).toEqual([]);
+    });
+
+    describe('with a storage fault', () => {
+      /** The node's worker runs `script` first. */
+      const workerWith = (script: string): string => {
+        const source = `import 'data:text/javascript;base64,${btoa(script)}'; import '${files.url}/worker.js'`;
+        return `worker: URL.createObjectURL(new Blob([${JSON.stringify(source)}], { type: 'text/javascript' }))`;
+      };
+      /** Runs `script` at each `inject`. */
+      const onInject = (
+        script: string,
+      ): string => `globalThis.faults = new BroadcastChannel('fault');
+        faults.onmessage = () => { ${script}; faults.postMessage('done'); };`;
+      const inject = (page: BrowserPage) =>
+        page.evaluate(`new Promise((resolve) => {
+          const channel = new BroadcastChannel('fault');
+          channel.onmessage = () => resolve(channel.close());
+          channel.postMessage('now');
+        })`);
+
+      test.each([4294967288, 0])(
+        'a full disk whose writes return %i loses no write that has returned',
+        async (count) => {
+          const full = onInject(`FileSystemSyncAccessHandle.prototype.write = () => ${count}`);
+          const page = await openTab(workerWith(full));
+          await server.shutdown();
+          await page.evaluate("add('a')");
+          await inject(page);
+          for (const id of 'bc')
+            expect(await page.evaluate(`add('${id}').then(() => 'saved', () => 'failed')`)).toBe(
+              'failed',
+            );
+          expect(await page.evaluate('node.stopped.then(({ message }) => message)')).toContain(
+            'the disk is full',
+          );
+          await page.reload();
+          await start(page, '');
+          await shownIn(page).toBe('a');
+          await statusOf(page).toMatchObject({ pending: 1 });
+        },
+      );
+
+      test('the start waits for a file that is locked as in Safari', async () => {
+        const page = await openTab(
+          workerWith(`const { prototype } = FileSystemFileHandle;
+            const open = prototype.createSyncAccessHandle;
+            prototype.createSyncAccessHandle = async () => {
+              prototype.createSyncAccessHandle = open;
+              throw new DOMException('invalid state', 'InvalidStateError');
+            };`),
+        );
+        await page.evaluate("add('a')");
+        await valueIn(page, 'outcomes').toEqual({ a: 1 });
+      });
+
+      test.each([...PLACES, "storage: Q.indexedDb('a'), inWorker: false"])(
+        'lost IndexedDB connections are not taken for cleared data: %s',
+        async (config) => {
+          const fault = `const open = new Set();
+            const { transaction } = IDBDatabase.prototype;
+            IDBDatabase.prototype.transaction = function (...args) {
+              open.add(this);
+              return transaction.apply(this, args);
+            };
+            ${onInject("for (const db of open) { db.close(); db.dispatchEvent(new Event('close')); } open.clear()")}`;
+          const isInline = config.includes('inWorker');
+          const page = await profile.newPage();
+          await page.goto(`${files.url}/index.html`);
+          if (isInline) await page.evaluate(`{ ${fault} }; null`);
+          await start(page, isInline ? config : `${config}, ${workerWith(fault)}`);
+          await page.evaluate('Worker.prototype.terminate = () => shown.push("restart"); null');
+          await server.shutdown();
+          for (const id of 'ab') {
+            await inject(page);
+            await page.evaluate(`add('${id}')`);
+          }
+          await shownIn(page).toBe('a,b');
+          expect(await page.evaluate('shown')).not.toContain('restart');
+          await page.reload();
+          await start(page, config);
+          await shownIn(page).toBe('a,b');
+        },
+      );
+
+      test.each([
+        ['', true, true],
+        ['', false, false],
+        ['storage: Q.memory()', true, false],
+      ])(
+        'the status shows whether storage is persistent: %s, granted: %s',
+        async (config, isGranted, persistent) => {
+          const page = await openTab(config);
+          await page.evaluate(
+            `globalThis.asked = 0; navigator.storage.persist = async () => (asked++, ${isGranted}); null`,
+          );
+          expect(await page.evaluate('node.sync.status().persistent')).toBe(false);
+          await page.evaluate("add('a').then(() => add('b'))");
+          await statusOf(page).toMatchObject({ pending: 0, persistent });
+          expect(await page.evaluate('asked')).toBe(config === '' ? 1 : 0);
+        },
+      );
     });
 
     test('only a page with `offline` loads the offline client', async () => {

@@ -92,6 +92,16 @@ export class RowHook {
     return u8[i32[pending + CURSOR.word]! + CURSOR.database] === TEMP_DATABASE;
   }
 
+  /** For the listener: the nesting of triggers and foreign key actions; 0 in the statement itself. */
+  get depth(): number {
+    return this.#instance.x.sqlite3_preupdate_depth(this.#writer.db);
+  }
+
+  /** For the listener: the rowid before or after the change. */
+  rowid(isAfter: boolean): bigint {
+    return this.#instance.int64(this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid));
+  }
+
   /** For the listener: exhausts the statement's step budget. */
   interrupt(): void {
     this.#instance.setWord(WORD.remaining, -1);

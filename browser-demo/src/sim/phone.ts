@@ -58,7 +58,12 @@ export class Phone {
     const { members, engine } = this.#context;
     const urls = members.map(({ id }) => urlOf(id));
     const observer = openVirtualObserver(runtime, { urls, engine });
-    const options = { platform: runtime.platform, limits: DEFAULT_LIMITS, logger: silentLogger };
+    const options = {
+      platform: runtime.platform,
+      limits: DEFAULT_LIMITS,
+      logger: silentLogger,
+      isDurable: true,
+    };
     const device = new Device(observer.internals, runtime.folder(DATA_FOLDER), options);
     const read = { sql: NEWEST, consistency: 'stale', timeoutMs: TIMEOUT_MS } as const;
     device.reads.onApplied(
@@ -83,7 +88,7 @@ export class Phone {
       const outcome = decodeOutcome(encoded!);
       if (!outcome.ok) return failed(outcome.error.message);
       const id = device.outbox.lastId;
-      device.flush(() => {
+      device.flushWithBase(() => {
         this.#unsettled.set(id, title);
         this.#report(`the phone stores “${title}” in its outbox`);
       });

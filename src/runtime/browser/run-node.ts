@@ -201,7 +201,12 @@ function openObserverCore(parts: CoreParts): Core {
     openThreads,
   });
   const offline = config.offline
-    ? openOffline(service, storage.files, { ...config.node, platform, logger })
+    ? openOffline(service, storage.files, {
+        ...config.node,
+        platform,
+        logger,
+        isDurable: config.storage.kind !== 'memory',
+      })
     : undefined;
   // Reconnect without waiting for the backoff when the network returns.
   const wake = (): void => service.wake();

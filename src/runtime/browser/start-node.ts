@@ -101,7 +101,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   let offline: OfflineNode | undefined;
   try {
     const [code] = await Promise.all([offlineCode, host.begin(), begun]);
-    offline = await code?.openTabClients(tab);
+    offline = await code?.openTabClients(tab, config.storage?.kind !== 'memory');
   } catch (error) {
     host.shutdown();
     tab.close();

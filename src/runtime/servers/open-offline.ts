@@ -23,11 +23,13 @@ export function openServerOffline(
   folder: FileFolder,
   { resolved, platform, logger }: Parts,
 ): ServerOffline {
-  const offline = openOffline(observer, folder, { ...resolved, platform, logger });
+  const isDurable = resolved.storage !== 'memory';
+  const offline = openOffline(observer, folder, { ...resolved, platform, logger, isDurable });
   return {
     extend: (service) => offline.extend(service),
     openClients: (extended) =>
       openOfflineClients(createEmbeddedDriver(extended, platform), {
+        persistent: isDurable,
         wallMs: () => platform.clock.wallMs(),
         listenerFailed: (error) =>
           logger.error('a listener of sync failed', { reason: String(error) }),

@@ -29,6 +29,7 @@ export function openVirtualDevice(
     limits: DEFAULT_LIMITS,
     logger: silentLogger,
     functions,
+    isDurable: true,
   };
   const offline = openOffline(observer, runtime.folder(DATA_FOLDER), options);
   return offline.extend(explained(observer, runtime));
@@ -39,6 +40,7 @@ export function openDeviceClients(
   service: NodeService,
 ): Promise<OfflineNode> {
   return openOfflineClients(createEmbeddedDriver(service, platform), {
+    persistent: true,
     wallMs: () => platform.clock.wallMs(),
     listenerFailed(error) {
       throw error;

@@ -15,6 +15,7 @@ import {
   type WorkloadContext,
   type WorkloadRun,
 } from '../contract.ts';
+import { KeyRounds } from './device-keys.ts';
 import { actors } from './kit/actor.ts';
 import { attempt, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
@@ -275,6 +276,7 @@ function create(context: WorkloadContext): WorkloadRun {
   };
   const random = context.random.split('copies');
   const users: User[] = [];
+  let keys: KeyRounds;
   /** For the restore: the first device's last confirmed write, and the one that it has pending. */
   let last: readonly number[] = [];
 
@@ -318,9 +320,12 @@ function create(context: WorkloadContext): WorkloadRun {
         await user.device.checkpoint();
         user.follow();
       }
+      keys = new KeyRounds(context);
+      await keys.setup();
     },
     actors: [
       ...Array.from({ length: DEVICES }, (_, number) => () => use(users[number]!)),
+      () => keys.run(),
       // Once the slots are free, a rejected write would succeed if it ran again.
       ...actors(context, 'rival', 1, (actor) =>
         actor.attempt(
@@ -330,6 +335,7 @@ function create(context: WorkloadContext): WorkloadRun {
       ),
     ],
     async check() {
+      await keys.check();
       const first = users[0]!;
       for (const user of users) await user.drain();
       // An upload that was abandoned may still be on its way.

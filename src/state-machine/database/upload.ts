@@ -25,6 +25,7 @@ import {
   OUTCOMES,
   readUploadedWrite,
   resultNotKept,
+  seedsEachStatement,
   UPLOAD_HEAD,
   UPLOAD_HORIZON,
   UPLOAD_REJECTION,
@@ -77,6 +78,7 @@ export function* runUpload(context: CommandContext): Sliced<OperationResult> {
   } finally {
     host.entropy = entropy;
     host.idTime = null;
+    context.beforeStatement = null;
     context.end = end;
     // The savepoint of one write does not undo the others, so a failure of the whole upload needs a redo.
     context.undone = false;
@@ -131,6 +133,8 @@ function* runWrite(
   host.entropy.seed(padded);
   host.entropy.start(0);
   host.idTime = time;
+  const isSplit = context.level > 3 && seedsEachStatement(seed);
+  context.beforeStatement = isSplit ? statementSeeder(context) : null;
   // A write must not depend on the writes that it shares an upload with.
   forgetHistory(writer, 0);
   writer.setCounters(0n, 0, 0);
@@ -150,6 +154,15 @@ function* runWrite(
     if (isUnprotected || writer.autocommit()) throw new PartFailed(position, error);
     return encodeOutcome({ ok: false, index: 0, error });
   }
+}
+
+/** Makes the random values of a statement independent of how many the statements before it have drawn. */
+function statementSeeder(context: CommandContext): () => void {
+  let position = 0;
+  return () => {
+    context.host.entropy.start(position);
+    forgetHistory(context.writer, position++);
+  };
 }
 
 function runInSavepoint(context: CommandContext, op: number): Sliced<OperationResult> {

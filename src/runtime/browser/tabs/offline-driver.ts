@@ -12,10 +12,11 @@ import { NODE_URL, type Tab } from './tab.ts';
 /** Workers have no `persist`. */
 interface PageStorage {
   persist?(): Promise<boolean>;
+  persisted?(): Promise<boolean>;
 }
 
 /** Rejects with `NOT_READY` if another tab runs the node without `offline`. */
-export async function openTabClients(tab: Tab): Promise<OfflineNode> {
+export async function openTabClients(tab: Tab, isDurable: boolean): Promise<OfflineNode> {
   const noOutbox = new QuorliteError(
     'NOT_READY',
     'another tab runs this node without offline mode',
@@ -72,20 +73,18 @@ export async function openTabClients(tab: Tab): Promise<OfflineNode> {
   };
 
   provideImporter(() => import('../../../import/import.ts'));
-  let hasAsked = false;
+  const storage: PageStorage | undefined = isDurable ? globalThis.navigator?.storage : undefined;
+  const ask = async (method: keyof PageStorage): Promise<boolean> =>
+    (await storage?.[method]?.().catch(() => false)) === true;
+  let request: Promise<boolean> | undefined;
   const node = await openOfflineClients(
     { ...delegating, query },
     {
       wallMs: () => Date.now(),
       listenerFailed: (error) => globalThis.console.error(error),
-      queued() {
-        // Without it, the browser may evict the outbox when the disk is full.
-        if (!hasAsked)
-          void (globalThis.navigator?.storage as PageStorage | undefined)
-            ?.persist?.()
-            .catch(() => {});
-        hasAsked = true;
-      },
+      persistent: await ask('persisted'),
+      // Some browsers ask the user, so there is one request. Another tab or the application may succeed later.
+      persist: async () => (await (request ??= ask('persist'))) || ask('persisted'),
     },
   );
   if (node.sync.status().lastError !== noOutbox) return node;

@@ -1,0 +1,106 @@
+/** Cached facts about one version of the device's schema, and about the INSERT statements that run on it. */
+import type { ReadableState } from '../state-machine/contract.ts';
+import { foldCase } from '../wire/sql-names.ts';
+import { splitStatements } from '../wire/sql-statements.ts';
+import { tokensOf } from '../wire/sql-tokenizer.ts';
+import { type Insert, parseInsert } from './insert-syntax.ts';
+import { readAll } from './replica-reads.ts';
+
+/** The cache of statements is emptied when they exceed this length. */
+const CACHED_CHARS = 256 * 1024;
+
+/** A primary key is the rowid exactly if it has no index. */
+const COLUMNS = `SELECT name, pk, pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')
+  FROM pragma_table_xinfo(?1) WHERE NOT hidden`;
+const UNIQUE = `SELECT min(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
+  WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(*) = 1`;
+const REFERENCES = 'SELECT "from", "table", "to" FROM pragma_foreign_key_list(?)';
+
+/** All names are in lower case. */
+export interface Table {
+  /** The columns that an INSERT without a column list fills. */
+  readonly columns: readonly string[];
+  readonly primaryKey: readonly string[];
+  /** The INTEGER PRIMARY KEY. */
+  readonly id: string | undefined;
+  /** The names by which SQL can refer to the rowid. */
+  readonly rowidNames: readonly string[];
+  /** The columns that are unique on their own. */
+  readonly unique: readonly string[];
+  /** `to` is empty for the parent's primary key. */
+  readonly references: readonly { from: string; parent: string; to: string }[];
+}
+
+export class Schema {
+  readonly #state: ReadableState;
+  readonly #tables = new Map<string, Table>();
+  readonly #inserts = new Map<string, Insert | null>();
+  #chars = 0;
+  #types: ReadonlyMap<string, string> | undefined;
+  #triggerSteps: readonly string[] | undefined;
+
+  constructor(state: ReadableState) {
+    this.#state = state;
+  }
+
+  /** A missing table has no columns. */
+  table(name: string): Table {
+    const known = this.#tables.get(name);
+    if (known !== undefined) return known;
+    const rows = this.#names(COLUMNS, name);
+    const columns = rows.map(([column]) => column);
+    const ids = rows.flatMap(([column, , isId]) => (isId === '1' ? [column] : []));
+    const table = {
+      columns,
+      primaryKey: rows.flatMap(([column, place]) => (place === '0' ? [] : [column])),
+      id: ids[0],
+      rowidNames: [...ids, ...['rowid', '_rowid_', 'oid'].filter((one) => !columns.includes(one))],
+      unique: [...ids, ...this.#names(UNIQUE, name).flat()],
+      references: this.#names(REFERENCES, name).map(([from, parent, to]) => ({ from, parent, to })),
+    };
+    if (columns.length > 0) this.#tables.set(name, table);
+    return table;
+  }
+
+  /** `table`, `view`, or undefined for any other name. */
+  typeOf(name: string): string | undefined {
+    const sql = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')";
+    this.#types ??= new Map(this.#names(sql).map(([found, type]) => [found, type]));
+    return this.#types.get(name);
+  }
+
+  /** The INSERT statements of all triggers that write to `table`. */
+  triggerInserts(table: string): string[] {
+    const query = "SELECT sql FROM sqlite_schema WHERE type = 'trigger'";
+    this.#triggerSteps ??= (readAll(this.#state, query).flat() as string[]).flatMap((sql) => {
+      const begin = [...tokensOf(sql)].find(({ word }) => word === 'BEGIN');
+      return splitStatements(sql.slice(begin?.to)).statements;
+    });
+    return this.#triggerSteps.filter((sql) => this.insert(sql)?.table === table);
+  }
+
+  insert(sql: string): Insert | null {
+    let insert = this.#inserts.get(sql);
+    if (insert !== undefined) return insert;
+    if (this.#chars > CACHED_CHARS) {
+      this.#inserts.clear();
+      this.#chars = 0;
+    }
+    insert = parseInsert(sql);
+    this.#inserts.set(sql, insert);
+    this.#chars += sql.length;
+    return insert;
+  }
+
+  /** The position of the rowid among the values of an INSERT, or -1. */
+  rowidPlace({ table, columns }: Insert): number {
+    const { rowidNames, columns: all } = this.table(table);
+    return (columns ?? all).findIndex((name) => rowidNames.includes(name));
+  }
+
+  #names(sql: string, ...params: string[]): [string, string, string][] {
+    return readAll(this.#state, sql, params).map(
+      (row) => row.map((value) => foldCase(String(value ?? ''))) as [string, string, string],
+    );
+  }
+}
