@@ -9,6 +9,7 @@
 import type { Engine, EngineHost, ReadFunctions, Writer } from '../../wasm/engine.ts';
 import { OverlayPages } from '../../wasm/page-store/overlay.ts';
 import type { NodeLimits } from '../config/limits.ts';
+import { RowTrace, type TraceListener } from '../state-machine/capture/row-trace.ts';
 import type {
   DetachedRead,
   ReadableState,
@@ -32,7 +33,6 @@ import { QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import { NO_POSITION, OUTCOMES, resultBlob } from '../wire/upload.ts';
-import { RowTrace, type TraceListener } from './keys/row-trace.ts';
 import type { Write } from './outbox.ts';
 import { decode } from './protocol.ts';
 import { Schema } from './schema.ts';

@@ -2,6 +2,8 @@
  * Runs writes on the overlay. The first run of a write refuses what would be wrong in the cluster, and decides the form
  * in which the write is uploaded: with column lists, and with checks of its random keys.
  */
+
+import type { TracedStatement } from '../state-machine/capture/row-trace.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { amendError, QuorliteError } from '../wire/error.ts';
 import { isQueueable, Op, type Statement } from '../wire/operation.ts';
@@ -12,7 +14,6 @@ import { seedsEachStatement } from '../wire/upload.ts';
 import { refuseGeneratedIds } from './keys/integer-ids.ts';
 import { assignedIds, ProvisionalIds, type RowId } from './keys/provisional-ids.ts';
 import { type DryRun, hasOneRow, keyChecks } from './keys/random-keys.ts';
-import type { TracedStatement } from './keys/row-trace.ts';
 import type { Write } from './outbox.ts';
 import type { Overlay, RunOptions } from './overlay.ts';
 import { needsConnection } from './protocol.ts';

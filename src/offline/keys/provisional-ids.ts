@@ -3,13 +3,14 @@
  * computed from other rows. Nearly every INSERT makes one, and that is harmless until a later write passes it back.
  * That later write is refused.
  */
+
+import type { TracedStatement } from '../../state-machine/capture/row-trace.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { tokensOf } from '../../wire/sql-tokenizer.ts';
 import { nameOf } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';
 import { paramsOf } from '../write-forms.ts';
-import type { TracedStatement } from './row-trace.ts';
 
 /** Stands for all ids of a table, on an engine that does not report rows. */
 const ANY = '*';

@@ -4,6 +4,11 @@
  * row like the one on the device.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import type {
+  RowChange,
+  RowValues,
+  TracedStatement,
+} from '../../state-machine/capture/row-trace.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { quotedName } from '../../wire/sql-names.ts';
@@ -12,7 +17,6 @@ import type { SqlValue } from '../../wire/value.ts';
 import type { Schema } from '../schema.ts';
 import { paramsOf } from '../write-forms.ts';
 import { assignedIds } from './provisional-ids.ts';
-import type { RowChange, RowValues, TracedStatement } from './row-trace.ts';
 
 /** Changes every field of a date and a time. The short shift is for a write that selects rows by time. */
 const CLOCK_SHIFTS_MS = [400 * 86_400_000 + 3_661_001, 1001];
