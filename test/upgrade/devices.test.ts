@@ -52,7 +52,9 @@ test('the writes of a 0.3 device keep their keys if the cluster is upgraded befo
   const rows = await device.client.query(TASKS);
   await device.shutdown();
   const server = closing(await startNode(ofServer));
-  await expect.poll(async () => (await server.client.cluster.status()).features?.level).toBeGreaterThan(3);
+  await expect
+    .poll(async () => (await server.client.cluster.status()).features?.level)
+    .toBeGreaterThan(3);
   const old = closing(await startReleased(ofDevice));
   await expect.poll(() => old.sync.status().lastError?.message).toMatch(/level|release/);
   await old.shutdown();
