@@ -56,6 +56,8 @@ export class SnapshotFeed {
   /** Compares the next batch of page hashes. Returns true when all are compared. */
   prepare(): boolean {
     this.check();
+    // Throws now, and not in the middle of a frame, if the page store has expired the snapshot.
+    this.#state.pageHash(1);
     const { pageCount } = this.#state.meta;
     const end = Math.min(pageCount, this.#compared + PAGES_PER_TICK);
     for (let page = this.#compared + 1; page <= end; page++) {
