@@ -54,7 +54,9 @@ export interface PageStore {
   abort(): void;
 
   /** Pins the newest epoch until it is released; O(1). */
-  pin(): Pin;
+  pin(kind?: PinKind): Pin;
+  /** Expires the oldest expirable pins until the others retain at most `maxBytes` of old page versions. */
+  expirePins?(maxBytes: number): void;
   /** Called just before a commit may free versions, so that an engine can turn its readers' locks into pins. */
   onBeforeCommit(listener: () => void): () => void;
   /** Called after each commit and after `restore`. */
@@ -71,8 +73,17 @@ export interface PageStore {
   close(): void;
 }
 
+/**
+ * A store that runs out of space expires its oldest `expirable` pins. Reading their epoch then throws `SNAPSHOT_TOO_OLD`.
+ * Every pin that a client can keep open must be of that kind. Default: `firm`.
+ */
+export type PinKind = 'firm' | 'expirable';
+
 /** A snapshot of one epoch. */
 export interface Pin {
+  readonly isExpired?: boolean;
+  /** Size of the old page versions that this and newer pins retain. */
+  readonly retainedBytes?: number;
   readonly epoch: number;
   readonly pageCount: number;
   readonly hash: string;

@@ -91,7 +91,7 @@ export class Checkpoints {
    * Freezes the pages and the named sections without recording a cut, for example for an observer.
    */
   freeze(meta: FrozenState['meta'], names: readonly string[]): FrozenState {
-    const pin = this.#store.pin();
+    const pin = this.#store.pin('expirable');
     const modules = this.#modules.filter(({ section }) => names.includes(section));
     const frozen = modules.map((module) => module.freeze());
     let released = false;

@@ -13,7 +13,7 @@ import type {
 } from '../../wasm/engine.ts';
 import type { Frames } from '../../wasm/page-store/cached/frames.ts';
 import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
-import type { HashHalves, PageBacking, Pin } from '../../wasm/page-store.ts';
+import type { HashHalves, PageBacking, Pin, PinKind } from '../../wasm/page-store.ts';
 import type { UncheckedRead } from '../../wasm/reader-thread/protocol.ts';
 import type {
   CheckpointContent,
@@ -267,7 +267,9 @@ export interface StateMachine {
    */
   detachRead?(request: ReadRequest): DetachedRead;
   /** A disposable, writable copy of the current pages, in O(1). The caller closes it. */
-  scratch(): ScratchPages;
+  scratch(kind?: PinKind): ScratchPages;
+  /** Expires the oldest snapshots of clients until the others retain at most `maxBytes` of old pages. */
+  expireSnapshots(maxBytes: number): void;
   /** What an overlay needs to continue from the state at `applied`. The caller releases the pin. */
   branch(): {
     readonly pin: Pin;

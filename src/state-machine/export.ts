@@ -37,7 +37,7 @@ export function exportDatabase(
   pageCount: number = store.pageCount,
 ): DatabaseExport {
   const hasVectorIndex = findsVectorIndex(readers);
-  const pin = store.pin();
+  const pin = store.pin('expirable');
   const { pageSize } = store;
   let next = 1;
   let open = true;

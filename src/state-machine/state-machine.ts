@@ -17,7 +17,7 @@ import {
 } from '../../wasm/page-store/cached/store.ts';
 import { createMemoryPageStore, restoreMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
-import type { PageStore } from '../../wasm/page-store.ts';
+import type { PageStore, PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointContent, CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../wire/assert.ts';
 import { decodeEngineChange } from '../wire/engine-change.ts';
@@ -372,8 +372,12 @@ class ReplicatedStateMachine implements StateMachine {
     return this.#reads.detach(request);
   }
 
-  scratch(): ScratchPages {
-    return new ScratchPages(this.#store.pin());
+  scratch(kind?: PinKind): ScratchPages {
+    return new ScratchPages(this.#store.pin(kind));
+  }
+
+  expireSnapshots(maxBytes: number): void {
+    this.#store.expirePins?.(maxBytes);
   }
 
   branch(): ReturnType<StateMachine['branch']> {

@@ -1,5 +1,6 @@
 /** Pins: snapshots of a page store for readers and checkpoints. */
 import { assert } from '../../src/wire/assert.ts';
+import { QuorliteError } from '../../src/wire/error.ts';
 import type { HashHalves, PageNumber, Pin } from '../page-store.ts';
 import type { SlotTable } from './slots.ts';
 
@@ -10,6 +11,9 @@ export interface PinnedEpoch {
   readonly hashLo: number;
   readonly hashHi: number;
   references: number;
+  /** The references that prevent its expiry. */
+  firm: number;
+  isExpired: boolean;
   /** Flat (page, slot) pairs of the versions that only this and older pins can see. */
   readonly superseded: number[];
 }
@@ -21,6 +25,7 @@ export interface PinDeps {
   slotAt(page: PageNumber, epoch: number): number;
   /** False for a page that is known to be unchanged since epoch 1, and has no slot yet. */
   isMapped(page: PageNumber): boolean;
+  retainedBytes(): number;
   release(pinned: PinnedEpoch): void;
 }
 
@@ -43,6 +48,14 @@ export class StorePin implements Pin {
     return this.#store.openScratch;
   }
 
+  get isExpired(): boolean {
+    return this.#pinned.isExpired;
+  }
+
+  get retainedBytes(): number {
+    return this.#store.retainedBytes();
+  }
+
   get hash(): string {
     return hashText(this.#pinned.hashLo, this.#pinned.hashHi);
   }
@@ -58,7 +71,7 @@ export class StorePin implements Pin {
   }
 
   changedSince(epoch: number): Int32Array {
-    assert(!this.#released, 'a released pin was used');
+    this.#checkUsable();
     const pages = new Int32Array(this.pageCount);
     let count = 0;
     for (let page = 1; page <= this.pageCount; page++) {
@@ -77,11 +90,23 @@ export class StorePin implements Pin {
     this.#store.release(this.#pinned);
   }
 
-  #slot(page: PageNumber): number {
+  #checkUsable(): void {
     assert(!this.#released, 'a released pin was used');
+    if (this.#pinned.isExpired) throw pinExpired();
+  }
+
+  #slot(page: PageNumber): number {
+    this.#checkUsable();
     if (page < 1 || page > this.pageCount) return 0;
     return this.#store.slotAt(page, this.epoch);
   }
+}
+
+export function pinExpired(): QuorliteError {
+  return new QuorliteError(
+    'SNAPSHOT_TOO_OLD',
+    'the snapshot of this read was the oldest when the node needed its space; retry the read',
+  );
 }
 
 /** A hash as 16 hex digits, high half first. */

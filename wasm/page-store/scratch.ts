@@ -25,7 +25,10 @@ interface Layer {
   kept: number;
 }
 
-export type BasePages = Pick<Pin, 'epoch' | 'pageCount' | 'page' | 'openScratch' | 'release'>;
+export type BasePages = Pick<
+  Pin,
+  'epoch' | 'pageCount' | 'page' | 'openScratch' | 'isExpired' | 'retainedBytes' | 'release'
+>;
 
 /** For one writer and no readers. `close` releases the pin. */
 export class ScratchPages implements PageStore {
@@ -55,6 +58,16 @@ export class ScratchPages implements PageStore {
 
   get bytesHeld(): number {
     return (this.#committed.written.size + (this.#open?.written.size ?? 0)) * PAGE_SIZE;
+  }
+
+  /** As in its pin. */
+  get isExpired(): boolean {
+    return this.#pin.isExpired === true;
+  }
+
+  /** As in its pin. */
+  get retainedBytes(): number {
+    return this.#pin.retainedBytes ?? 0;
   }
 
   /** Scratch pages are never compared. */

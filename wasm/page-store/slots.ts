@@ -27,12 +27,16 @@ export abstract class SlotTable {
     this.#maxSlots = Math.floor(maxBytes / PAGE_SIZE);
   }
 
+  get isFull(): boolean {
+    return this.used >= this.#maxSlots;
+  }
+
   /** A free slot for a version of `page`. Its content is undefined. Throws `PageStoreFull`. */
   allocate(_page: PageNumber): number {
-    if (this.used >= this.#maxSlots) {
+    if (this.isFull) {
       throw new PageStoreFull(
-        `the page store is full: its limit is ${this.#maxBytes} bytes, including old page versions that readers ` +
-          'and checkpoints still need; raise limits.maxPageBytes, or set limits.pageCacheBytes to keep pages on disk',
+        `the page store is full: its limit is ${this.#maxBytes} bytes, including old page versions that a write ` +
+          'or a checkpoint still needs; raise limits.maxPageBytes, or set limits.pageCacheBytes to keep pages on disk',
       );
     }
     this.used++;

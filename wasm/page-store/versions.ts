@@ -5,7 +5,7 @@
  *
  * A superseded version is listed on the newest pin that can see it. Releasing that pin passes it to
  * the next older pin or frees it. A chain therefore has at most (number of pins + 1) committed
- * versions.
+ * versions. A write that finds the store full expires the oldest pins of readers.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
@@ -16,8 +16,9 @@ import {
   type PageSource,
   type PageStore,
   type Pin,
+  type PinKind,
 } from '../page-store.ts';
-import { hashText, type PinnedEpoch, StorePin } from './pin.ts';
+import { hashText, type PinnedEpoch, pinExpired, StorePin } from './pin.ts';
 import { grown, type SlotTable } from './slots.ts';
 
 export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements PageStore {
@@ -38,6 +39,8 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   #highest = 0;
   /** Pinned epochs, ascending. */
   #pins: PinnedEpoch[] = [];
+  /** The epochs whose pins have expired, until they are released. */
+  readonly #expired = new Set<number>();
   #beforeCommit: readonly (() => void)[] = [];
   #onCommit: readonly (() => void)[] = [];
 
@@ -58,6 +61,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
   }
 
   read(epoch: number, offset: number, out: Uint8Array): boolean {
+    if (this.#expired.size > 0 && this.#expired.has(epoch)) throw pinExpired();
     const within = offset % PAGE_SIZE;
     const page = (offset - within) / PAGE_SIZE + 1;
     if (within + out.length <= PAGE_SIZE) return this.#readWithin(epoch, page, within, out);
@@ -147,7 +151,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     if (this.#highest !== this.pageCount && this.#pins.length === 0) this.#sweep();
   }
 
-  pin(): Pin {
+  pin(kind: PinKind = 'firm'): Pin {
     let pinned = this.#pins.at(-1);
     if (pinned === undefined || pinned.epoch !== this.epoch) {
       pinned = {
@@ -156,23 +160,54 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
         hashLo: this.#hashLo,
         hashHi: this.#hashHi,
         references: 0,
+        firm: 0,
+        isExpired: false,
         superseded: [],
       };
       this.#pins.push(pinned);
     }
     pinned.references++;
+    if (kind === 'firm') pinned.firm++;
     return new StorePin(pinned, {
       slots: this.slots,
       openScratch: this.openScratch,
       slotAt: (page, epoch) => this.slotAt(page, epoch),
       isMapped: (page) => this.isMapped(page),
-      release: (released) => this.#release(released),
+      retainedBytes: () => this.#retainedFrom(pinned),
+      release: (released) => this.#release(released, kind),
     });
   }
 
-  #release(pinned: PinnedEpoch): void {
+  expirePins(maxBytes: number): void {
+    this.#expireWhile((oldest) => this.#retainedFrom(oldest) > maxBytes);
+  }
+
+  #expireWhile(isNeeded: (oldest: PinnedEpoch) => boolean): void {
+    // A pin of the newest epoch retains nothing yet.
+    for (const pinned of this.#pins.filter(({ firm, epoch }) => firm === 0 && epoch < this.epoch)) {
+      if (!isNeeded(pinned)) return;
+      pinned.isExpired = true;
+      this.#expired.add(pinned.epoch);
+      this.#unpin(pinned);
+    }
+  }
+
+  #retainedFrom(oldest: PinnedEpoch): number {
+    let versions = 0;
+    for (const { epoch, superseded } of this.#pins)
+      if (epoch >= oldest.epoch) versions += superseded.length / 2;
+    return versions * PAGE_SIZE;
+  }
+
+  #release(pinned: PinnedEpoch, kind: PinKind): void {
+    if (kind === 'firm') pinned.firm--;
     pinned.references--;
     if (pinned.references > 0) return;
+    if (pinned.isExpired) this.#expired.delete(pinned.epoch);
+    else this.#unpin(pinned);
+  }
+
+  #unpin(pinned: PinnedEpoch): void {
     const at = this.#pins.indexOf(pinned);
     this.#pins.splice(at, 1);
     const older = this.#pins[at - 1];
@@ -313,6 +348,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     }
     const current = this.#newest[page]!;
     if (current !== 0 && this.slots.epoch[current]! > this.epoch) return current;
+    if (this.slots.isFull) this.#expireWhile(() => this.slots.isFull);
     const slot = this.slots.allocate(page);
     this.slots.epoch[slot] = this.epoch + 1;
     this.slots.prev[slot] = current;

@@ -19,7 +19,9 @@ const NONE = new Int32Array(0);
  */
 export function staleSince(since: number | null, pin: Pin): Int32Array | null {
   if (since === pin.epoch) return NONE;
-  return since === null || pin.pageCount > COMPARED_PAGES ? null : pin.changedSince(since);
+  return since === null || pin.isExpired || pin.pageCount > COMPARED_PAGES
+    ? null
+    : pin.changedSince(since);
 }
 
 export class PageSlot {

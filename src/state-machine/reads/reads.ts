@@ -233,7 +233,7 @@ export class Reads {
 
   #detach(request: ReadRequest): DetachedRead {
     const read = this.#checked(request) ?? uncheckedRead(request);
-    const pin = this.#database.store.pin();
+    const pin = this.#database.store.pin('expirable');
     return {
       ...read,
       index: this.#applied(),
