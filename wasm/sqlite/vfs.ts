@@ -255,7 +255,7 @@ export class PageFiles {
         file.pin = null;
       }
       if (!locked || file.pin !== null) continue;
-      file.pin = this.#store.pin();
+      file.pin = this.#store.pin('expirable');
       assert(file.pin.epoch === epoch, () => `a reader is locked on epoch ${epoch}, which is gone`);
     }
   }
