@@ -3,9 +3,10 @@
  * batches and transactions.
  */
 import { checkOptions, createCallLimits, freshness } from '../client/call-options.ts';
-import type { Client, ExecuteResult } from '../client/contract.ts';
+import type { CallOptions, Client, ExecuteResult } from '../client/contract.ts';
 import type { InteractiveTransaction } from '../client/interactive/contract.ts';
-import { MANAGED } from '../client/interactive/retries.ts';
+import { MANAGED, RETURNED, type Returned } from '../client/interactive/retries.ts';
+import { StatementWatch } from '../client/interactive/statement-watch.ts';
 import type { SqlClient } from '../client/remote/sql-client.ts';
 import { createRun } from '../client/run.ts';
 import type { Consistency } from '../node/contract.ts';
@@ -57,6 +58,8 @@ export interface OrmStatement {
 
 /** Runs statements, either on the cluster or inside a transaction. */
 export interface Runner {
+  /** Set in a transaction. An adapter adds the promise of each statement, as close to the application as it can. */
+  readonly watch?: StatementWatch;
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult>;
 }
 
@@ -212,9 +215,22 @@ function withStatementIndex(read: (statement: OrmStatement) => Promise<ArrayResu
 
 export class OpenTransaction implements Runner {
   readonly tx: InteractiveTransaction;
+  readonly watch: StatementWatch = new StatementWatch(
+    () => new Promise((next) => setTimeout(next)),
+  );
 
   constructor(tx: InteractiveTransaction) {
     this.tx = tx;
+  }
+
+  /** Commits after an ORM's callback has returned, or rolls back if a statement has failed unhandled. */
+  async finish(): Promise<void> {
+    this.watch.hasReturned = true;
+    await this.watch
+      .finish()
+      .catch((error) => this.tx.rollback().then(() => Promise.reject(error)));
+    const options: CallOptions & Returned = { [RETURNED]: true };
+    await this.tx.commit(options);
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {

@@ -29,7 +29,7 @@ export function toExecuteResult<T>(
   const { rowsAffected, lastInsertRowid: rowid, columns, rows = NONE } = result;
   return {
     rowsAffected,
-    lastInsertRowid: integers === 'auto' ? rowid : toRowid(rowid, integers),
+    lastInsertRowid: toRowid(rowid, integers),
     rows: columns ? toRows(columns, rows, integers, arrays, decode) : [],
     columns: columns ?? NONE,
     index,
@@ -47,7 +47,8 @@ function toRows<T>(
   return toObjects<T>(columns, rows, integers, decode, 'applied');
 }
 
-function toRowid(rowid: number | bigint, integers: IntegerMode): number | bigint {
+export function toRowid(rowid: number | bigint, integers: IntegerMode): number | bigint {
+  if (integers === 'auto') return rowid;
   return integers === 'bigint' ? BigInt(rowid) : Number(rowid);
 }
 

@@ -38,8 +38,8 @@ let scratch: ByteWriter | null = null;
  */
 export const FLAG_BRIEF = 2;
 /**
- * Flag of a begin: the transaction gets row ids that other concurrent transactions do not, and a deferred one writes
- * without the lock. An older leader ignores it and runs a deferred transaction.
+ * Flag of a deferred begin: the transaction writes without the lock. An older leader ignores it and runs a deferred
+ * transaction.
  */
 export const FLAG_CONCURRENT = 4;
 /**
@@ -49,6 +49,11 @@ export const FLAG_CONCURRENT = 4;
 export const FLAG_PIPELINED = 8;
 /** Flag of a deferred begin: the client stated no mode, so its token may choose one. */
 const FLAG_NO_MODE = 32;
+/**
+ * Flag of a commit: the application has read no `lastInsertRowid`, so they may change. If they may have, the commit returns
+ * one result for each that is not 0. An older leader ignores it.
+ */
+export const FLAG_UNREAD_IDS = 64;
 /** The number of steps of one transaction that may be in flight. */
 export const PIPELINE_MAX = 32;
 

@@ -10,6 +10,7 @@ import {
 } from 'drizzle-orm/sqlite-core';
 import * as utilities from 'drizzle-orm/utils';
 import type { ExecuteResult } from '../../client/contract.ts';
+import { withRows } from '../../client/interactive/row-ids.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
@@ -103,7 +104,15 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
     return this.#mapper ? mapped : (mapped as unknown[])[0];
   }
 
-  async #send(values: Values | undefined, map: (result: ArrayResult) => unknown): Promise<unknown> {
+  #send(values: Values | undefined, map: (result: ArrayResult) => unknown): Promise<unknown> {
+    const running = this.#runAndMap(values, map);
+    return this.#runner.watch?.add(running) ?? running;
+  }
+
+  async #runAndMap(
+    values: Values | undefined,
+    map: (result: ArrayResult) => unknown,
+  ): Promise<unknown> {
     const { logger, cache, written } = this.#observers;
     const { sql } = this.query;
     const params = fillPlaceholders(this.query.params, values ?? {});
@@ -135,8 +144,7 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
 
 /** The result of `run`. */
 export function withObjects(result: ArrayResult): ExecuteResult {
-  const { rowsAffected, lastInsertRowid, columns, index } = result;
-  const mapped = { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
+  const mapped: Omit<ExecuteResult, 'confirmed'> = withRows(result, lastWins(result));
   if (result.confirmed === undefined) return mapped;
   const confirmed = result.confirmed.then((final) => withObjects(withBuffers(final)));
   confirmed.catch(() => {});

@@ -37,7 +37,7 @@ export async function runTransaction<T>(
     const open = await connection.begin(mode, { locks }).catch(throwAsSqlite);
     try {
       const result = await body(new TransactionScope(open, 0));
-      await open.tx.commit().catch(throwAsSqlite);
+      await open.finish().catch(throwAsSqlite);
       return result;
     } finally {
       await open.tx.rollback();
@@ -75,7 +75,11 @@ export class TransactionScope {
   }
 
   /** Runs `body` in a savepoint. */
-  async nested<T>(body: (scope: TransactionScope) => Promise<T>): Promise<T> {
+  nested<T>(body: (scope: TransactionScope) => Promise<T>): Promise<T> {
+    return this.open.watch.add(this.#nested(body));
+  }
+
+  async #nested<T>(body: (scope: TransactionScope) => Promise<T>): Promise<T> {
     const { open, depth } = this;
     const name = `sp${depth}`;
     this.#overlapped = this.#running++ > 0;

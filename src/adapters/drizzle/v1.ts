@@ -7,6 +7,7 @@ import type { BatchItem, BatchResponse } from 'drizzle-orm-1/batch';
 import * as core from 'drizzle-orm-1/sqlite-core';
 import { npmVersion } from 'drizzle-orm-1/version';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
+import { withRows } from '../../client/interactive/row-ids.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
 import {
@@ -111,7 +112,23 @@ class Session<R extends orm.AnyRelations> extends core.SQLiteAsyncSession<
       all: async (params) => rowsOf(await send(params), mode),
       get: async (params) => rowsOf(await send(params), mode)[0],
     };
-    return new Prepared('async', method, executors, query, mapper, mode, logger, paramsInErrors);
+    const prepared = new Prepared(
+      'async',
+      method,
+      executors,
+      query,
+      mapper,
+      mode,
+      logger,
+      paramsInErrors,
+    );
+    const { watch } = this.#runner;
+    if (watch === undefined) return prepared;
+    for (const name of ['run', 'all', 'get'] as const) {
+      const start = prepared[name].bind(prepared);
+      prepared[name] = (values) => watch.add(start(values));
+    }
+    return prepared;
   }
 
   transaction<T>(
@@ -129,6 +146,8 @@ function rowsOf(result: ArrayResult, mode: Mode): unknown[] {
 }
 
 function runResultOf(result: ArrayResult): ExecuteResult {
+  if (result.confirmed === undefined)
+    return withRows(result, lastWins(result)) as Omit<ExecuteResult, 'confirmed'>;
   const { rowsAffected, lastInsertRowid, columns, index } = result;
   return { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
 }

@@ -53,10 +53,15 @@ class RetryingBuilder<DB> extends TransactionBuilder<DB> {
   override execute<T>(callback: (trx: Transaction<DB>) => Promise<T>): Promise<T> {
     const attempt = (locks: boolean): Promise<T> =>
       this.#db.connection().execute(async (db) => {
-        await db.getExecutor().provideConnection(async (connection) => {
-          (connection as KyselyConnection).concurrent = { locks };
+        const connection = await db
+          .getExecutor()
+          .provideConnection(async (it) => it as KyselyConnection);
+        connection.concurrent = { locks };
+        return this.#build(db).execute(async (trx) => {
+          const result = await callback(trx);
+          connection.callbackReturned();
+          return result;
         });
-        return this.#build(db).execute(callback);
       });
     return withRetries(attempt, mayRetry);
   }

@@ -151,7 +151,17 @@ export class KyselyConnection implements DatabaseConnection {
     this.#connection = connection;
   }
 
-  async executeQuery<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
+  /** Called by `ConcurrentKysely`. Kysely itself sends the commit only after the queries that are still queued. */
+  callbackReturned(): void {
+    if (this.#open) this.#open.watch.hasReturned = true;
+  }
+
+  executeQuery<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
+    const running = this.#execute<R>(query, options);
+    return this.#open && query !== this.control ? this.#open.watch.add(running) : running;
+  }
+
+  async #execute<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
     const { sql, parameters } = query;
     const takeLiveRows: (() => RawRows) | undefined = Reflect.get(query.query, TAKE_LIVE_ROWS);
     if (takeLiveRows) return { rows: lastWins(withBuffers(takeLiveRows())) as R[] };
@@ -225,7 +235,9 @@ export class KyselyConnection implements DatabaseConnection {
       });
       return result!;
     }
-    return state.track(sql, runner.run(sql, params, signal));
+    const running = runner.run(sql, params, signal);
+    // Tracking reads the row id, for queries after the transaction. `ConcurrentKysely` sends none on this connection.
+    return this.concurrent ? running : state.track(sql, running);
   }
 
   /** Handles `PRAGMA foreign_keys` outside a transaction. As in SQLite, a transaction cannot turn them on again. */
@@ -280,7 +292,7 @@ export class KyselyConnection implements DatabaseConnection {
     }
     if (sql !== COMMIT && sql !== ROLLBACK) return false;
     // A failed commit leaves `#open` set, so that no later statement runs outside the transaction.
-    if (sql === COMMIT) await this.#open?.tx.commit();
+    if (sql === COMMIT) await this.#open?.finish();
     else {
       await this.#open?.tx.rollback();
       // Older Kysely releases roll back while queries are still queued. Those fail within this

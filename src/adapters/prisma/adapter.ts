@@ -120,8 +120,10 @@ async function transaction(
       .then(({ tx }) => call(tx))
       .then(() => {}, throwWithCode);
   async function run(sql: string, params: readonly unknown[]): Promise<ArrayResult> {
-    if (open !== undefined || (sql !== BEGIN_CONCURRENT && sql !== BEGIN_LOCKED))
-      return (await begun()).run(sql, params);
+    if (open !== undefined || (sql !== BEGIN_CONCURRENT && sql !== BEGIN_LOCKED)) {
+      const runner = await begun();
+      return runner.watch.add(runner.run(sql, params));
+    }
     open = connection.begin('concurrent', { locks: sql === BEGIN_LOCKED });
     await open;
     return NO_RESULT;
@@ -131,7 +133,10 @@ async function transaction(
   return {
     ...queryable(connection, { run }, format),
     options: { usePhantomQuery: true },
-    commit: () => control((tx) => tx.commit()),
+    commit: () =>
+      begun()
+        .then((it) => it.finish())
+        .catch(throwWithCode),
     async rollback() {
       // A statement that arrives afterwards must not begin the transaction.
       open ??= Promise.reject(transactionEnded('it was rolled back'));

@@ -1,4 +1,5 @@
 /** `db.begin()`, `db.transaction()` with a mode, and the methods of an interactive transaction. */
+import { must } from '../../wire/assert.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
@@ -8,10 +9,12 @@ import type { CallOptions, ExecuteResult, IntegerMode, Sql } from '../contract.t
 import type { Dates } from '../dates.ts';
 import { decodeRows } from '../decode.ts';
 import type { CallLimits, Driver } from '../driver.ts';
-import { atMostOne, exactlyOne, toExecuteResult, wantsArrays } from '../results.ts';
+import { atMostOne, exactlyOne, toExecuteResult, toRowid, wantsArrays } from '../results.ts';
 import type { BeginOptions, InteractiveTransaction, StatementOptions } from './contract.ts';
 import { type Begin, type Pipelining, TransactionHandle } from './handle.ts';
-import { ATTEMPTS, Contention, MANAGED, type Managed } from './retries.ts';
+import { ATTEMPTS, Contention, MANAGED, type Managed, RETURNED, type Returned } from './retries.ts';
+import { RowIds, withLazyRowId } from './row-ids.ts';
+import { StatementWatch } from './statement-watch.ts';
 
 const BEGIN_OPTIONS: readonly string[] = [
   'mode',
@@ -72,10 +75,11 @@ export class ClientTransactions {
       const locks = attempt > ATTEMPTS.withoutLock;
       const mode = attempt > 1 && options.mode === 'deferred' ? 'immediate' : options.mode;
       const handle = await this.#begin({ ...options, mode, [MANAGED]: { locks } });
-      const tx = new OpenTransaction(handle, this.#parts, options);
+      const watch = new StatementWatch(() => this.#parts.driver.pause(0, undefined));
+      const tx = new OpenTransaction(handle, this.#parts, options, watch);
       try {
         const result = await body(tx);
-        if (!tx.wasClosed) await tx.commit();
+        await tx.finish();
         return result;
       } catch (error) {
         await tx.rollback();
@@ -104,6 +108,8 @@ export class ClientTransactions {
     );
     const stop =
       signal && onAbort(signal, () => void handle.abort(() => aborted(signal, 'not-applied')));
+    // A token can make a transaction without a mode concurrent.
+    if (mode === 'concurrent' || mode === undefined) handle.rowIds = new RowIds();
     this.#open.add(handle);
     handle.onEnd = () => {
       this.#open.delete(handle);
@@ -131,69 +137,113 @@ export class ClientTransactions {
 }
 
 class OpenTransaction implements InteractiveTransaction {
-  /** Whether the application has called `commit` or `rollback`. */
-  wasClosed = false;
   readonly #handle: TransactionHandle;
   readonly #parts: ClientParts;
-  readonly #defaults: BeginOptions;
+  readonly #defaults: BeginOptions & Managed;
+  /** Set if a callback has the transaction. */
+  readonly #watch: StatementWatch | undefined;
+  /** Whether the application has called `commit` or `rollback`. */
+  #wasClosed = false;
+  /** Set while a commit that the callback itself called waits for statements. Later calls must not overtake it. */
+  #closing: Promise<unknown> | null = null;
+  /** Whether the application has asked for a result with `lastInsertRowid`. */
+  #exposesIds = false;
 
-  constructor(handle: TransactionHandle, parts: ClientParts, defaults: BeginOptions) {
+  constructor(
+    handle: TransactionHandle,
+    parts: ClientParts,
+    defaults: BeginOptions & Managed,
+    watch?: StatementWatch,
+  ) {
     this.#handle = handle;
     this.#parts = parts;
     this.#defaults = defaults;
+    this.#watch = watch;
   }
 
   get isOpen(): boolean {
     return this.#handle.isOpen;
   }
 
-  readonly execute = async <T>(...args: StatementArgs): Promise<ExecuteResult<T>> =>
-    (await this.#run<T>(false, args))[0]!;
-  readonly query = async <T>(...args: StatementArgs): Promise<T[]> =>
-    (await this.#run<T>(false, args))[0]!.rows;
-  readonly queryOne = async <T>(...args: StatementArgs): Promise<T> =>
-    exactlyOne(await this.query<T>(...args));
-  readonly queryOptional = async <T>(...args: StatementArgs): Promise<T | undefined> =>
-    atMostOne(await this.query<T>(...args));
-  readonly queryValue = async <T>(...args: StatementArgs): Promise<T> =>
-    exactlyOne(await this.queryColumn<T>(...args));
+  readonly execute = <T>(...args: StatementArgs): Promise<ExecuteResult<T>> =>
+    this.#call(async () => (await this.#run<T>('result', args))[0]!);
+  readonly query = <T>(...args: StatementArgs): Promise<T[]> =>
+    this.#call(() => this.#rows<T>(args));
+  readonly queryOne = <T>(...args: StatementArgs): Promise<T> =>
+    this.#call(() => this.#rows<T>(args).then(exactlyOne));
+  readonly queryOptional = <T>(...args: StatementArgs): Promise<T | undefined> =>
+    this.#call(() => this.#rows<T>(args).then(atMostOne));
+  readonly queryValue = <T>(...args: StatementArgs): Promise<T> =>
+    this.#call(() => this.#column<T>(args).then(exactlyOne));
+  readonly queryColumn = <T>(...args: StatementArgs): Promise<T[]> =>
+    this.#call(() => this.#column<T>(args));
 
-  readonly queryColumn = async <T>(...[sql, params, options]: StatementArgs): Promise<T[]> => {
-    const asArrays = { ...options, format: 'arrays' } as const;
-    const { columns, rows } = (await this.#run<SqlValue[]>(false, [sql, params, asArrays]))[0]!;
-    const decoded = decodeRows(columns.slice(0, 1), rows, options?.decode ?? this.#defaults.decode);
-    return decoded.map((row) => row[0] as T);
-  };
-
-  readonly batch = async <T>(
+  readonly batch = <T>(
     sql: string,
     options?: StatementOptions,
-  ): Promise<{ results: ExecuteResult<T>[] }> => {
-    if (typeof sql !== 'string') throw badRequest('batch expects a SQL string');
-    return { results: await this.#run<T>(true, [sql, undefined, options]) };
-  };
+  ): Promise<{ results: ExecuteResult<T>[] }> =>
+    this.#call(async () => {
+      if (typeof sql !== 'string') throw badRequest('batch expects a SQL string');
+      return { results: await this.#run<T>('script', [sql, undefined, options]) };
+    });
 
   readonly savepoint = (name: string): Promise<void> => this.#control('SAVEPOINT', name);
   readonly rollbackTo = (name: string): Promise<void> => this.#control('ROLLBACK TO', name);
   readonly release = (name: string): Promise<void> => this.#control('RELEASE', name);
 
-  readonly commit = async (options?: CallOptions): Promise<{ index: number }> => {
+  readonly commit = async (options?: CallOptions & Returned): Promise<{ index: number }> => {
     checkOptions('commit', options, ['timeoutMs', 'waitForLongWrites', 'signal']);
-    this.wasClosed = true;
-    return { index: await this.#handle.commit(this.#limits(options)) };
+    const limits = this.#limits(options);
+    this.#wasClosed = true;
+    if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.fix();
+    if (this.#watch === undefined || this.#watch.isClear) {
+      void this.#watch?.finish();
+      return { index: await this.#handle.commit(limits) };
+    }
+    const committing = this.#watch.finish().then(
+      () => this.#handle.commit(limits),
+      (error) => this.#handle.rollback().then(() => Promise.reject(error)),
+    );
+    this.#closing = committing.catch(() => {});
+    return { index: await committing };
   };
 
   readonly rollback = (): Promise<void> => {
-    this.wasClosed = true;
-    return this.#handle.rollback();
+    this.#wasClosed = true;
+    return this.#closing?.then(() => this.#handle.rollback()) ?? this.#handle.rollback();
   };
+
+  /** Commits after the callback has returned, unless a statement has failed unhandled. */
+  async finish(): Promise<void> {
+    const watch = must(this.#watch);
+    watch.hasReturned = true;
+    if (!this.#wasClosed) await watch.finish();
+    if (!this.#wasClosed) await this.commit({ [RETURNED]: true });
+  }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.rollback();
   }
 
+  #call<T>(start: () => Promise<T>): Promise<T> {
+    if (this.#closing !== null) return this.#closing.then(start);
+    return this.#watch?.add(start()) ?? start();
+  }
+
+  async #rows<T>(args: StatementArgs): Promise<T[]> {
+    return (await this.#run<T>('rows', args))[0]!.rows;
+  }
+
+  async #column<T>([sql, params, options]: StatementArgs): Promise<T[]> {
+    const asArrays = { ...options, format: 'arrays' } as const;
+    const { columns, rows } = (await this.#run<SqlValue[]>('rows', [sql, params, asArrays]))[0]!;
+    const decoded = decodeRows(columns.slice(0, 1), rows, options?.decode ?? this.#defaults.decode);
+    return decoded.map((row) => row[0] as T);
+  }
+
+  /** With `rows`, the application does not get `lastInsertRowid`. */
   async #run<T>(
-    script: boolean,
+    kind: 'rows' | 'result' | 'script',
     [text, given, options]: StatementArgs,
   ): Promise<ExecuteResult<T>[]> {
     checkOptions('a statement in a transaction', options, STATEMENT_OPTIONS);
@@ -202,12 +252,18 @@ class OpenTransaction implements InteractiveTransaction {
     const limits = this.#limits(options);
     const { sql, params } = statementText(text, given);
     const dated = this.#parts.dates.params(params, limits);
+    this.#exposesIds ||= kind !== 'rows';
     const results = await this.#handle.run(
-      { sql, params: dated, script, distinct: !arrays },
+      { sql, params: dated, script: kind === 'script', distinct: !arrays },
       limits,
     );
+    const isLazy = kind !== 'rows' && (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
     try {
-      return results.map((result) => toExecuteResult<T>(result, 0, integers, arrays, decode));
+      return results.map((result) => {
+        const converted = toExecuteResult<T>(result, 0, integers, arrays, decode);
+        const read = isLazy && this.#handle.rowIds?.expose(result);
+        return read ? withLazyRowId(converted, () => toRowid(read(), integers)) : converted;
+      });
     } catch (error) {
       // A value could not be decoded, but nothing is committed yet.
       const isApplied = (error as QuorliteError).outcome === 'applied';
@@ -215,9 +271,11 @@ class OpenTransaction implements InteractiveTransaction {
     }
   }
 
-  async #control(verb: string, name: string): Promise<void> {
-    if (typeof name !== 'string') throw badRequest('a savepoint needs a name');
-    await this.execute(`${verb} "${name.replaceAll('"', '""')}"`);
+  #control(verb: string, name: string): Promise<void> {
+    return this.#call(async () => {
+      if (typeof name !== 'string') throw badRequest('a savepoint needs a name');
+      await this.#rows([`${verb} "${name.replaceAll('"', '""')}"`]);
+    });
   }
 
   #limits(options: CallOptions | undefined): CallLimits {

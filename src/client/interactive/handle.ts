@@ -11,8 +11,8 @@ import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
   beginOf,
   encodeStatement,
-  FLAG_CONCURRENT,
   FLAG_PIPELINED,
+  FLAG_UNREAD_IDS,
   PIPELINE_MAX,
   State,
   type Step,
@@ -26,6 +26,7 @@ import type { Params } from '../../wire/value.ts';
 import type { CallLimits, Driver } from '../driver.ts';
 import { explainOldNode } from '../module-calls.ts';
 import { statementsOf } from '../results.ts';
+import type { RowIds } from './row-ids.ts';
 
 /** A short timeout is enough, because the leader rolls back an abandoned transaction by itself. */
 const ROLLBACK: CallLimits = { signal: undefined, timeoutMs: 1_000 };
@@ -88,6 +89,8 @@ export class TransactionHandle {
   onEnd: () => void = () => {};
   /** Called when a transaction that has written commits, or any transaction conflicts. */
   onValidated: (isConflict: boolean) => void = () => {};
+  /** Set by a caller that tracks which row ids the application reads. */
+  rowIds: RowIds | null = null;
   readonly #write: Driver['write'];
   readonly #pipelining: Pipelining | undefined;
   #state: number = State.reading;
@@ -125,10 +128,9 @@ export class TransactionHandle {
 
   async begin({ mode, slow, locks }: Begin, limits: CallLimits): Promise<void> {
     const given = slow ? FLAG_SLOW : 0;
-    const { action, flags } =
-      locks && mode === 'concurrent'
-        ? beginOf('immediate', given | FLAG_CONCURRENT)
-        : beginOf(mode, given);
+    const isLocked = locks && mode === 'concurrent';
+    const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given);
+    if (isLocked) this.rowIds?.fix();
     await this.#enqueue(NEVER, async () => {
       const results = await this.#runStep(action, limits, flags);
       // A cluster that is restored from a backup can have a lower level than before.
@@ -176,6 +178,8 @@ export class TransactionHandle {
    * the transaction read.
    */
   commit(limits: CallLimits): Promise<number> {
+    // The application has yet to get the results of running statements.
+    if (this.#inFlight > 0) this.rowIds?.fix();
     // The ticket ensures that the results of all statements come from the transaction that commits.
     const mayOverlap = (): boolean => this.ticket !== 0 && this.#mayHaveWritten && !this.#hasSignal;
     return this.#enqueue(mayOverlap, async () => {
@@ -183,8 +187,13 @@ export class TransactionHandle {
       if (this.#steps === 0) return 0;
       const earlier = this.#inFlight > 1 ? this.#started : null;
       const mayLog = earlier !== null || this.#state === State.writing;
-      this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits);
+      const unread = this.rowIds?.release() ? this.rowIds : null;
+      const flags = unread ? FLAG_UNREAD_IDS : 0;
+      this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);
       const outcome = await this.#commit;
+      unread?.settle(outcome);
+      // Only the final ids are lost.
+      if (unread && !outcome.ok && outcome.error.outcome === 'applied') return outcome.index;
       // The commit may not have arrived, and the transaction would keep the write lock.
       if (!outcome.ok) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
       if (earlier !== null) await earlier;
@@ -277,7 +286,10 @@ export class TransactionHandle {
     const { state, results } = response;
     this.#state = state;
     this.ticket ||= response.ticket;
-    if (!('code' in results)) return results;
+    if (!('code' in results)) {
+      this.rowIds?.add(results);
+      return results;
+    }
     throw state === State.ended ? await this.#unlessCommitted(this.#fail(results)) : results;
   }
 

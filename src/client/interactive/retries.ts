@@ -11,6 +11,13 @@ export interface Managed {
   readonly [MANAGED]?: { readonly locks: boolean } | undefined;
 }
 
+/** An internal option of `commit`: the callback has returned, so it reads no row id while the commit runs. */
+export const RETURNED: unique symbol = Symbol.for('quorlite.returned');
+
+export interface Returned {
+  readonly [RETURNED]?: boolean | undefined;
+}
+
 /** Transactions take the lock while the moving average of their conflicts is above this. */
 const HOT_RATE = 0.4;
 /** The weight of the newest transaction in that average. */

@@ -24,6 +24,7 @@ import {
   FLAG_BRIEF,
   FLAG_CONCURRENT,
   FLAG_PIPELINED,
+  FLAG_UNREAD_IDS,
   PIPELINE_MAX,
   type Step,
   type TransactionMode,
@@ -40,6 +41,7 @@ import {
   type PendingWrite,
   type WriteGate,
 } from '../writes/pending-write.ts';
+import { type Commit, encodeCommit } from './commit.ts';
 import { describeWrite, LongWrites, tokenName } from './long-writes.ts';
 import { notKept, OpenTransactions, outcomeOf } from './open-transactions.ts';
 import { newDraft, type Transaction } from './transaction.ts';
@@ -60,6 +62,16 @@ const LISTED_SQL_BYTES = 8192;
 /** The leader logs a write that makes others wait for this long. */
 const REPORT_MS = 1000;
 
+/** A commit whose transcript is being proposed. */
+interface Proposal {
+  /** The command that the client sent. */
+  readonly original: Uint8Array;
+  /** Null if the transaction was lost. */
+  readonly commit: Commit | null;
+  /** The value of `SqlOrder.count` while this is the newest SQL write. */
+  readonly ordinal: number;
+}
+
 export class TransactionGate implements WriteGate {
   readonly #node: NodeInside;
   readonly #open: OpenTransactions;
@@ -68,8 +80,7 @@ export class TransactionGate implements WriteGate {
   #reported = 0;
   readonly #byId = new Map<string, Transaction>();
   readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
-  /** The original commands of commits whose transcripts are being proposed. */
-  readonly #commits = new Map<PendingWrite, Uint8Array>();
+  readonly #commits = new Map<PendingWrite, Proposal>();
   #timer: TimerHandle;
   #usedAt: number;
   /** Arrival time of the first step in this event-loop tick, or null. */
@@ -104,8 +115,22 @@ export class TransactionGate implements WriteGate {
 
   defer(write: PendingWrite, isLong: boolean): void {
     this.#usedAt = this.#node.now();
+    const { commit, ordinal } = this.#commits.get(write) ?? {};
+    const isLast =
+      ordinal === this.#node.replica.proposals.sqlOrder.count && !this.#open.lock.isHeld;
+    // A deferred commit loses its place in the log.
+    if (commit && !(isLong && isLast))
+      this.#putTranscript(write, decodeCommand(commandBytes(write)), {
+        ...commit,
+        isOvertaken: true,
+      });
     if (isLong) this.#long.add(write);
     else this.#long.postpone(write);
+  }
+
+  #putTranscript(write: PendingWrite, command: Command, commit: Commit | null): void {
+    const operation = commit === null ? LOST_TRANSCRIPT : encodeCommit(commit, this.#node.replica);
+    write.command = encodeCommand(command, operation, command.scope, command);
   }
 
   cancel(id: number, error: QuorliteError): boolean {
@@ -239,8 +264,7 @@ export class TransactionGate implements WriteGate {
     maxSteps: number,
   ): void {
     const { limits, platform } = this.#node.options;
-    const takesIds = action !== 'readonly' && (flags & FLAG_CONCURRENT) !== 0;
-    const mode = takesIds && action === 'deferred' ? 'concurrent' : action;
+    const mode = action === 'deferred' && flags & FLAG_CONCURRENT ? 'concurrent' : action;
     // From level 3 on, every future leader supports pipelining.
     const pipelines = (flags & FLAG_PIPELINED) !== 0 && this.#node.replica.stateMachine.level > 2;
     const owner = ownerOf(id);
@@ -254,7 +278,7 @@ export class TransactionGate implements WriteGate {
       id,
       ticket: random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
       mode,
-      takesIds,
+      hasReadClock: false,
       draft: mode === 'concurrent' ? newDraft() : null,
       scope,
       claim: new Claim(owner),
@@ -327,10 +351,11 @@ export class TransactionGate implements WriteGate {
   #commit(write: PendingWrite, command: Command, step: Step, transaction?: Transaction): void {
     const { lock } = this.#open;
     const mayLog = command.body[0] === COMMIT_CODE;
-    const propose = (operation: Uint8Array, isLong: boolean): void => {
-      this.#commits.set(write, commandBytes(write));
-      write.command = encodeCommand(command, operation, command.scope, command);
-      if (isLong) this.#long.add(write);
+    const propose = (commit: Commit | null): void => {
+      const ordinal = this.#node.replica.proposals.sqlOrder.count + 1;
+      this.#commits.set(write, { original: commandBytes(write), commit, ordinal });
+      this.#putTranscript(write, command, commit);
+      if (commit?.isLong) this.#long.add(write);
       // Any SQL entry would discard the trial.
       else if (transaction === undefined && this.#long.isActive) lock.hold(write);
       else if (transaction?.draft && lock.isHeld) lock.hold(write);
@@ -341,12 +366,13 @@ export class TransactionGate implements WriteGate {
       // earlier attempt committed.
       const why = this.#why(step);
       if (why !== null || !mayLog) throw why ?? gone();
-      propose(LOST_TRANSCRIPT, false);
+      propose(null);
     } else if (transaction.answer === null || (transaction.needsLog && !mayLog)) {
       const why = transactionEnded('the commit arrived before its last statement had finished');
       this.#open.end(transaction, why);
       throw why;
-    } else if (transaction.needsLog) this.#open.commit(transaction, propose);
+    } else if (transaction.needsLog)
+      this.#open.commit(transaction, (step.flags & FLAG_UNREAD_IDS) !== 0, propose);
     else {
       const { snapshot, mode } = transaction;
       this.#open.end(transaction, null);
@@ -398,6 +424,7 @@ export class TransactionGate implements WriteGate {
       }
       this.#open.end(transaction, why);
     }
+    this.#open.limitSnapshots([...this.#byId.values()]);
     this.#open.lock.prune();
     const long = this.#long.running;
     const revoked = this.#tokenError(long?.scope);
@@ -458,7 +485,7 @@ export class TransactionGate implements WriteGate {
   close(): PendingWrite[] {
     // Restore the original commands. With a transcript, the next leader would mix this leader's
     // timestamps into its own.
-    for (const [write, command] of this.#commits) write.command = command;
+    for (const [write, { original }] of this.#commits) write.command = original;
     this.#node.options.platform.timers.cancel(this.#timer);
     const writes = [...this.#long.close(), ...this.#open.lock.close()];
     for (const transaction of [...this.#byId.values()]) {

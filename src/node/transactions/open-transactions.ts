@@ -5,11 +5,9 @@
 
 import {
   type Answer,
-  encodeTranscript,
   NOTE_BYTES,
   type Recorded,
 } from '../../state-machine/interactive/transcript.ts';
-import type { IdSource } from '../../state-machine/interactive/view.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { rowBytes } from '../../state-machine/result-sizes.ts';
 import { must } from '../../wire/assert.ts';
@@ -25,7 +23,7 @@ import type { NodeInside } from '../inside.ts';
 import { SharedPool } from '../pools.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
-import { RowIds } from './row-ids.ts';
+import { type Commit, restamp } from './commit.ts';
 import { type Transaction, takeSnapshot } from './transaction.ts';
 import { Views } from './views.ts';
 import { WriteLock } from './write-lock.ts';
@@ -49,7 +47,6 @@ export class OpenTransactions {
   readonly #ended: (transaction: Transaction, why: QuorliteError | null) => void;
   readonly #writing: Views;
   readonly #reading: Views;
-  readonly #ids: RowIds;
   /** The open transactions that began concurrently, without the lock. */
   readonly #concurrent = new Set<Transaction>();
   /** Every entry committed by earlier leaders is at or before this index. */
@@ -67,7 +64,6 @@ export class OpenTransactions {
     const engine = () => node.replica.stateMachine.engine;
     this.#writing = new Views(node.options, engine);
     this.#reading = new Views(node.options, engine);
-    this.#ids = new RowIds(node);
     this.#floor = node.replica.raft.lastIndex;
     const sizes = { size: node.options.limits.maxPendingBytes, limit: 'maxPendingBytes' } as const;
     this.#transcripts = new SharedPool({ what: 'bytes of open transactions', ...sizes });
@@ -96,6 +92,7 @@ export class OpenTransactions {
       this.#whenReadable(transaction, again);
       return;
     }
+    if (this.#endIfExpired(transaction)) return;
     const { draft } = transaction;
     if (draft !== null) {
       const share = this.#node.options.limits.maxPendingBytes / this.#concurrent.size;
@@ -109,34 +106,50 @@ export class OpenTransactions {
     // timestamps.
     statement.wall = this.#node.replica.proposals.wall();
     this.#discountRunning(transaction);
-    this.#viewsOf(transaction).run(transaction, statement, this.#idsFor(transaction), (result) =>
+    this.#viewsOf(transaction).run(transaction, statement, (result) =>
       this.#ran(transaction, statement, result),
     );
   }
 
-  #idsFor({ takesIds, mode, snapshot, holdsLock }: Transaction): IdSource | undefined {
-    if (!takesIds) return undefined;
-    const { index, schemaAt, level } = must(snapshot);
-    const { raft, proposals } = this.#node.replica;
-    const isQuiet = index === raft.lastIndex && !proposals.hasQueuedWrites && !this.lock.waiting;
-    const isAlone = isQuiet && this.#concurrent.size === Number(mode === 'concurrent');
-    return this.#ids.sourceFor({ schemaAt, level, isAlone, holdsLock });
+  /** The page store expires the oldest snapshots when it needs their space. */
+  #endIfExpired(transaction: Transaction): boolean {
+    const isExpired = transaction.snapshot?.pages.isExpired === true;
+    if (isExpired) this.end(transaction, snapshotTooOld('the leader needed its space'));
+    return isExpired;
+  }
+
+  /** Ends the oldest transactions until the page versions that the others retain are within `maxPinBytes`. */
+  limitSnapshots(transactions: readonly Transaction[]): void {
+    const { maxPinBytes } = this.#node.options.limits;
+    const oldestFirst = transactions
+      .filter(({ snapshot, holdsLock }) => snapshot !== null && !holdsLock)
+      .sort((a, b) => a.snapshot!.index - b.snapshot!.index);
+    for (const transaction of oldestFirst) {
+      if (transaction.snapshot === null || this.#endIfExpired(transaction)) continue;
+      if (transaction.snapshot.pages.retainedBytes <= maxPinBytes) return;
+      this.end(
+        transaction,
+        snapshotTooOld(`old pages exceeded ${maxPinBytes} bytes (limit maxPinBytes)`),
+      );
+    }
   }
 
   #ran(transaction: Transaction, statement: Recorded, result: ViewResult): void {
+    if (this.#endIfExpired(transaction)) return;
     if (result.type === 'ended') this.end(transaction, this.#withHint(transaction, result.answer));
     else if (result.type === 'answered') {
+      transaction.hasReadClock ||= result.hasReadClock;
+      if (needsLockForTime(transaction, result.hasWritten)) {
+        this.runLocked(transaction, statement);
+        return;
+      }
       statement.digest = result.digest;
+      statement.anyIdDigest = result.anyIdDigest;
       // Reads of uncommitted transactions are valid only if the log confirms them.
       transaction.needsLog ||= result.hasWritten || must(transaction.snapshot).ahead > 0;
       const refusal = this.#record(transaction, statement, result.isSetting);
       if (refusal === null) this.#answer(transaction, result.answer);
       else this.end(transaction, refusal);
-    } else if (result.type === 'needsIds') {
-      this.#ids.reserve(result.table, result.count, (isReserved) => {
-        transaction.takesIds = isReserved;
-        if (!transaction.hasEnded) this.run(transaction, statement);
-      });
     } else if (transaction.mode === 'readonly') this.#answer(transaction, cannotWrite());
     else this.runLocked(transaction, statement);
   }
@@ -146,11 +159,16 @@ export class OpenTransactions {
    * checks whether its earlier results are still valid.
    */
   runLocked(transaction: Transaction, statement: Recorded): void {
+    const { replica } = this.#node;
+    const index = transaction.snapshot?.index ?? 0;
     this.#reading.leave(transaction);
     transaction.snapshot?.pages.close();
     transaction.snapshot = null;
     transaction.draft = null;
-    this.#whenLocked(transaction, () => this.run(transaction, statement));
+    this.#whenLocked(transaction, () => {
+      if (replica.proposals.sqlOrder.hasWriteAfter(index)) restamp(transaction, replica);
+      this.run(transaction, statement);
+    });
   }
 
   /** Replaces the advice to use `slow` where that would not help. */
@@ -177,21 +195,19 @@ export class OpenTransactions {
     return transaction.holdsLock ? null : this.#transcripts.refusal(transaction.claim.owner, 0);
   }
 
-  /**
-   * Commits a transaction with `needsLog`. `propose` receives its transcript before the lock is
-   * released. One that `isLong` must go straight to a trial: if it were deferred, the next writes would overtake it.
-   */
-  commit(
-    transaction: Transaction,
-    propose: (operation: Uint8Array, isLong: boolean) => void,
-  ): void {
+  /** Commits a transaction with `needsLog`. `propose` is called before the lock is released. */
+  commit(transaction: Transaction, hasUnreadIds: boolean, propose: (commit: Commit) => void): void {
     const { holdsLock, draft } = transaction;
     const left = this.#viewsOf(transaction).leave(transaction, holdsLock && this.lock.hasSuccessor);
     const { isKept, isSlow } = left ?? { isKept: false, isSlow: must(draft).isSlow };
     const snapshot = must(transaction.snapshot);
     snapshot.ahead++;
     const isLong = this.hasLongWrites && (isSlow || snapshot.pages.bytesHeld > LONG_PAGE_BYTES);
-    propose(encodeTranscript(transaction.seed, transaction.transcript, isSlow), isLong);
+    const { sqlOrder } = this.#node.replica.proposals;
+    const isOvertaken = holdsLock
+      ? isLong && this.lock.isReserved
+      : this.lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index);
+    propose({ transaction, isSlow, isLong, isOvertaken, takesAnyIds: hasUnreadIds && !holdsLock });
     this.end(transaction, null, isKept);
   }
 
@@ -332,6 +348,19 @@ export function outcomeOf(transaction: Transaction | undefined, results: Answer)
     return stepOutcome({ state: State.ended, ticket: 0, results });
   const state = transaction.needsLog ? State.writing : State.reading;
   return stepOutcome({ state, ticket: transaction.ticket, results });
+}
+
+/** Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order. */
+function needsLockForTime(transaction: Transaction, hasWritten: boolean): boolean {
+  const { draft, snapshot, hasReadClock, needsLog } = transaction;
+  return draft !== null && must(snapshot).level < 4 && hasReadClock && (needsLog || hasWritten);
+}
+
+function snapshotTooOld(when: string): QuorliteError {
+  return transactionEnded(
+    `its snapshot was the oldest when ${when}, and nothing was applied`,
+    'retry the whole transaction, and keep it short while other writes change many rows',
+  );
 }
 
 function beginResults({ recent }: Transaction): Answer {

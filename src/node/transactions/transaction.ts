@@ -24,7 +24,7 @@ export interface Snapshot {
 /** Must be called between two entries. The caller closes `pages`. */
 export function takeSnapshot(machine: StateMachine): Snapshot {
   return {
-    pages: machine.scratch(),
+    pages: machine.scratch('expirable'),
     index: machine.applied.index,
     schemaAt: machine.schema?.changedAt() ?? machine.applied.index,
     settings: machine.settings() as ClusterSettings,
@@ -54,8 +54,8 @@ export interface Transaction {
   readonly id: string;
   readonly ticket: number;
   readonly mode: TransactionMode;
-  /** Whether its inserts get their ids from `RowIds`. */
-  takesIds: boolean;
+  /** Whether one of its statements has read the time. */
+  hasReadClock: boolean;
   /** Null unless it is concurrent, and once it asks for the lock. */
   draft: Draft | null;
   /** Its token and tables (`wire/scope.ts`). */

@@ -7,7 +7,7 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { EntryThread } from '../../state-machine/database/offload.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
-import { type IdSource, type Left, View } from '../../state-machine/interactive/view.ts';
+import { type Left, View } from '../../state-machine/interactive/view.ts';
 import type {
   Opening,
   ThreadResult,
@@ -30,7 +30,6 @@ type Done = (result: ViewResult) => void;
 interface Job {
   readonly statement: Recorded;
   readonly mayLeave: boolean;
-  readonly ids?: IdSource | undefined;
   readonly done: Done;
 }
 
@@ -73,7 +72,7 @@ class Lane {
   #next(): void {
     const [first] = this.#queue;
     if (first === undefined || this.#pace.busy) return;
-    const [transaction, { statement, mayLeave, ids, done }] = first;
+    const [transaction, { statement, mayLeave, done }] = first;
     this.#queue.delete(transaction);
     if (transaction !== this.#current) this.#suspend();
     const isOpen = transaction === this.#current && !this.#view.isEvicted;
@@ -87,14 +86,14 @@ class Lane {
     const work = { opening, statement };
     const running = this.#thread
       ? this.#inThread(this.#thread, transaction, work)
-      : this.#view.run(work, must(transaction.snapshot).pages, ids);
+      : this.#view.run(work, must(transaction.snapshot).pages);
     let result: ViewResult;
     const kept = keeping(running, (it) => {
       result = it;
     });
     this.#pace.run(kept, (error) => {
       if (error !== null) result = { type: 'ended', answer: asQuorliteError(error, 'not-applied') };
-      if (result.type !== 'answered' && result.type !== 'needsIds') this.#current = null;
+      if (result.type !== 'answered') this.#current = null;
       done(result);
       this.#nextSoon();
     });
@@ -205,7 +204,7 @@ export class Views {
   }
 
   /** `done` is never called after `leave`, and never with `takesLong`. */
-  run(transaction: Transaction, statement: Recorded, ids: IdSource | undefined, done: Done): void {
+  run(transaction: Transaction, statement: Recorded, done: Done): void {
     if (transaction.isInThread) {
       this.#runThreaded(transaction, statement, done);
       return;
@@ -217,7 +216,7 @@ export class Views {
       else this.#runThreaded(transaction, statement, done);
     };
     const mayLeave = this.#thread?.isUsable === true;
-    this.#local.run(transaction, { statement, mayLeave, ids, done: ran });
+    this.#local.run(transaction, { statement, mayLeave, done: ran });
   }
 
   #runThreaded(transaction: Transaction, statement: Recorded, done: Done): void {

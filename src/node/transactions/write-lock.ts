@@ -1,6 +1,6 @@
 /**
  * The write lock of interactive transactions and long writes. Other SQL writes wait in the same FIFO queue. The lock
- * only avoids conflicts: the correctness of a commit never depends on it.
+ * avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
  */
 import type { Replica } from '../replica/replica.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
@@ -34,6 +34,11 @@ export class WriteLock {
     return this.#holder !== null || this.#reserved !== null;
   }
 
+  /** Whether long writes have the lock, or get it next. */
+  get isReserved(): boolean {
+    return this.#reserved !== null;
+  }
+
   get holder(): Transaction | null {
     return this.#holder;
   }
@@ -41,7 +46,8 @@ export class WriteLock {
   /** Whether the next waiter can inherit the holder's snapshot. */
   get hasSuccessor(): boolean {
     const [next] = this.#queue.values();
-    const bytes = this.#holder?.snapshot?.pages.bytesHeld ?? Infinity;
+    const pages = this.#holder?.snapshot?.pages;
+    const bytes = pages === undefined || pages.isExpired ? Infinity : pages.bytesHeld;
     return (
       Boolean(next) && this.#reserved === null && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES
     );

@@ -49,6 +49,7 @@ import {
   type WriteGate,
   type WriteName,
 } from './pending-write.ts';
+import { SqlOrder } from './sql-order.ts';
 import type { Stamper } from './timestamps.ts';
 import {
   failedOutcome,
@@ -110,6 +111,7 @@ export class Proposals {
   pending = 0;
   /** True if no write was pending or queued at the last `flush`, and none has arrived since. */
   isIdle = true;
+  readonly sqlOrder: SqlOrder = new SqlOrder();
   readonly #options: ProposalsOptions;
   /** The pending writes, as a doubly linked list in arrival order. */
   #head: PendingWrite | null = null;
@@ -218,6 +220,7 @@ export class Proposals {
         this.#batches.takeOut(batch, write);
         this.route(write, write.command!.subarray(bodyAt - start));
       } else {
+        if (runsSql(code)) this.sqlOrder.queued();
         this.#batches.enter(batch, write, slow, alone);
         options.wake();
       }
@@ -384,6 +387,7 @@ export class Proposals {
   enqueue(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
     if (!write.done) return;
     const slow = operationIsSlow(body, 0);
+    if (runsSql(body[0]!)) this.sqlOrder.queued();
     this.#batches.push(write, slow, this.#options.needsOwnEntry(body, 0, body.length), body);
     this.#options.wake();
   }
@@ -392,6 +396,7 @@ export class Proposals {
   proposeAlone(command: Uint8Array, slow: boolean, done: Done): void {
     const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, 0, command.length);
     write.command = command;
+    if (runsSql(bodyOf(write)[0]!)) this.sqlOrder.queued();
     this.#batches.push(write, slow, true);
     this.#options.wake();
   }
@@ -414,6 +419,7 @@ export class Proposals {
         this.#unsent = this.#forwarding.send(raft.leader, this.#takeUnsent());
       }
     }
+    if (!this.hasQueuedWrites) this.sqlOrder.drained(raft.lastIndex);
     this.isIdle = this.pending + this.#batches.queue.length + this.#unsent.length === 0;
   }
 

@@ -4,7 +4,7 @@
  */
 import { ByteReader } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
-import type { OperationResult } from '../../wire/result.ts';
+import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { type CommandContext, CommandEntropy } from '../database/executor.ts';
 import { slicedSavepoint } from '../database/savepoint.ts';
@@ -12,7 +12,7 @@ import type { Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../well-formed.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
-import { digestOf } from './transcript.ts';
+import { digestOf, FLAG_ANY_ID, FLAG_ENTRY_TIME, rowIdsOf, withAnyIds } from './transcript.ts';
 
 /** Runs a `txn` that is a transcript. `context.input` is positioned after its flags. */
 export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
@@ -28,24 +28,37 @@ export function* runTranscript(context: CommandContext): Sliced<OperationResult>
   const { wall, entropy } = host;
   host.entropy = new CommandEntropy();
   host.entropy.seed(seed);
+  const finalIds: StatementResult[] = [];
   try {
-    const run = (): Sliced<void> => replay(context, notes, seed);
+    const run = (): Sliced<void> => replay(context, notes, seed, finalIds);
     yield* slicedSavepoint(context, 'txn', () => context.keys.during(run));
   } finally {
     host.wall = wall;
     host.entropy = entropy;
   }
-  return { type: 'done' };
+  return finalIds.length === 0 ? { type: 'done' } : { type: 'statements', results: finalIds };
 }
 
-function* replay(context: CommandContext, notes: ByteReader, seed: Uint8Array): Sliced<void> {
+function* replay(
+  context: CommandContext,
+  notes: ByteReader,
+  seed: Uint8Array,
+  finalIds: StatementResult[],
+): Sliced<void> {
   const { input, pace } = context;
+  const entryWall = context.host.wall;
   const count = input.uint();
   const statements = new Statements(context, yield* planOf(context, notes, count));
   for (let position = 0; position < count; position++) {
     // A failing statement does not read all its parameters, so find its end first.
     const end = endOfEncoded(input.bytes, input.at, context.end);
-    const answer = yield* statements.run({ position, flags: notes.u8(), wall: notes.uint() });
+    const [flags, ownWall] = [notes.u8(), notes.uint()];
+    const wall = context.level > 3 && flags & FLAG_ENTRY_TIME ? entryWall : ownWall;
+    let answer = yield* statements.run({ position, flags, wall });
+    if (context.level > 3 && flags & FLAG_ANY_ID) {
+      for (const id of rowIdsOf(answer)) finalIds.push({ rowsAffected: 0, lastInsertRowid: id });
+      answer = withAnyIds(answer);
+    }
     if ((yield* digestOf(answer, seed, context.pace)) !== notes.uint()) {
       const isFull = 'code' in answer && answer.code === 'TRANSACTION_TOO_LARGE';
       throw isFull ? answer : staleRead(position);

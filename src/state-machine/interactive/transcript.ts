@@ -6,6 +6,7 @@
  *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest
  *     (empty if the transaction was lost)
  */
+import { must } from '../../wire/assert.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
@@ -15,6 +16,10 @@ import type { Pace, Sliced } from '../time-slicing.ts';
 
 /** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
 export const FLAG_SCRIPT = 1;
+/** From level 4: the statement runs at the time of its log entry, not at `wall`. */
+export const FLAG_ENTRY_TIME = 2;
+/** From level 4: `lastInsertRowid` may differ from the one that the leader returned. The commit returns the final one. */
+export const FLAG_ANY_ID = 4;
 /** Maximum transcript bytes per statement. */
 export const NOTE_BYTES = 17;
 /** Words digested between two clock checks. */
@@ -29,12 +34,14 @@ export interface StatementInputs {
 }
 
 export interface Recorded extends StatementInputs {
-  /** SQL and parameters, encoded as in a `txn`. Replaced if its rows get explicit ids. */
-  bytes: Uint8Array;
-  /** Set when it begins to run. */
+  /** SQL and parameters, encoded as in a `txn`. */
+  readonly bytes: Uint8Array;
+  /** Set when it begins to run, and again if another write overtakes the transaction. */
   wall: number;
   /** Set when it has run. */
   digest: number;
+  /** Its digest under `FLAG_ANY_ID`, if it ran in a concurrent transaction. */
+  anyIdDigest?: number;
 }
 
 /** The results of a statement or script, or its error. */
@@ -51,18 +58,20 @@ export const LOST_TRANSCRIPT: Uint8Array = /* @__PURE__ */ Uint8Array.of(
   0,
 );
 
+/** `flags` are added to those of every statement. */
 export function encodeTranscript(
   seed: Uint8Array,
   statements: readonly Recorded[],
   slow: boolean,
+  flags: number = 0,
 ): Uint8Array {
   const notes = new ByteWriter(seed.length + (statements.length + 1) * NOTE_BYTES);
   let bytes = 0;
   notes.raw(seed);
   for (const statement of statements) {
-    notes.u8(statement.flags);
+    notes.u8(statement.flags | flags);
     notes.uint(statement.wall);
-    notes.uint(statement.digest);
+    notes.uint(flags & FLAG_ANY_ID ? must(statement.anyIdDigest) : statement.digest);
     bytes += statement.bytes.length;
   }
   const out = new ByteWriter(notes.length + bytes + 32);
@@ -72,6 +81,21 @@ export function encodeTranscript(
   out.uint(statements.length);
   for (const statement of statements) out.raw(statement.bytes);
   return out.view();
+}
+
+/** The values of `lastInsertRowid` other than 0. */
+export function rowIdsOf(answer: Answer): (number | bigint)[] {
+  if ('code' in answer) return [];
+  return answer.map(({ lastInsertRowid }) => lastInsertRowid).filter((id) => id !== 0);
+}
+
+/** What `FLAG_ANY_ID` compares: only whether a result has a row id, so that the client can match the final ids in order. */
+export function withAnyIds(answer: Answer): Answer {
+  if ('code' in answer) return answer;
+  return answer.map((result) => ({
+    ...result,
+    lastInsertRowid: Number(result.lastInsertRowid !== 0),
+  }));
 }
 
 /**

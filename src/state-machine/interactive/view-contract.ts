@@ -2,7 +2,6 @@
 import type { Counters } from '../../../wasm/engine.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { ClusterSettings } from '../settings.ts';
-import type { IdTable } from './insert-ids.ts';
 import type { Answer, Recorded } from './transcript.ts';
 
 /** What a transaction's earlier statements left behind besides their pages. */
@@ -42,23 +41,19 @@ export interface ViewWork {
   readonly statement: Recorded;
 }
 
-/** After any result other than `answered` and `needsIds`, the view has left the transaction. */
+/** After any result other than `answered`, the view has left the transaction. */
 export type ViewResult =
   | {
       readonly type: 'answered';
       readonly answer: Answer;
       readonly digest: number;
+      readonly anyIdDigest: number;
       readonly hasWritten: boolean;
+      readonly hasReadClock: boolean;
       /** Whether the statement was a savepoint operation or a PRAGMA. */
       readonly isSetting: boolean;
     }
   | { readonly type: 'ended'; readonly answer: QuorliteError }
-  | {
-      readonly type: 'needsIds';
-      readonly table: IdTable;
-      readonly count: number;
-      readonly answer?: undefined;
-    }
   | { readonly type: 'writes' | 'takesLong'; readonly answer?: undefined };
 
 /** A `ViewResult` from a thread, with `answer` encoded as an outcome. */

@@ -20,21 +20,19 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
-import type { SqlValue } from '../../wire/value.ts';
 import { cpuBudget } from '../cpu-budget.ts';
 import { LOOP_STEPS } from '../database/database.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import { CommandContext, type CommandModules } from '../database/executor.ts';
+import { CommandContext, type CommandModules, EntryHost } from '../database/executor.ts';
 import { longFuel } from '../database/fuel.ts';
 import { TableMarks } from '../database/table-marks.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-state.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
 import { DropPlan } from './drop-plan.ts';
-import type { IdTable, Insert, Inserts } from './insert-ids.ts';
 import { Statements, staleRead } from './statements.ts';
-import { digestOf, FLAG_SCRIPT, type Recorded } from './transcript.ts';
+import { digestOf, type Recorded, rowIdsOf, withAnyIds } from './transcript.ts';
 import type { Opening, Progress, ViewResult, ViewWork } from './view-contract.ts';
 
 /** An instance with more memory is not reused for the next transaction. */
@@ -42,13 +40,24 @@ const REUSED_BYTES = 32 * 1024 * 1024;
 /** Thrown when a statement needs the write lock. */
 const WRITES = Symbol('writes');
 
-/** Larger row ids are left to SQLite, so that ours stay safe integers. */
-const ID_MAX = 2 ** 52;
-
 /** Plain SQL needs only scope enforcement. */
 const MODULES = { enforceScope } as unknown as CommandModules;
 
+class ViewHost extends EntryHost {
+  hasReadClock = false;
+
+  override wallMs(): number {
+    this.hasReadClock = true;
+    return super.wallMs();
+  }
+
+  override idMs(): number {
+    return this.wallMs();
+  }
+}
+
 class ViewContext extends CommandContext {
+  override readonly host: ViewHost = new ViewHost();
   mayWrite = false;
   hasWritten = false;
 
@@ -81,13 +90,6 @@ export interface Left {
   readonly progress?: Progress | undefined;
 }
 
-/** Row ids for the inserts of a concurrent transaction. */
-export interface IdSource {
-  readonly inserts: Inserts;
-  /** Returns the first of `count` ids above `largest`, 'default' to use SQLite's, or 'wait' if they must be reserved. */
-  take(table: IdTable, count: number, largest: number): number | 'default' | 'wait';
-}
-
 export class View {
   readonly #engine: Engine;
   readonly #pace: Pace;
@@ -109,14 +111,14 @@ export class View {
   }
 
   /** Never throws. `pages` must stay open until the view has left the transaction. */
-  *run({ opening, statement }: ViewWork, pages: ScratchPages, ids?: IdSource): Sliced<ViewResult> {
+  *run({ opening, statement }: ViewWork, pages: ScratchPages): Sliced<ViewResult> {
     try {
       this.#claim.use = 'busy';
       if (opening !== null) yield* this.#resume(opening, pages, null);
       const { plan, past, opening: current } = must(this.#open);
       if (yield* plan.add(must(this.#instance).context, statement, statement.bytes))
         yield* this.#resume({ ...current, past }, pages, plan);
-      return yield* ids ? this.#runWithIds(statement, ids) : this.#runStatement(statement);
+      return yield* this.#runStatement(statement);
     } catch (thrown) {
       const mayLeave = this.#open?.opening.mayLeave;
       if (isCrash(thrown)) this.close();
@@ -127,48 +129,6 @@ export class View {
       return { type: 'ended', answer: reasonOf(error) };
     } finally {
       this.#claim.use = this.#open === null ? 'idle' : 'paused';
-    }
-  }
-
-  /** Runs a statement. If it is an INSERT that can get explicit row ids, `statement.bytes` becomes the rewritten one. */
-  *#runWithIds(statement: Recorded, ids: IdSource): Sliced<ViewResult> {
-    const found = statement.flags & FLAG_SCRIPT ? null : this.#insertOf(statement, ids.inserts);
-    if (found !== null) {
-      const { table, rows, withIds } = found.insert;
-      const first = ids.take(table, rows, found.largest);
-      if (first === 'wait') return { type: 'needsIds', table, count: rows };
-      if (first !== 'default') {
-        const bytes = withIds(first);
-        const { writer } = must(this.#instance).context;
-        const counters = writer.counters();
-        const result = yield* this.#runStatement({ ...statement, bytes });
-        if (!('code' in result.answer)) {
-          statement.bytes = bytes;
-          return result;
-        }
-        // The ids may be the cause, and an error should describe the statement that the client sent.
-        must(this.#open).past.pop();
-        // Replicas never run this attempt.
-        writer.setCounters(...counters);
-      }
-    }
-    return yield* this.#runStatement(statement);
-  }
-
-  #insertOf({ bytes }: Recorded, inserts: Inserts): { insert: Insert; largest: number } | null {
-    const { writer, scope, index, level } = must(this.#instance).context;
-    if (writer.hasTemp || writer.schemaOrStatisticsChanged()) return null;
-    try {
-      const insert = inserts.find(writer, bytes);
-      if (insert === null) return null;
-      // A token must not use up the ids of a table that it may not write.
-      if (scope) enforceScope(writer, must(writer.prepare(insert.sql)), scope, index, level);
-      const [largest] = rowOf(writer, insert.table.largestIdSql);
-      return typeof largest === 'number' && largest < ID_MAX ? { insert, largest } : null;
-    } catch (error) {
-      if (isCrash(error) || isLimit(error)) throw error;
-      // The statement reports its own error when it runs.
-      return null;
     }
   }
 
@@ -254,14 +214,20 @@ export class View {
     const { opening, statements, past } = must(this.#open);
     const before = statements.settings;
     context.begin(new ByteReader(statement.bytes));
+    context.host.hasReadClock = false;
     const answer = yield* statements.run(statement);
     const digest = yield* digestOf(answer, opening.seed, context.pace);
-    const { writer } = context;
+    const anyIdDigest =
+      opening.mayWrite === 'rows' && rowIdsOf(answer).length > 0
+        ? yield* digestOf(withAnyIds(answer), opening.seed, context.pace)
+        : digest;
+    const { writer, hasWritten, host } = context;
     if (opening.mayWrite === 'rows' && (writer.hasTemp || writer.schemaOrStatisticsChanged()))
       throw WRITES;
     if (opening.mayWrite !== 'nothing') past.push({ ...statement, digest });
     const isSetting = statements.settings !== before;
-    return { type: 'answered', answer, digest, hasWritten: context.hasWritten, isSetting };
+    const { hasReadClock } = host;
+    return { type: 'answered', answer, digest, anyIdDigest, hasWritten, hasReadClock, isSetting };
   }
 
   /**
@@ -312,16 +278,6 @@ export class View {
       // A crashed instance cannot be closed; it is dropped as a whole.
     }
     instance?.pages.abort();
-  }
-}
-
-function rowOf(writer: Writer, sql: string): SqlValue[] {
-  const statement = must(writer.prepare(sql));
-  try {
-    statement.step();
-    return statement.row();
-  } finally {
-    statement.reset();
   }
 }
 

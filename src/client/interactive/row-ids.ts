@@ -1,0 +1,88 @@
+/**
+ * The `lastInsertRowid` values of a concurrent transaction. Overlapping inserts into one table get the same id at first,
+ * so all but one would conflict. If the application has read none of the ids, the commit may change them instead, and a
+ * later read gets the final one.
+ */
+import { QuorliteError } from '../../wire/error.ts';
+import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+
+type RowId = number | bigint;
+
+/** The commit returns the final ids, and its result should be small enough to be kept for a retry. */
+const IDS_MAX = 256;
+const INSPECT = Symbol.for('nodejs.util.inspect.custom');
+
+export class RowIds {
+  /** By result, in statement order. */
+  readonly #ids = new Map<StatementResult, RowId>();
+  #areFixed = false;
+  #areKnown = true;
+
+  add(results: readonly StatementResult[]): void {
+    if (this.#areFixed) return;
+    for (const result of results)
+      if (result.lastInsertRowid !== 0) this.#ids.set(result, result.lastInsertRowid);
+    if (this.#ids.size > IDS_MAX) this.fix();
+  }
+
+  /** Makes the commit conflict unless every id stays the same. */
+  fix(): void {
+    this.#areFixed = true;
+  }
+
+  /** Returns a function that reads the id of `result`, or null if that id cannot change. */
+  expose(result: StatementResult): (() => RowId) | null {
+    if (this.#areFixed || !this.#ids.has(result)) return null;
+    return () => {
+      if (!this.#areKnown) throw notKnown();
+      this.fix();
+      return this.#ids.get(result)!;
+    };
+  }
+
+  /** Returns whether the commit may change the ids. */
+  release(): boolean {
+    if (this.#areFixed || this.#ids.size === 0) return false;
+    this.#areKnown = false;
+    return true;
+  }
+
+  /** Takes the outcome of the commit that `release` allowed to change the ids. */
+  settle(outcome: CommandOutcome): void {
+    this.#areKnown = outcome.ok || outcome.error.outcome === 'not-applied';
+    if (!outcome.ok || outcome.result.type !== 'statements') return;
+    const finals = outcome.result.results as readonly StatementResult[];
+    for (const [at, result] of [...this.#ids.keys()].entries())
+      this.#ids.set(result, finals[at]!.lastInsertRowid);
+  }
+}
+
+/** Makes `lastInsertRowid` a getter. Logging the result shows its value. */
+export function withLazyRowId<R extends object>(result: R, get: () => RowId): R {
+  return Object.defineProperties(result, {
+    lastInsertRowid: { get, enumerable: true, configurable: true },
+    [INSPECT]: { value: () => ({ ...result }) },
+  });
+}
+
+/** Copies a result with other rows, without reading a lazy `lastInsertRowid`. */
+export function withRows<R extends { readonly rows: unknown }, Rows>(
+  result: R,
+  rows: Rows,
+): Omit<R, 'rows'> & { readonly rows: Rows } {
+  if (!(INSPECT in result)) return { ...result, rows };
+  const { lastInsertRowid, ...others } = Object.getOwnPropertyDescriptors<object>(result);
+  const copy = { ...Object.defineProperties({} as R, others), rows };
+  return withLazyRowId(copy, lastInsertRowid!.get!);
+}
+
+function notKnown(): QuorliteError {
+  return new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'lastInsertRowid is not known: the commit assigns it, and its result has not arrived',
+    {
+      outcome: 'unknown',
+      hint: 'read lastInsertRowid inside the callback, or after the transaction has succeeded',
+    },
+  );
+}

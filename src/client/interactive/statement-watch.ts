@@ -1,0 +1,107 @@
+/**
+ * Finds the failed statements that a transaction's callback has not handled, so that the rest is not committed without
+ * them. A failure is unhandled if nothing consumes its promise. It is also unhandled if it goes to an `await` after the
+ * callback has returned, because the callback did not wait for the function that contains that `await`.
+ */
+
+type Handler<V, R> = ((value: V) => R | PromiseLike<R>) | null | undefined;
+
+/** `await` calls the `then` of a subclass, but not that of a plain promise. */
+class WatchedPromise<T> extends Promise<T> {
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  watch!: StatementWatch;
+  isAwaited = false;
+  /** Whether a derived promise, which is watched too, takes over its outcome. */
+  isChained = false;
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise
+  override then<A = T, B = never>(
+    onValue?: Handler<T, A>,
+    onError?: Handler<unknown, B>,
+  ): Promise<A | B> {
+    const derived = super.then(onValue, onError);
+    if (isResolvingFunction(onError)) {
+      this.isAwaited = true;
+      return derived;
+    }
+    this.isChained = true;
+    return this.watch.follow(derived);
+  }
+
+  override finally(run?: (() => void) | null): Promise<T> {
+    this.isChained = true;
+    return this.watch.follow(super.then<T>().finally(run));
+  }
+}
+
+/** Whether the JavaScript engine made this handler, as it does for `await` and `Promise.all`. */
+function isResolvingFunction(handler: unknown): boolean {
+  return (
+    typeof handler === 'function' &&
+    handler.name === '' &&
+    String(handler).includes('[native code]')
+  );
+}
+
+interface Failure {
+  readonly promise: WatchedPromise<unknown>;
+  readonly error: unknown;
+  readonly isLate: boolean;
+}
+
+export class StatementWatch {
+  /** Set when the callback has returned. */
+  hasReturned = false;
+  readonly #nextTick: () => Promise<unknown>;
+  readonly #pending = new Set<Promise<unknown>>();
+  readonly #failures: Failure[] = [];
+  #isFinished = false;
+
+  constructor(nextTick: () => Promise<unknown>) {
+    this.#nextTick = nextTick;
+  }
+
+  /** Whether no statement is running or has failed. */
+  get isClear(): boolean {
+    return this.#pending.size === 0 && this.#failures.length === 0;
+  }
+
+  /** Returns the promise that the application gets for a statement. */
+  add<T>(statement: Promise<T>): Promise<T> {
+    if (this.#isFinished) return statement;
+    const done = (): boolean => this.#pending.delete(statement);
+    this.#pending.add(statement);
+    statement.then(done, done);
+    return this.follow(statement);
+  }
+
+  /** Watches for a failure without waiting for it: a handler may itself wait for the commit. */
+  follow<T>(source: Promise<T>): Promise<T> {
+    const promise: WatchedPromise<T> = new WatchedPromise((resolve, reject) => {
+      source.then(resolve, (error) => {
+        if (!this.#isFinished) {
+          this.#failures.push({ promise, error, isLate: this.hasReturned });
+          // The transaction reports it, instead of an unhandled rejection.
+          Promise.prototype.then.call(promise, undefined, () => {});
+        }
+        reject(error);
+      });
+    });
+    promise.watch = this;
+    return promise;
+  }
+
+  /** Waits for the running statements and those that follow from them. Throws the first unhandled failure. */
+  async finish(): Promise<void> {
+    for (let isBusy = !this.isClear; isBusy; isBusy = this.#pending.size > 0) {
+      await Promise.allSettled(this.#pending);
+      await this.#nextTick();
+    }
+    this.#isFinished = true;
+    for (const { promise, error, isLate } of this.#failures.splice(0))
+      if (promise.isAwaited ? isLate : !promise.isChained) throw error;
+  }
+}

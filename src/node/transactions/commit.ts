@@ -1,0 +1,39 @@
+/**
+ * The transcript of a transaction on its way into the log. The time that SQL sees must not decrease in commit order, so
+ * a transaction that another write has overtaken gives up the times of its statements. It then conflicts if a result
+ * depended on them.
+ */
+import {
+  encodeTranscript,
+  FLAG_ANY_ID,
+  FLAG_ENTRY_TIME,
+} from '../../state-machine/interactive/transcript.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Transaction } from './transaction.ts';
+
+/** Moves the statements that have run to the current time. They must run again. */
+export function restamp({ transcript }: Transaction, { proposals }: Replica): void {
+  const wall = proposals.wall();
+  for (const statement of transcript) statement.wall = wall;
+}
+
+export interface Commit {
+  readonly transaction: Transaction;
+  /** Whether replicas may need more than the soft limits for it. */
+  readonly isSlow: boolean;
+  /** It must go straight to a trial: if it were deferred, the next writes would overtake it. */
+  readonly isLong: boolean;
+  /** Whether a write that its snapshot lacks may precede it in the log. */
+  readonly isOvertaken: boolean;
+  /** Whether its client accepts other values of `lastInsertRowid`. */
+  readonly takesAnyIds: boolean;
+}
+
+export function encodeCommit(commit: Commit, replica: Replica): Uint8Array {
+  const { transaction, isSlow, isOvertaken, takesAnyIds } = commit;
+  // Below level 4, this is the closest that a transcript gets to the time of its entry.
+  if (isOvertaken) restamp(transaction, replica);
+  const mayMove = isOvertaken && replica.stateMachine.level > 3;
+  const flags = mayMove ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
+  return encodeTranscript(transaction.seed, transaction.transcript, isSlow, flags);
+}
