@@ -4,6 +4,7 @@
  * deterministic, it takes time and randomness from its context, and awaits only `sleep` and client
  * calls (no `import()`, no WebCrypto).
  */
+import type { Engine } from '../../wasm/engine.ts';
 import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
 import type { TokenOptions } from '../modules/tokens/client.ts';
@@ -28,6 +29,8 @@ export interface Workload {
   readonly needsSecret?: boolean;
   /** The workload needs `addDevice`. */
   readonly needsDevices?: boolean;
+  /** The workload needs `engine`. */
+  readonly needsEngine?: boolean;
   create(context: WorkloadContext): WorkloadRun;
 }
 
@@ -111,6 +114,8 @@ export interface WorkloadContext {
   /** The workload's own stream. Use `split` to derive one per actor. */
   readonly random: Random;
   readonly conditions: Conditions;
+  /** SQLite, for an oracle's own database. Absent when nodes are real processes. */
+  readonly engine?: Engine | undefined;
   /**
    * The ids of the nodes that clients know. Some may be learners, down or removed at times; all
    * serve after healing.

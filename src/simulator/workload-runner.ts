@@ -109,6 +109,7 @@ export class WorkloadRunner {
     return {
       random: run.world.random.split(`workload ${name}`),
       conditions: this.#conditions,
+      engine: this.#cluster.engines[0],
       nodes: this.#nodes,
       observer: this.#cluster.swarm.observer ? OBSERVER : undefined,
       get running() {

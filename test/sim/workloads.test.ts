@@ -75,6 +75,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   register: ['reads', 'writes', 'swaps'],
   retention: ['published', 'heard', 'gaps'],
   retries: ['in sessions', 'posted', 'keyed', 'failed'],
+  serial: ['concurrent', 'deferred', 'immediate', 'plain', 'snapshots', 'failed'],
   sets: ['adds', 'removals', 'reads'],
   tokens: ['made', 'revoked', 'writes', 'linearizable reads', 'refused', 'forbidden'],
   topics: ['published', 'heard', 'rows found', 'handled'],
@@ -309,6 +310,18 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
   ],
   ['retention', 'a silent gap', withGap, /the event after/],
   ['retries', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice|not-applied/],
+  [
+    'serial',
+    'a wrong row id',
+    (db) => ({
+      txn: async (list: Statement[]) =>
+        (await db.txn(list, { format: 'arrays' })).map((result) => ({
+          ...result,
+          lastInsertRowid: 1,
+        })),
+    }),
+    /not serializable/,
+  ],
   ['sets', 'old answers', (db) => ({ queryColumn: remembered(db.queryColumn) }), /element \d+ was/],
   [
     'tokens',

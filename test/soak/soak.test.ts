@@ -26,7 +26,9 @@ const given = process.env['SOAK'];
 const plan: Plan = given === undefined ? ONE_ROUND : JSON.parse(given);
 const faults = chosen(FAULTS, plan.faults);
 const workloads = chosen(
-  WORKLOADS.filter(({ needsSecret, needsDevices }) => !needsSecret && !needsDevices),
+  WORKLOADS.filter(
+    ({ needsSecret, needsDevices, needsEngine }) => !needsSecret && !needsDevices && !needsEngine,
+  ),
   plan.workloads,
 );
 /** Faults and runtimes that were part of a round. */

@@ -20,6 +20,7 @@ import { randomSql } from './random-sql.ts';
 import { register } from './register.ts';
 import { retention } from './retention.ts';
 import { retries } from './retries.ts';
+import { serial } from './serial.ts';
 import { sets } from './sets.ts';
 import { tokens } from './tokens.ts';
 import { topics } from './topics.ts';
@@ -45,6 +46,7 @@ export const WORKLOADS: readonly Workload[] = [
   randomSql,
   register,
   retries,
+  serial,
   sets,
   tokens,
   either(topics, retention),
