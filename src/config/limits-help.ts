@@ -44,7 +44,7 @@ export const LIMIT_HELP: { readonly [N in LimitName]: string } = {
   pinIdleMs: 'How long an idle reader may hold its read snapshot',
   pinMs: 'How long any reader may hold its read snapshot',
   maxPinBytes:
-    'Old page versions retained for readers; above it, the oldest reader fails with SNAPSHOT_TOO_OLD',
+    'Old page versions retained for readers and transactions; above it, the oldest fails with SNAPSHOT_TOO_OLD or TRANSACTION_ENDED',
   requestTimeoutMs: 'Timeout of a request that does not specify one',
   maxRequestTimeoutMs: 'Longest timeout that a request may specify',
   shutdownMs: 'Time to drain requests at shutdown before connections are closed',

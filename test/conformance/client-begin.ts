@@ -109,20 +109,19 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await fixture.client.queryValue(`SELECT sum(id = seen + 1) FROM ${table}`)).toBe(16);
     });
 
-    test('concurrent transactions overlap, keep their row ids, and conflict only over changed results', async () => {
+    test('concurrent transactions overlap, get row ids in commit order, and conflict only over changed results', async () => {
       const table = await fixture.table('id INTEGER PRIMARY KEY, n');
       const all = await Promise.all(
         [1, 2, 3].map(() => fixture.client.begin({ mode: 'concurrent' })),
       );
-      const ids: unknown[] = [];
-      for (const tx of all) await tx.query('SELECT 1');
-      for (const tx of all)
-        ids.push(await tx.queryValue(`INSERT INTO ${table} (n) VALUES (0) RETURNING id`));
-      expect(await all[2]!.queryColumn(`SELECT id FROM ${table}`)).toEqual([ids[2]]);
+      for (const [n, tx] of all.entries()) await tx.query(`INSERT INTO ${table} (n) VALUES (${n})`);
+      expect(await all[2]!.queryColumn(`SELECT id FROM ${table}`)).toEqual([1]);
       await all[1]!.commit();
       await all[0]!.commit();
       await expectCode(all[2]!.commit(), 'CONFLICT');
-      expect(await column(table)).toEqual(ids.slice(0, 2));
+      expect(await fixture.client.queryColumn(`SELECT n FROM ${table} ORDER BY id`)).toEqual([
+        1, 0,
+      ]);
     });
 
     test('concurrent callbacks on one row all finish, and lose no update', async () => {

@@ -101,7 +101,7 @@ async function overlap(client: Client): Promise<unknown> {
     all.push(await client.begin({ mode: 'concurrent' }));
     await all[n]!.query(n < 2 ? 'SELECT 1' : 'SELECT * FROM appended');
   }
-  for (const [n, tx] of all.entries()) await tx.execute('INSERT INTO appended (n) VALUES (?)', [n]);
+  for (const [n, tx] of all.entries()) await tx.query('INSERT INTO appended (n) VALUES (?)', [n]);
   await all[1]!.commit();
   await all[0]!.commit();
   await expect(all[2]!.commit()).rejects.toMatchObject({ code: 'CONFLICT' });

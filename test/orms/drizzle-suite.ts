@@ -223,7 +223,7 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
       },
     );
 
-    test('concurrent ones overlap without a retry, and finish on a hot row', async () => {
+    test('concurrent ones return final ids, and finish on a hot row', async () => {
       const concurrent = drizzle(project.client, { ...OPTIONS, transactionMode: 'concurrent' });
       const [begun, written] = [barrier(4), barrier(4)];
       let runs = 0;
@@ -242,13 +242,42 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
           return post!;
         }),
       );
-      expect(runs).toBe(4);
+      expect(runs).toBeGreaterThan(4);
       expect(await db.select().from(posts)).toEqual(made.sort((a, b) => a.id - b.id));
       await together(16, () =>
         concurrent.transaction(async (tx) => add(tx, `hot ${await tx.$count(users)}`)),
       );
       expect(await names()).toHaveLength(12 + 16);
     });
+
+    test('concurrent inserts whose ids are read afterwards need no retry', async () => {
+      const written = barrier(4);
+      let runs = 0;
+      const results = await together(4, (i) =>
+        db.transaction(
+          (tx) => {
+            runs++;
+            return add(tx, `${i}`).finally(written);
+          },
+          { behavior: 'concurrent' },
+        ),
+      );
+      const stored = await project.client.queryColumn('SELECT id FROM users ORDER BY name');
+      expect([runs, results.map(({ lastInsertRowid }) => lastInsertRowid)]).toEqual([4, stored]);
+    });
+
+    test.each([false, true])(
+      'a failure that is not awaited rolls back (early: %s)',
+      async (isEarly) => {
+        const done = db.transaction(async (tx) => {
+          await add(tx, 'a');
+          void add(tx, 'a').run();
+          if (isEarly) await add(tx, 'b');
+        });
+        await expect(done).rejects.toMatchObject({ cause: { code: 'SQLITE_CONSTRAINT_UNIQUE' } });
+        expect(await names()).toEqual([]);
+      },
+    );
 
     test('a deferred transaction reports a conflict', async () => {
       const late = db.transaction(

@@ -96,7 +96,7 @@ test('sixteen concurrent transactions lose no update', async () => {
   expect(await names()).toHaveLength(16);
 });
 
-test('ConcurrentKysely overlaps transactions without a retry, and finishes on a hot row', async () => {
+test('ConcurrentKysely returns final ids, and finishes on a hot row', async () => {
   const concurrent = new ConcurrentKysely<Tables>({ dialect: new QuorliteDialect(project.client) });
   const [begun, written] = [barrier(4), barrier(4)];
   let runs = 0;
@@ -114,7 +114,7 @@ test('ConcurrentKysely overlaps transactions without a retry, and finishes on a 
       return [{ id: Number(insertId), name: `a${i}` }, ...rows];
     }),
   );
-  expect(runs).toBe(4);
+  expect(runs).toBeGreaterThan(4);
   expect(await db.selectFrom('users').selectAll().orderBy('id').execute()).toEqual(
     made.flat().sort((a, b) => a.id - b.id),
   );
@@ -127,6 +127,33 @@ test('ConcurrentKysely overlaps transactions without a retry, and finishes on a 
   const readOnly = builder.setAccessMode('read only').execute((trx) => add(trx, `run ${runs++}`));
   await expect(readOnly).rejects.toMatchObject({ code: 'SQLITE_READONLY' });
   expect(runs).toBe(1);
+});
+
+test('ConcurrentKysely does not retry inserts that return no id', async () => {
+  const concurrent = new ConcurrentKysely<Tables>({ dialect: new QuorliteDialect(project.client) });
+  const written = barrier(4);
+  let runs = 0;
+  await together(4, () =>
+    concurrent.transaction().execute((trx) =>
+      trx
+        .insertInto('users')
+        .values({ name: `${++runs}` })
+        .returning('name')
+        .execute()
+        .then(written),
+    ),
+  );
+  expect((await names()).sort()).toEqual(['1', '2', '3', '4']);
+});
+
+test('ConcurrentKysely rolls back if a query fails after the callback has returned', async () => {
+  const concurrent = new ConcurrentKysely<Tables>({ dialect: new QuorliteDialect(project.client) });
+  const done = concurrent.transaction().execute(async (trx) => {
+    await add(trx, 'a');
+    add(trx, 'a').catch(() => {});
+  });
+  await expect(done).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT_UNIQUE' });
+  expect(await names()).toEqual([]);
 });
 
 test("with transactionMode 'concurrent', a plain Kysely reports the conflict", async () => {

@@ -342,7 +342,7 @@ test('sixteen concurrent transactions lose no update', async () => {
   expect(await prisma.post.count()).toBe(16);
 });
 
-test('withConcurrentTransactions overlaps callbacks without a retry, and finishes on a hot row', async () => {
+test('withConcurrentTransactions returns final ids, and finishes on a hot row', async () => {
   const concurrent: Generated = withConcurrentTransactions(open()).$extends({
     client: { $later: () => 1 },
   });
@@ -358,7 +358,7 @@ test('withConcurrentTransactions overlaps callbacks without a retry, and finishe
       return user;
     }),
   );
-  expect(runs).toBe(4);
+  expect(runs).toBeGreaterThan(4);
   expect(await prisma.user.findMany({ orderBy: { id: 'asc' } })).toEqual(
     made.sort((a, b) => a.id - b.id),
   );
@@ -370,6 +370,18 @@ test('withConcurrentTransactions overlaps callbacks without a retry, and finishe
     concurrent.$transaction([add(concurrent, 'list')]),
   ]);
   expect(await prisma.post.count()).toBe(4 + 16 + 2);
+});
+
+test('withConcurrentTransactions does not retry inserts that return no id', async () => {
+  const concurrent: Generated = withConcurrentTransactions(open());
+  const written = barrier(4);
+  let runs = 0;
+  await together(4, () =>
+    concurrent.$transaction((tx: Generated) =>
+      tx.user.createMany({ data: [{ email: `${++runs}` }] }).then(written),
+    ),
+  );
+  expect([runs, await prisma.user.count()]).toEqual([4, 4]);
 });
 
 test("with transactionMode 'concurrent', a plain client reports the conflict", async () => {

@@ -131,7 +131,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
       open.push(...both.map((tx) => ({ name, tx })));
     }
     for (let round = 0; round < 3; round++)
-      for (const { name, tx } of open) await tx.execute('INSERT INTO t (owner) VALUES (?)', [name]);
+      for (const { name, tx } of open) await tx.query('INSERT INTO t (owner) VALUES (?)', [name]);
     for (const { tx } of open) await tx.commit();
     for (const name of tenants(8))
       expect(await run('query', name, `SELECT count(*) FROM t WHERE owner = '${name}'`)).toBe(7);

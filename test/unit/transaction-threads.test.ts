@@ -49,7 +49,7 @@ test('a concurrent transaction sees its writes in a long statement, and another 
   await b.query('SELECT 1');
   for (const tx of [a, b]) await tx.execute('INSERT INTO drafts DEFAULT VALUES');
   expect(await a.queryValue(drafts)).toBe(300_001);
-  expect(await b.queryColumn('SELECT id FROM drafts')).toEqual([2]);
+  expect(await b.queryColumn('SELECT id FROM drafts')).toEqual([1]);
   await a.commit();
   await expectCode(b.commit(), 'CONFLICT');
   expect(await db.queryColumn('SELECT id FROM drafts')).toEqual([1]);

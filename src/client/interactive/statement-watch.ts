@@ -56,7 +56,7 @@ export class StatementWatch {
   /** Set when the callback has returned. */
   hasReturned = false;
   readonly #nextTick: () => Promise<unknown>;
-  readonly #pending = new Set<Promise<unknown>>();
+  readonly #pending = new Map<Promise<unknown>, WatchedPromise<unknown>>();
   readonly #failures: Failure[] = [];
   #isFinished = false;
 
@@ -73,13 +73,14 @@ export class StatementWatch {
   add<T>(statement: Promise<T>): Promise<T> {
     if (this.#isFinished) return statement;
     const done = (): boolean => this.#pending.delete(statement);
-    this.#pending.add(statement);
     statement.then(done, done);
-    return this.follow(statement);
+    const watched = this.follow(statement);
+    this.#pending.set(statement, watched);
+    return watched;
   }
 
   /** Watches for a failure without waiting for it: a handler may itself wait for the commit. */
-  follow<T>(source: Promise<T>): Promise<T> {
+  follow<T>(source: Promise<T>): WatchedPromise<T> {
     const promise: WatchedPromise<T> = new WatchedPromise((resolve, reject) => {
       source.then(resolve, (error) => {
         if (!this.#isFinished) {
@@ -94,10 +95,19 @@ export class StatementWatch {
     return promise;
   }
 
+  /** True for `await Promise.all([tx.execute(…), tx.commit()])`, whose commit stays pipelined. */
+  async #isAllAwaited(): Promise<boolean> {
+    // `Promise.all` subscribes in a microtask that it has yet to queue.
+    await Promise.resolve().then();
+    const running = [...this.#pending.values()];
+    return this.#failures.length === 0 && running.every(({ isAwaited }) => isAwaited);
+  }
+
   /** Waits for the running statements and those that follow from them. Throws the first unhandled failure. */
   async finish(): Promise<void> {
-    for (let isBusy = !this.isClear; isBusy; isBusy = this.#pending.size > 0) {
-      await Promise.allSettled(this.#pending);
+    const mustWait = !this.isClear && (this.hasReturned || !(await this.#isAllAwaited()));
+    for (let isBusy = mustWait; isBusy; isBusy = this.#pending.size > 0) {
+      await Promise.allSettled(this.#pending.keys());
       await this.#nextTick();
     }
     this.#isFinished = true;

@@ -16,7 +16,7 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS concurrent_bookings (id INTEGER PRIMARY KEY AUTOINCREMENT, room INTEGER);
   INSERT OR IGNORE INTO concurrent_total VALUES (1, 0);
   INSERT OR IGNORE INTO concurrent_doctors VALUES (1, 1), (2, 1)`;
-const BOOK = 'INSERT INTO concurrent_bookings (room) VALUES (?) RETURNING id';
+const BOOK = 'INSERT INTO concurrent_bookings (room) VALUES (?)';
 const ROOMS = 2;
 /** A callback can fail after its last attempt, and a pipelined statement can lose its result. */
 const EXPECTED_ERRORS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 'RESULT_NOT_KEPT'];
@@ -42,11 +42,12 @@ function create(context: WorkloadContext): WorkloadRun {
     const total = await tx.queryValue<number>('SELECT n FROM concurrent_total');
     await think(random);
     const tag = ++tags;
-    const [, { lastInsertRowid }] = await Promise.all([
+    const [, entry] = await Promise.all([
       tx.execute('UPDATE concurrent_total SET n = ?', [total + 1]),
       tx.execute('INSERT INTO concurrent_entries (tag) VALUES (?)', [tag]),
     ]);
-    return () => void entries.set(Number(lastInsertRowid), tag);
+    // Reading the id before the commit would cause conflicts that hide a lost update.
+    return () => void entries.set(Number(entry.lastInsertRowid), tag);
   };
 
   const changeShift: Body = async (tx, random) => {
@@ -65,8 +66,8 @@ function create(context: WorkloadContext): WorkloadRun {
     const ids = await tx.queryColumn('SELECT id FROM concurrent_bookings WHERE room = ?', [room]);
     await think(random);
     if (ids.length === 0) {
-      const id = await tx.queryValue<number>(BOOK, [room]);
-      return () => booked(id);
+      const booking = await tx.execute(BOOK, [room]);
+      return () => booked(Number(booking.lastInsertRowid));
     }
     await tx.execute('DELETE FROM concurrent_bookings WHERE room = ?', [room]);
     return () => demand(ids.length === 1, () => `phantom: room ${room} has the bookings ${ids}`);

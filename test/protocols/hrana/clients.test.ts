@@ -129,8 +129,12 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
       all.push(tx);
     }
     const ids = [];
+    // The last one has been told the generated id 1, which another row gets first.
     for (const [n, tx] of all.entries())
-      ids.push((await tx.batch([`INSERT INTO t VALUES (${n % 2})`]))[0]!.lastInsertRowid);
+      ids.push(
+        (await tx.batch([`INSERT INTO t (rowid, a) VALUES (${n < 2 ? n + 1 : null}, ${n})`]))[0]!
+          .lastInsertRowid,
+      );
     await all[1]!.commit();
     await all[0]!.commit();
     await expect(all[2]!.commit()).rejects.toMatchObject({
