@@ -47,9 +47,18 @@ test.each([
   expect(seen).toEqual(all.map((_, n) => (n < ended ? 'TRANSACTION_ENDED' : n)));
 });
 
+test('old snapshots expire on a full disk', async () => {
+  const { node, versions } = await open({ pageCacheBytes: MIB, minFreeBytes: 4 * MIB });
+  const all = await versions(() => node.service.openExport());
+  expect(all[0]!.pin.isExpired).toBe(false);
+  (node.service.inside as NodeInside).options.storage.folder!.freeBytes = () => 3 * MIB;
+  await expect.poll(() => all[0]!.pin.isExpired).toBe(true);
+  expect(all.at(-1)!.pin.isExpired).toBe(false);
+});
+
 test('the oldest exports and downloads of observers expire', async () => {
   const { node, versions } = await open(IN_MEMORY);
-  const { stateMachine } = (node as unknown as NodeInside).replica;
+  const { stateMachine } = (node.service.inside as NodeInside).replica;
   const all = await versions(() => ({
     file: stateMachine.openExport(),
     state: stateMachine.freeze([]),

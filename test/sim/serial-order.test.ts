@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import type { InteractiveTransaction as Tx } from '../../src/client/interactive/contract.ts';
+import { hardStepLimit } from '../../wasm/limits.ts';
 import { codeOf } from '../access/kit.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 
@@ -105,19 +106,28 @@ test('a row id cannot be read while the commit may change it', async () => {
   expect(read()).toBe(2);
 });
 
-test('a commit that becomes a long write is not older than the writes before it', async () => {
-  const { db, pass, balances, cluster } = await open();
-  await db.cluster.settings({ softSteps: 100_000, hardSteps: 1_000_000 });
-  const tx = await db.begin({ ...CONCURRENT, slow: true });
-  const work =
-    'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) SELECT min(i) FROM n';
-  await tx.execute(deposit(`(${work})`));
-  await pass(50);
-  await db.execute(deposit(20));
-  await tx.commit();
-  expect(await balances()).toEqual([100, 120, 121]);
-  cluster.converge();
-});
+test.each([
+  ['goes straight to a trial', 'concurrent', 100],
+  ['is deferred to a trial', 'immediate', 100_000],
+] as const)(
+  'a commit that %s is not older than a write that passes it',
+  async (_, mode, softSteps) => {
+    const { db, pass, balances, cluster } = await open();
+    const limit = (steps: number) =>
+      db.settings.set({ softSteps: steps, hardSteps: hardStepLimit(steps) });
+    await limit(softSteps);
+    const tx = await db.begin({ mode, slow: true });
+    const work =
+      'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT min(i) FROM n';
+    await tx.execute(deposit(`(${work})`));
+    await limit(100);
+    const other = cluster.connect([1, 2, 3]).execute(deposit(20));
+    await pass(500);
+    await Promise.all([tx.commit(), other]);
+    expect(await balances()).toEqual([100, 120, 121]);
+    cluster.converge();
+  },
+);
 
 describe.each(['concurrent', 'immediate'] as const)('a %s callback', (mode) => {
   const fail = (tx: Tx) => tx.execute(ADD, [-1]);

@@ -179,7 +179,7 @@ test('a callback does not run again while its pipelined commit may succeed', asy
       number === 3
         ? { state: State.ended, ticket: 0, results: transactionEnded('it is gone') }
         : { state: State.writing, ticket: 7, results };
-    if (action !== 'commit') queueMicrotask(() => respond(stepOutcome(response)));
+    if (action !== 'commit') void tick().then(() => respond(stepOutcome(response)));
     else
       void tick()
         .then(tick)
