@@ -61,7 +61,7 @@ test('the oldest exports and downloads of observers expire', async () => {
   const { stateMachine } = (node.service.inside as NodeInside).replica;
   const all = await versions(() => ({
     file: stateMachine.openExport(),
-    state: stateMachine.freeze([]),
+    state: stateMachine.freeze!([]),
   }));
   const tooOld = expect.objectContaining({ code: 'SNAPSHOT_TOO_OLD' });
   expect(() => all[0]!.file.read(MIB)).toThrow(tooOld);

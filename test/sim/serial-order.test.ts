@@ -134,7 +134,7 @@ describe.each(['concurrent', 'immediate'] as const)('a %s callback', (mode) => {
   const ignore = (): void => {};
   const STYLES: readonly [string, string, (tx: Tx) => unknown][] = [
     ['is still running', 'SQL_CONSTRAINT', (tx) => void fail(tx)],
-    ['failed earlier', 'SQL_CONSTRAINT', (tx) => fail(tx) && tx.query('SELECT 1')],
+    ['failed earlier', 'SQL_CONSTRAINT', (tx) => [fail(tx), tx.query('SELECT 1')][1]],
     [
       'has only then and finally',
       'SQL_CONSTRAINT',
@@ -151,7 +151,7 @@ describe.each(['concurrent', 'immediate'] as const)('a %s callback', (mode) => {
       'SQL_CONSTRAINT',
       (tx) => void (async () => await fail(tx))().catch(ignore),
     ],
-    ['precedes its own commit', 'SQL_CONSTRAINT', (tx) => fail(tx) && tx.commit()],
+    ['precedes its own commit', 'SQL_CONSTRAINT', (tx) => [fail(tx), tx.commit()][1]],
     ['fails in the client', 'NO_ROWS', (tx) => void tx.queryOne('SELECT 1 WHERE 0')],
     ['has a catch', 'OK', (tx) => void fail(tx).finally(ignore).catch(ignore)],
     ['has two handlers', 'OK', (tx) => void fail(tx).then(ignore, () => {})],

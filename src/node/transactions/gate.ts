@@ -119,10 +119,11 @@ export class TransactionGate implements WriteGate {
     const isLast =
       ordinal === this.#node.replica.proposals.sqlOrder.count && !this.#open.lock.isHeld;
     // A deferred commit loses its place in the log.
-    if (commit && !(isLong && isLast))
+    if (commit)
       this.#putTranscript(write, decodeCommand(commandBytes(write)), {
         ...commit,
-        isOvertaken: true,
+        isSlow: commit.isSlow || commit.transaction.slow,
+        isOvertaken: commit.isOvertaken || !isLong || !isLast,
       });
     if (isLong) this.#long.add(write);
     else this.#long.postpone(write);
