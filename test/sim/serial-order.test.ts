@@ -11,8 +11,11 @@ const deposit = (amount: number | string, order = 'at'): string =>
   `INSERT INTO ledger (balance) VALUES (${amount} + (SELECT balance FROM ledger ORDER BY ${order} DESC))`;
 const ADD = 'INSERT INTO t (v) VALUES (?)';
 
-async function open(level = 4) {
-  const running = runningCluster('serial', { featureLevel: { 1: level, 2: level, 3: level } });
+async function open(level = 4, limits = {}) {
+  const running = runningCluster('serial', {
+    featureLevel: { 1: level, 2: level, 3: level },
+    limits,
+  });
   const db = running.cluster.connect([1, 2, 3]);
   await db.batch(`
     CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v CHECK (v >= 0));
@@ -112,7 +115,8 @@ test.each([
 ] as const)(
   'a commit that %s is not older than a write that passes it',
   async (_, mode, softSteps) => {
-    const { db, pass, balances, cluster } = await open();
+    // A write in the same entry would wait for the deferred commit.
+    const { db, pass, balances, cluster } = await open(4, { maxBatchCommands: 1 });
     const limit = (steps: number) =>
       db.settings.set({ softSteps: steps, hardSteps: hardStepLimit(steps) });
     await limit(softSteps);

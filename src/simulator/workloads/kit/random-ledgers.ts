@@ -53,7 +53,7 @@ export function drawStatement(
   const [{ name }, other] = [random.pick(tables), random.pick(tables).name];
   const newest = `FROM ${other} ORDER BY ${random.pick(['', 'at DESC, '])}rowid DESC LIMIT 1`;
   const key = random.below(12);
-  const value = random.pick([`${carried}`, `${key - 1}`, `coalesce((SELECT v + 1 ${newest}), 0)`]);
+  const value = random.pick([`${carried}`, `${key - 5}`, `coalesce((SELECT v + 1 ${newest}), 0)`]);
   const returning = random.pick(['', '', '', ' RETURNING rowid', ' RETURNING at', ' RETURNING *']);
   return random.pick([
     `INSERT INTO ${name} (tag) VALUES (${tag})${returning}`,
