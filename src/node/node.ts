@@ -455,7 +455,12 @@ export class Node implements NodeParts {
     const now = this.now();
     if (now - this.#maintainedAt >= MAINTENANCE_MS) {
       this.#maintainedAt = now;
-      this.#maintain();
+      try {
+        this.#maintain();
+      } catch (error) {
+        // The page store records a failed read, and the node stops on its next tick.
+        if (!this.replica.stateMachine.failure) throw error;
+      }
     }
   }
 
