@@ -13,6 +13,8 @@
  * cache eviction, cache reservations, UPDATE and DELETE with LIMIT, TEMP objects, writes to
  * `sqlite_sequence`, larger values on servers, demotions, long writes, `cpuMs`, engine switches,
  * vectors and the added SQL functions, offline uploads, the `edit` right |
+ * | 4 | 0.4 | fuel, transcripts with the entry's time and final row ids, a random series for each
+ * statement of an offline write, the cluster id in webhook messages |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
