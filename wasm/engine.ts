@@ -238,6 +238,8 @@ export interface Writer extends Connection, Evictable {
   readonly usedFuel: number;
   /** The fuel that all commands have used to compile SQL, which caches may save later ones. */
   readonly compiledFuel: number;
+  /** Charges a metered command for work between its statements. The next statement fails if none is left. */
+  useFuel(fuel: number): void;
   /** Drops all TEMP objects. This counts towards no budget. */
   dropTemp(): void;
   /** `sqlite3_get_autocommit`: true when no transaction is open. */

@@ -20,6 +20,8 @@ export const HOST_FUEL = {
   call: 2_000,
   /** A byte that such a function scans. */
   byte: 100,
+  /** Creating and storing the error of a statement that is rolled back. */
+  failure: 1_000_000,
 } as const;
 
 /** Bytes that a linear function may scan per step. */

@@ -106,6 +106,30 @@ describe.runIf(isMetered)('in the log', { timeout: 120_000 }, () => {
     ]);
   });
 
+  test('the work that FTS5 leaves to the commit is charged to its write', () => {
+    send('CREATE VIRTUAL TABLE f USING fts5(a)');
+    send(
+      "INSERT INTO f (f, rank) VALUES ('automerge', 0), ('crisismerge', 1999), ('secure-delete', 1)",
+    );
+    send("INSERT INTO f (rowid, a) SELECT -value, 'm' FROM generate_series(1, 400)");
+    send(
+      "INSERT INTO f (rowid, a) SELECT 1, group_concat('w' || value, ' ') FROM generate_series(1, 8000)",
+    );
+    const slow = 'DELETE FROM f WHERE rowid = 1';
+    expect(apply('INSERT INTO t VALUES (1)', slow, 'SELECT 1')).toEqual([
+      'ok',
+      'deferred',
+      'postponed',
+    ]);
+    const resolution = { steps: 100, wall: TEST_WALL, seed: testSeed(1) };
+    expect(send({ operation: execute(slow), extras: { resolution } })).toEqual(['SQL_TIMEOUT']);
+    expect(select("SELECT f.rowid, x FROM f('w7'), t")).toEqual([[1, 1]]);
+  });
+
+  test('failing statements count', () => {
+    expect(apply({ op: 'batch', atomic: false, sql: 'x;'.repeat(3000) })).toEqual(['deferred']);
+  });
+
   test('the writes of an entry have separate budgets', () => {
     expect(apply(work(500), work(500), work(500))).toEqual(['ok', 'ok', 'ok']);
   });

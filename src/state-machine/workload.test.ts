@@ -185,7 +185,7 @@ describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 120_00
       expect(local![i]!.fuel).toBeLessThan(1.1 * fuel + saved + 2 * FUEL_PER_STEP);
     // Part of feature level 4: another total could change which writes of a stored log are deferred.
     expect(local!.reduce((sum, { fuel }) => sum + fuel, 0)).toBe(
-      changeMs ? 1_443_795_626 : 903_453_963,
+      changeMs ? 1_473_173_769 : 928_986_283,
     );
     for (const machine of machines) machine.close();
   });

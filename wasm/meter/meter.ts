@@ -70,6 +70,10 @@ export class Meter {
     if (this.#depth > 0) this.#counter.useFuel(fuel);
   }
 
+  useBetweenCalls(fuel: number): void {
+    if (this.#limit !== undefined) this.used += fuel;
+  }
+
   /** Sets the counter, and returns the fuel used since it was last set to a finite amount. */
   refill(fuel: number): number {
     const used = this.#filled === Infinity ? 0 : this.#filled - this.#counter.getFuel();

@@ -124,6 +124,10 @@ export class WriterConnection extends Connection implements Writer {
     }
   }
 
+  useFuel(fuel: number): void {
+    this.instance.meter.useBetweenCalls(fuel);
+  }
+
   get usedFuel(): number {
     return this.instance.meter.used;
   }

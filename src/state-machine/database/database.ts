@@ -39,7 +39,7 @@ import { runMigrate } from './migrations.ts';
 import { startCalls } from './module-calls.ts';
 import { adopt, applyInThread, type EntryThread, type Prepared } from './offload.ts';
 import { PartialFailures } from './partial-failure.ts';
-import { slicedSavepoint } from './savepoint.ts';
+import { flushVirtualTables, slicedSavepoint } from './savepoint.ts';
 import type { TableMarks } from './table-marks.ts';
 import { runTxn } from './txn.ts';
 import { runUpload } from './upload.ts';
@@ -488,16 +488,15 @@ export class Database {
   }
 
   /**
-   * Runs a command and forces the work that it would leave to COMMIT. Opening a savepoint makes
-   * FTS5 flush its pending writes, so a full database fails the command that caused it.
+   * Runs a command and forces the work that it would leave to COMMIT, so that a full database or
+   * exhausted fuel fails the command that caused it.
    */
   #runCarefully(): Sliced<OperationResult> {
     const { writer } = this.#transaction;
     const dispatched = this.#dispatch();
     return slicedSavepoint(this.context, 'careful', function* () {
       const result = yield* dispatched;
-      writer.exec('SAVEPOINT settled');
-      writer.exec('RELEASE settled');
+      flushVirtualTables(writer);
       return result;
     });
   }
@@ -534,6 +533,8 @@ export class Database {
   /** Returns the error, or null on success. */
   #commit(): SqlError | null {
     try {
+      const mayHaveWork = this.#transaction.hasCommands && !this.#careful;
+      if (this.context.level > 3 && mayHaveWork) this.#flush();
       this.#transaction.writer.exec('COMMIT');
       return null;
     } catch (error) {
@@ -542,11 +543,32 @@ export class Database {
     }
   }
 
+  /** Meters the work that the commands have left to COMMIT. Deleting one row of an FTS5 table can leave minutes. */
+  #flush(): void {
+    const { writer, fuel } = this.#transaction;
+    fuel.endPass();
+    writer.beginCommand({
+      steps: Infinity,
+      memoryBytes: Infinity,
+      fuel: fuel.limit(writer, this.#admission!.long),
+      statementFuel: this.context.mayOffload ? LOOP_STEPS * LONG_FUEL_PER_STEP : Infinity,
+    });
+    try {
+      flushVirtualTables(writer);
+    } finally {
+      this.#endCommand();
+    }
+  }
+
   /** Handles a failed COMMIT. Returns false if the commands must run again in careful mode. */
   *#commitFailed(admission: AdmittedEntry, first: SqlError): Sliced<boolean> {
     const transaction = this.#transaction;
     for (let error: SqlError | null = first; error !== null; error = this.#commit()) {
-      if (isCrash(error)) {
+      if (isOutOfFuel(error)) {
+        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
+        transaction.dropInstance();
+      }
+      if (isCrash(error) && !isOutOfFuel(error)) {
         // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (this.store.epoch !== this.#epoch) {
           transaction.dropInstance();

@@ -105,6 +105,11 @@ export class EntryTransaction {
     return this.#writer ?? this.#open();
   }
 
+  /** Whether a command has run since BEGIN and is retained. */
+  get hasCommands(): boolean {
+    return this.#finishedCommands.length > 0;
+  }
+
   get engineBytes(): number {
     return this.#writer?.memoryBytes() ?? 0;
   }

@@ -67,6 +67,11 @@ export class EntryFuel {
     if (!this.isFreshRun) this.#wasted += writer.compiledFuel + this.#pageCache;
   }
 
+  /** Precedes the commit. It has its own budget, and so has the second pass that follows a failed one. */
+  endPass(): void {
+    this.#wasted = 0;
+  }
+
   /** Records that the writer has repeated an earlier command. */
   redone(writer: Writer): void {
     this.used += writer.usedFuel;

@@ -1,5 +1,6 @@
 /** Savepoints for commands of several statements, and the check of deferred foreign keys. */
 import type { Writer } from '../../../wasm/engine.ts';
+import { HOST_FUEL } from '../../../wasm/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Capture } from '../capture/capture.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -35,6 +36,12 @@ export function* slicedSavepoint<T>(
   }
 }
 
+/** Opening a savepoint makes FTS5 do the work that it would leave to COMMIT. */
+export function flushVirtualTables(writer: Writer): void {
+  writer.exec('SAVEPOINT settled');
+  writer.exec('RELEASE settled');
+}
+
 function release(context: Undoable, name: string): void {
   refuseDanglingKeys(context);
   context.writer.exec(`RELEASE ${name}`);
@@ -43,6 +50,7 @@ function release(context: Undoable, name: string): void {
 function undo(context: Undoable, name: string, error: unknown): void {
   const { writer } = context;
   if (isCrash(error) || isLimit(error) || writer.autocommit()) return;
+  writer.useFuel(HOST_FUEL.failure);
   writer.exec(`ROLLBACK TO ${name}`);
   writer.exec(`RELEASE ${name}`);
   context.undone = true;

@@ -26,6 +26,7 @@ import { awaitWriter } from '../database/entry-transaction.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { CommandContext, type CommandModules, EntryHost } from '../database/executor.ts';
 import { longFuel } from '../database/fuel.ts';
+import { flushVirtualTables } from '../database/savepoint.ts';
 import { TableMarks } from '../database/table-marks.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-state.ts';
@@ -244,6 +245,8 @@ export class View {
     const { context, pages } = must(this.#instance);
     const { writer, keys, settings } = context;
     try {
+      // COMMIT is not metered.
+      if (keep && opening.level > 3 && context.hasWritten) flushVirtualTables(writer);
       const isLarge = pages.target.bytesHeld > settings.softMemoryBytes / 2;
       const own = Math.max(writer.endCommand().steps, Math.floor(writer.usedFuel / FUEL_PER_STEP));
       const steps = own + (opening.progress?.steps ?? 0);
