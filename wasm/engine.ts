@@ -436,8 +436,11 @@ export function isOutOfFuel(error: unknown): boolean {
 
 /** The error of a statement that was stopped, also by its fuel. */
 export function interruptedError(kind: 'steps' | 'timeout'): SqlError {
-  const reason = kind === 'steps' ? 'its budget of steps is used up' : 'its deadline has passed';
-  return new SqlError(kind, 9, 'SQLITE_INTERRUPT', `the statement ran too long: ${reason}`);
+  const message =
+    kind === 'steps'
+      ? 'the statement ran too long: its budget of steps is used up'
+      : 'the statement ran too long: its deadline has passed';
+  return new SqlError(kind, 9, 'SQLITE_INTERRUPT', message);
 }
 
 export type Counters = readonly [lastInsertRowid: bigint, changes: number, total: number];

@@ -1,5 +1,6 @@
 /** Tests what happens to writes between their return and their upload. */
 import { expect, test } from 'vitest';
+import { EXPENSIVE } from '../kit/expensive-sql.ts';
 import { TOKEN } from '../kit/guarded-cluster.ts';
 import { ADD, IDS, INCREMENT, TALLY, withCluster, withDevice } from './kit.ts';
 
@@ -50,3 +51,19 @@ test("each uploaded write counts for the token's writesPerSecond", async () => {
   await device.until(({ pending }) => pending === 0);
   expect([await server.queryValue(TALLY), sync.status().rejected]).toEqual([600, 0]);
 });
+
+test('a write that exhausts its fuel only in the cluster is rejected, and the others are applied', async () => {
+  const { server, device, db } = await withDevice();
+  await server.settings.set({ softSteps: 100, hardSteps: 1100, slowSteps: 1100 });
+  await device.disconnect();
+  await db.execute(INCREMENT);
+  const slow = await db.execute(ADD, ['a', '']);
+  const last = await db.execute(INCREMENT);
+  await server.execute(
+    `CREATE TRIGGER slow AFTER INSERT ON todos BEGIN SELECT (${EXPENSIVE.conversions}); END`,
+  );
+  device.reconnect();
+  await expect(slow.confirmed).rejects.toMatchObject({ code: 'SQL_TIMEOUT' });
+  await last.confirmed;
+  expect([await server.queryValue(TALLY), await server.queryColumn(IDS)]).toEqual([2, []]);
+}, 120_000);
