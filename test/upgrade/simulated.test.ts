@@ -17,6 +17,10 @@ describe.each(RELEASES)('from %s', (commit) => {
   const upgradeFrom = RELEASED_LEVELS[commit]!;
   // Release 0.1 has no tokens.
   const hasTokens = upgradeFrom > 1;
+  // A leader of 0.3 assigns row ids out of order, which `serial` detects. So that workload starts after the upgrade.
+  const workloads = WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret).map((one) =>
+    one.name === 'serial' && upgradeFrom === 3 ? { ...one, level: 4 } : one,
+  );
   let earlierRelease: Release;
   beforeAll(async () => {
     earlierRelease = await releasedNode(commit);
@@ -31,7 +35,7 @@ describe.each(RELEASES)('from %s', (commit) => {
       const { failure, counts } = await simulate(seed, {
         engine: loadSqliteEngine(),
         kind: 'node',
-        workloads: WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret),
+        workloads,
         swarm: {
           upgrade: true,
           upgradeFrom,
