@@ -70,6 +70,34 @@ export function nameOf(sql: string, token: Token | undefined): string {
   return token ? foldCase(unquoted(sql.slice(token.from, token.to))) : '';
 }
 
+export function stringsIn(sql: string): string[] {
+  return [...tokensOf(sql)].flatMap(({ from, to }) =>
+    sql[from] === "'" ? [unquoted(sql.slice(from, to))] : [],
+  );
+}
+
+export function calls(tokens: readonly Token[], functions: RegExp): boolean {
+  return tokens.some(({ word }, at) => tokens[at + 1]?.word === '(' && functions.test(word));
+}
+
+/** Whether an expression may name a column. Most keywords count as names. */
+export function readsColumn(tokens: readonly Token[]): boolean {
+  return tokens.some(
+    ({ word }, at) =>
+      /^[A-Z_"`[\u0080-\uffff]/.test(word) &&
+      !/^(AS|NULL|TRUE|FALSE|CURRENT_(DATE|TIME|TIMESTAMP))$/.test(word) &&
+      tokens[at - 1]?.word !== 'AS' &&
+      tokens[at + 1]?.word !== '(',
+  );
+}
+
+export function readsTable({ tokens }: Insert): boolean {
+  return tokens.some(
+    ({ word }, at) =>
+      /^(FROM|JOIN)$/.test(word) && !/^(\(|JSON|GENERATE_)/.test(tokens[at + 1]?.word ?? ''),
+  );
+}
+
 /** `max` and `min` are aggregates only with one argument. */
 function isAggregate(expression: readonly Token[]): boolean {
   const text = expression.map(({ word }) => (word[0] === "'" ? '' : word)).join(' ');

@@ -2,7 +2,7 @@
 import type { ReadableState } from '../state-machine/contract.ts';
 import { foldCase } from '../wire/sql-names.ts';
 import { splitStatements } from '../wire/sql-statements.ts';
-import { tokensOf } from '../wire/sql-tokenizer.ts';
+import { type Token, tokensOf } from '../wire/sql-tokenizer.ts';
 import { type Insert, parseInsert } from './insert-syntax.ts';
 import { readAll } from './replica-reads.ts';
 
@@ -12,6 +12,7 @@ const CACHED_CHARS = 256 * 1024;
 /** A primary key is the rowid exactly if it has no index. */
 const COLUMNS = `SELECT name, pk, pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')
   FROM pragma_table_xinfo(?1) WHERE NOT hidden`;
+const INTEGER_KEY = `SELECT name FROM pragma_table_xinfo(?) WHERE pk AND instr(upper(type), 'INT')`;
 const UNIQUE = `SELECT min(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
   WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(*) = 1`;
 const REFERENCES = 'SELECT "from", "table", "to" FROM pragma_foreign_key_list(?)';
@@ -23,6 +24,8 @@ export interface Table {
   readonly primaryKey: readonly string[];
   /** The INTEGER PRIMARY KEY. */
   readonly id: string | undefined;
+  /** The only column of the primary key, if it has an integer type. It need not be the rowid. */
+  readonly integerKey: string | undefined;
   /** The names by which SQL can refer to the rowid. */
   readonly rowidNames: readonly string[];
   /** The columns that are unique on their own. */
@@ -35,6 +38,7 @@ export class Schema {
   readonly #state: ReadableState;
   readonly #tables = new Map<string, Table>();
   readonly #inserts = new Map<string, Insert | null>();
+  readonly #triggerInserts = new Map<string, string[]>();
   #chars = 0;
   #types: ReadonlyMap<string, string> | undefined;
   #triggerSteps: readonly string[] | undefined;
@@ -50,9 +54,11 @@ export class Schema {
     const rows = this.#names(COLUMNS, name);
     const columns = rows.map(([column]) => column);
     const ids = rows.flatMap(([column, , isId]) => (isId === '1' ? [column] : []));
+    const primaryKey = rows.flatMap(([column, place]) => (place === '0' ? [] : [column]));
     const table = {
       columns,
-      primaryKey: rows.flatMap(([column, place]) => (place === '0' ? [] : [column])),
+      primaryKey,
+      integerKey: primaryKey.length === 1 ? this.#names(INTEGER_KEY, name)[0]?.[0] : undefined,
       id: ids[0],
       rowidNames: [...ids, ...['rowid', '_rowid_', 'oid'].filter((one) => !columns.includes(one))],
       unique: [...ids, ...this.#names(UNIQUE, name).flat()],
@@ -62,21 +68,26 @@ export class Schema {
     return table;
   }
 
-  /** `table`, `view`, or undefined for any other name. */
+  /** `table`, `virtual`, `view`, or undefined for any other name. */
   typeOf(name: string): string | undefined {
-    const sql = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')";
+    const sql = `SELECT name, iif(type = 'table' AND rootpage = 0, 'virtual', type)
+      FROM sqlite_schema WHERE type IN ('table', 'view')`;
     this.#types ??= new Map(this.#names(sql).map(([found, type]) => [found, type]));
     return this.#types.get(name);
   }
 
   /** The INSERT statements of all triggers that write to `table`. */
   triggerInserts(table: string): string[] {
+    const known = this.#triggerInserts.get(table);
+    if (known !== undefined) return known;
     const query = "SELECT sql FROM sqlite_schema WHERE type = 'trigger'";
     this.#triggerSteps ??= (readAll(this.#state, query).flat() as string[]).flatMap((sql) => {
       const begin = [...tokensOf(sql)].find(({ word }) => word === 'BEGIN');
       return splitStatements(sql.slice(begin?.to)).statements;
     });
-    return this.#triggerSteps.filter((sql) => this.insert(sql)?.table === table);
+    const steps = this.#triggerSteps.filter((sql) => this.insert(sql)?.table === table);
+    this.#triggerInserts.set(table, steps);
+    return steps;
   }
 
   insert(sql: string): Insert | null {
@@ -96,6 +107,15 @@ export class Schema {
   rowidPlace({ table, columns }: Insert): number {
     const { rowidNames, columns: all } = this.table(table);
     return (columns ?? all).findIndex((name) => rowidNames.includes(name));
+  }
+
+  /** What an INSERT stores in `column`: nothing for a default, and null if its outline does not tell. */
+  expressions(insert: Insert, column: string): (readonly Token[])[] | null {
+    const place = (insert.columns ?? this.table(insert.table).columns).indexOf(column);
+    if (place < 0) return [];
+    const found = insert.rows.map((row) => row[place] ?? []);
+    const isCompound = insert.tokens.some(({ word, depth }) => depth === 0 && word === 'UNION');
+    return !isCompound && found[0]?.length ? found : null;
   }
 
   #names(sql: string, ...params: string[]): [string, string, string][] {

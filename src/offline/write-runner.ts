@@ -11,9 +11,11 @@ import { decodeOutcome } from '../wire/result.ts';
 import { quotedName } from '../wire/sql-names.ts';
 import { tokensOf } from '../wire/sql-tokenizer.ts';
 import { seedsEachStatement } from '../wire/upload.ts';
+import { computedKeys } from './keys/computed-keys.ts';
 import { refuseGeneratedIds } from './keys/integer-ids.ts';
 import { assignedIds, ProvisionalIds, type RowId } from './keys/provisional-ids.ts';
 import { type DryRun, hasOneRow, keyChecks } from './keys/random-keys.ts';
+import { hasFixedDraws, refuseVirtualKeys } from './keys/uncheckable-keys.ts';
 import type { Write } from './outbox.ts';
 import type { Overlay, RunOptions } from './overlay.ts';
 import { needsConnection } from './protocol.ts';
@@ -40,9 +42,11 @@ export class WriteRunner {
     const overlay = this.#overlay;
     const ran = (statement: TracedStatement): void =>
       this.#ids.add(assignedIds(overlay.schema, statement), writes.at(-1)!.id);
+    const wantsValues = (table: string, sql: string): boolean =>
+      computedKeys(overlay.schema, table, sql).length > 0;
     this.#ids.forgetBefore(writes[0]?.id ?? Infinity);
     overlay.rebase(machine);
-    overlay.apply(writes, { listener: { ran } });
+    overlay.apply(writes, { listener: { ran, wantsValues } });
   }
 
   /**
@@ -83,6 +87,7 @@ export class WriteRunner {
     const ran = (statement: TracedStatement): void => {
       guard(statement);
       assigned.push(assignedIds(schema, statement));
+      if (statement.usedRandom) refuseVirtualKeys(schema, statement);
       if (isChecked || !statement.usedRandom) return;
       const hasOwnSeed = assigned.length === 1 || seedsEachStatement(write.seed);
       if (statement.changes === null) this.#requireFixedRows(statement);
@@ -92,7 +97,7 @@ export class WriteRunner {
     const listener = {
       ran,
       begin: () => void (assigned = []),
-      wantsValues: (table: string) => this.#ids.referencesOf(schema, table).length > 0,
+      wantsValues: (table: string, sql: string) => this.#ids.wantsValues(schema, table, sql),
     };
     const encoded = originalOutcome(write, this.#overlay.apply([write], { listener })[0]!);
     if (needsChecks) return null;
@@ -105,7 +110,7 @@ export class WriteRunner {
   /** Without the pre-update hook there are no checks, so only statements that need none may use random values. */
   #requireFixedRows({ sql, written }: TracedStatement): void {
     if (written.length === 0) return;
-    if (written.length === 1 && this.#overlay.schema.insert(sql)?.hasFixedRows) return;
+    if (written.length === 1 && hasFixedDraws(this.#overlay.schema.insert(sql))) return;
     throw needsConnection(
       'on this engine, a statement that uses random values and selects rows or fires triggers',
       'pass the values as parameters',

@@ -53,6 +53,9 @@ describe('a random key that would move rejects its write', () => {
   test.each([
     'UPDATE tally SET n = 1',
     `${COPY} LIMIT 1`,
+    "INSERT INTO tasks (title, due) SELECT title, date('now', place || ' days') FROM template ORDER BY place",
+    `INSERT INTO todos VALUES ('map', (SELECT json_group_object(title, uuid4()) FROM (SELECT title FROM template ORDER BY place)), 0);
+      INSERT INTO tasks (id, title) SELECT value, key FROM json_each((SELECT title FROM todos)); DELETE FROM todos`,
     "INSERT INTO tasks (title) SELECT title || printf('%100s', '') FROM template ORDER BY place",
     'INSERT INTO numbered SELECT random(), title FROM (SELECT title FROM template ORDER BY place LIMIT 9)',
     'UPDATE tasks SET id = uuid4() WHERE title = (SELECT title FROM template ORDER BY place)',
@@ -131,6 +134,76 @@ describe('random keys stay with their rows', () => {
     expect(await upload()).toEqual([]);
     expect(await server.query(`${KEYS} DESC LIMIT 1`)).toEqual(last);
   });
+});
+
+test('random keys that cannot be checked are refused', async () => {
+  const { db, upload } =
+    await offlineWith(`${TASKS}; CREATE VIRTUAL TABLE search USING fts5 (id UNINDEXED, title);
+    CREATE TRIGGER copy AFTER INSERT ON tasks BEGIN INSERT INTO search VALUES (NEW.id, NEW.title); END;
+    CREATE VIRTUAL TABLE log USING fts5 (id UNINDEXED, title);
+    CREATE TRIGGER draw AFTER UPDATE ON template BEGIN INSERT INTO log VALUES (uuid4(), NEW.title); END`);
+  await db.execute(COPY);
+  await db.execute("INSERT INTO search VALUES (uuid4(), 'a'), (uuid4(), 'b')");
+  await db.execute("INSERT INTO tasks (title) VALUES ('a' || date()), ('b' || date())");
+  await db.execute(
+    "INSERT INTO tasks (title, at, due) SELECT title, 'on ' || CURRENT_DATE, date('now', place || ' days') FROM template",
+  );
+  for (const sql of [
+    "INSERT INTO tasks (title, place) SELECT title || ' copied ' || date('now'), place FROM template",
+    "INSERT INTO tasks (title) SELECT json_object('title', title, 'at', CURRENT_TIMESTAMP) FROM template LIMIT 1",
+    "INSERT INTO tasks (title, due) SELECT 'x', date('now', place || ' days') FROM template LIMIT 1",
+    'INSERT INTO search SELECT uuid4(), title FROM template',
+    `${COPY}; UPDATE search SET id = uuid4()`,
+    'UPDATE template SET place = 1',
+  ])
+    expect(await errorOf(db.batch(sql)), sql).toMatchObject(REFUSED);
+  expect(await upload()).toEqual([]);
+  expect(await db.queryValue('SELECT count(*) FROM search')).toBe(10);
+});
+
+test.each([
+  '(id INT PRIMARY KEY, title)',
+  '(id INTEGER PRIMARY KEY, title) WITHOUT ROWID',
+  '(id TEXT UNIQUE, title)',
+])('a computed key is provisional in %s', async (table) => {
+  const { server, device, db, upload } = await offlineWith(
+    `CREATE TABLE items ${table}; CREATE TABLE notes (item REFERENCES items (id))`,
+  );
+  await db.execute("INSERT INTO items VALUES (10, 'given')");
+  await db.execute("INSERT INTO items SELECT coalesce(max(id), 0) + 1, 'mine' FROM items");
+  const id = await db.queryValue("SELECT id FROM items WHERE title = 'mine'");
+  for (const open of [async () => device.node, () => device.reload()]) {
+    const { client } = await open();
+    for (const sql of [
+      "UPDATE items SET title = '' WHERE id = ?",
+      "REPLACE INTO items VALUES (?, '')",
+      'INSERT INTO notes VALUES (?)',
+      'UPDATE tally SET n = (SELECT length(title) FROM items WHERE id = ?)',
+    ])
+      expect(await errorOf(client.execute(sql, [id!])), sql).toMatchObject(REFUSED);
+  }
+  await device.node.client.execute('DELETE FROM items WHERE id = 10');
+  await server.execute("INSERT INTO items VALUES (11, 'theirs')");
+  expect(await upload()).toEqual([]);
+  expect(await server.queryColumn('SELECT title FROM items ORDER BY id')).toEqual([
+    'theirs',
+    'mine',
+  ]);
+});
+
+test('a write may look up a provisional rowid that equals one of its numbers', async () => {
+  const { server, db, upload } = await offlineWith(TEMPLATE);
+  const lookup = 'WHERE rowid IN (SELECT rowid FROM todos';
+  await db.execute(ADD, ['mine', '']);
+  for (const rest of ['WHERE 1 = rowid)', 'WHERE 0 UNION SELECT 1)', 'WHERE 0) OR rowid = 1'])
+    expect(await errorOf(db.execute(`DELETE FROM todos ${lookup} ${rest}`)), rest).toMatchObject(
+      REFUSED,
+    );
+  await db.execute(`UPDATE todos SET done = 1 ${lookup} WHERE id = 'mine')`);
+  await db.execute(`DELETE FROM todos ${lookup} ORDER BY id LIMIT 1)`);
+  await server.execute(ADD, ['theirs', '']);
+  expect(await upload()).toEqual([]);
+  expect(await server.query('SELECT id, done FROM todos')).toEqual([{ id: 'theirs', done: 0 }]);
 });
 
 describe('integer ids', () => {

@@ -12,11 +12,12 @@ import type {
 import { hexOf } from '../../wire/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import { tokensOf, unquoted } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { stringsIn } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';
 import { paramsOf } from '../write-forms.ts';
-import { assignedIds } from './provisional-ids.ts';
+import { assignedRowids } from './provisional-ids.ts';
+import { hasFixedDraws, refuseTimedRows } from './uncheckable-keys.ts';
 
 /** Changes every field of a date and a time. The short shift is for a write that selects rows by time. */
 const CLOCK_SHIFTS_MS = [400 * 86_400_000 + 3_661_001, 1001];
@@ -45,7 +46,7 @@ interface Keyed {
 /** Whether the random values of a statement can only go to one row, whatever the data. */
 export function hasOneRow(schema: Schema, { sql, written, changes }: TracedStatement): boolean {
   const insert = schema.insert(sql);
-  if (!insert?.hasFixedRows || insert.rows.length > 1 || written.length > 1) return false;
+  if (!hasFixedDraws(insert) || insert.rows.length > 1 || written.length > 1) return false;
   return changes!.every(({ isIndirect }) => !isIndirect);
 }
 
@@ -57,7 +58,9 @@ export function keyChecks(schema: Schema, write: readonly Statement[], run: DryR
   const [groups, random] = randomKeys(schema, trace, rows, cellsOf(reseeded));
   if (groups.length === 0) return [];
   const timed = timedColumns(trace, run);
-  const assigned = new Set(trace.flatMap((one) => assignedIds(schema, one).map(([name]) => name)));
+  const assigned = new Set(
+    trace.flatMap((one) => assignedRowids(schema, one).map(([name]) => name)),
+  );
   const given = new Set([...paramsOf(write), ...write.flatMap(({ sql }) => stringsIn(sql))]);
   const checks = new Checks();
   for (const group of groups) {
@@ -78,6 +81,20 @@ export function keyChecks(schema: Schema, write: readonly Statement[], run: DryR
     const identity = identityOf(schema, group, stable, random, given);
     const [{ statement, first }] = group.rows as [Row];
     const insert = first.isIndirect ? null : schema.insert(statement.sql);
+    const sources = first.isIndirect ? schema.triggerInserts(table) : [statement.sql];
+    const isListed = [statement.sql, ...sources].every((sql) => schema.insert(sql)?.hasFixedRows);
+    if (identity === stable && !isListed) {
+      const values = group.rows.map((row) => row.values);
+      const fixed = stable.filter((name) => !random.has(`${table}\0${name}`));
+      const areDistinct = new Set(values.map((row) => textsOf(row, fixed))).size === values.length;
+      refuseTimedRows(schema, {
+        table,
+        sources,
+        rows: values,
+        timed: [...values[0]!.keys()].filter((name) => timed.has(`${table}\0${name}`)),
+        identity: areDistinct ? fixed : [],
+      });
+    }
     checks.add(group, identity, insert?.hasFixedRows === true && !insert.maySkip);
   }
   return checks.statements();
@@ -252,12 +269,6 @@ function cellsOf(trace: readonly TracedStatement[]): Set<string> {
   for (const { table, after } of trace.flatMap(({ changes }) => changes ?? []))
     for (const [name, value] of after ?? []) cells.add(`${table}\0${name}\0${textOf(value)}`);
   return cells;
-}
-
-function stringsIn(sql: string): string[] {
-  return [...tokensOf(sql)].flatMap(({ from, to }) =>
-    sql[from] === "'" ? [unquoted(sql.slice(from, to))] : [],
-  );
 }
 
 /** Null unless the value is long. */

@@ -42,7 +42,7 @@ export interface TracedStatement {
 export interface TraceListener {
   /** A write starts, or starts again after an attempt that left nothing. */
   begin?(): void;
-  wantsValues?(table: string): boolean;
+  wantsValues?(table: string, sql: string): boolean;
   /** May throw a `QuorliteError`, which fails the write. */
   ran(statement: TracedStatement): void;
 }
@@ -100,7 +100,9 @@ export class RowTrace extends Capture {
       kind: hasBefore ? (hasAfter ? 'update' : 'delete') : 'insert',
       isIndirect: hook.depth > 0,
       rowid: shape?.hasRowid === false ? null : hook.rowid(!hasBefore),
-      ...(shape && this.listener!.wantsValues?.(table) && this.#read(table, hasBefore, hasAfter)),
+      ...(shape &&
+        this.listener!.wantsValues?.(table, this.#sql) &&
+        this.#read(table, hasBefore, hasAfter)),
     });
   }
 
