@@ -53,6 +53,7 @@ describe('a random key that would move rejects its write', () => {
   test.each([
     'UPDATE tally SET n = 1',
     `${COPY} LIMIT 1`,
+    'INSERT INTO inbox SELECT title FROM template ORDER BY place LIMIT 1',
     "INSERT INTO tasks (title, due) SELECT title, date('now', place || ' days') FROM template ORDER BY place",
     `INSERT INTO todos VALUES ('map', (SELECT json_group_object(title, uuid4()) FROM (SELECT title FROM template ORDER BY place)), 0);
       INSERT INTO tasks (id, title) SELECT value, key FROM json_each((SELECT title FROM todos)); DELETE FROM todos`,
@@ -64,6 +65,8 @@ describe('a random key that would move rejects its write', () => {
   ])('%s', async (sql) => {
     const { server, db, upload } = await offlineWith(`${TASKS}; ${COPY};
       CREATE TABLE numbered (id INTEGER PRIMARY KEY, title);
+      CREATE VIEW inbox AS SELECT title FROM numbered;
+      CREATE TRIGGER file INSTEAD OF INSERT ON inbox BEGIN INSERT INTO numbered VALUES (random(), NEW.title); END;
       CREATE TRIGGER fill AFTER UPDATE ON tally BEGIN ${COPY}; END`);
     await db.batch(sql);
     await server.execute(REORDER);

@@ -206,6 +206,9 @@ function identityOf(
   const sources = first.isIndirect ? schema.triggerInserts(table) : [statement.sql];
   if (first.kind !== 'insert' || !sources.every((sql) => schema.insert(sql)?.hasFixedRows))
     return stable;
+  // A view has no key that could identify the selected row for which its trigger fired.
+  const outer = schema.insert(statement.sql);
+  if (outer?.hasFixedRows === false && schema.typeOf(outer.table) === 'view') return stable;
   // The row of a trigger belongs to the row that fired it.
   const causes = new Set(sources.flatMap(stringsIn).map(textOf));
   for (const { table: other, before, after = before } of statement.changes!) {
