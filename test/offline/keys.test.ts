@@ -293,3 +293,29 @@ test('an engine that does not report rows refuses the writes that it cannot chec
   ])
     expect(await errorOf(db.execute(sql)), sql).toMatchObject(REFUSED);
 });
+
+test("a trigger's key is checked by its values if its row lacks the key of the row that fired it", async () => {
+  const { server, device, db } = await withDevice();
+  await server.batch(`CREATE TABLE jobs (id TEXT PRIMARY KEY, title, taken);
+    CREATE TABLE notices (id TEXT PRIMARY KEY, title);
+    CREATE TRIGGER notify AFTER UPDATE ON jobs BEGIN INSERT INTO notices VALUES (uuid4(), new.title); END;
+    INSERT INTO jobs VALUES ('b', 'mine', 0)`);
+  await device.synced();
+  await device.disconnect();
+  const write = await db.execute('UPDATE jobs SET taken = 1 WHERE id = (SELECT min(id) FROM jobs)');
+  await server.execute("INSERT INTO jobs VALUES ('a', 'other', 0)");
+  device.reconnect();
+  await expect(write.confirmed).rejects.toMatchObject({ code: 'CONFLICT' });
+});
+
+test('a key that an UPDATE computes is provisional', async () => {
+  const { server, device, db } = await withDevice();
+  await server.batch(`CREATE TABLE bills (id TEXT PRIMARY KEY, number UNIQUE);
+    INSERT INTO bills VALUES ('a', 7), ('b', NULL)`);
+  await device.synced();
+  await device.disconnect();
+  await db.execute("UPDATE bills SET number = (SELECT max(number) + 1 FROM bills) WHERE id = 'b'");
+  const remove = (number: number) => db.execute('DELETE FROM bills WHERE number = ?', [number]);
+  await expect(remove(8)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+  expect((await remove(7)).rowsAffected).toBe(1);
+});

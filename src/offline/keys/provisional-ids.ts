@@ -27,12 +27,12 @@ export type RowId = readonly [table: string, id: string, column?: string];
 export function assignedIds(schema: Schema, statement: TracedStatement): RowId[] {
   const { sql, written, changes } = statement;
   const rows =
-    changes?.filter(({ kind, after }) => kind === 'insert' && after) ??
-    written.map((table) => ({ table, after: undefined }));
-  const keys = rows.flatMap(({ table, after }) =>
-    computedKeys(schema, table, sql).map(
-      (column): RowId => [table, after ? `${after.get(column)}` : ANY, column],
-    ),
+    changes?.filter(({ after }) => after) ??
+    written.map((table) => ({ table, before: undefined, after: undefined }));
+  const keys = rows.flatMap(({ table, before, after }) =>
+    computedKeys(schema, table, sql)
+      .filter((column) => !before || before.get(column) !== after!.get(column))
+      .map((column): RowId => [table, after ? `${after.get(column)}` : ANY, column]),
   );
   return [...assignedRowids(schema, statement), ...keys];
 }

@@ -210,11 +210,17 @@ function identityOf(
   const outer = schema.insert(statement.sql);
   if (outer?.hasFixedRows === false && schema.typeOf(outer.table) === 'view') return stable;
   // The row of a trigger belongs to the row that fired it.
-  const causes = new Set(sources.flatMap(stringsIn).map(textOf));
+  const literals = new Set(sources.flatMap(stringsIn).map(textOf));
+  const causes = new Set<string>();
   for (const { table: other, before, after = before } of statement.changes!) {
     if (other === table) continue;
     for (const name of schema.table(other).primaryKey) causes.add(textOf(after?.get(name)));
   }
+  const isCause = (name: string): boolean =>
+    rows.every(({ values }) => causes.has(textOf(values.get(name))));
+  // Without that row's key, only the values show which row the statement has selected.
+  if (!outer?.hasFixedRows && !stable.some(isCause)) return stable;
+  for (const literal of literals) causes.add(literal);
   const known = stable.filter((name) =>
     rows.every(
       ({ values }) => isGiven(values.get(name), given) || causes.has(textOf(values.get(name))),
