@@ -119,5 +119,5 @@ export function liveQuery<T>(
 export function syncStatus(): SyncStatus {
   const provider = trackProvider();
   const status = track(() => statusOf(provider()));
-  return withGetters(status, ['online', 'pending', 'rejected', 'held', 'lastError']);
+  return withGetters(status, ['online', 'pending', 'rejected', 'held', 'persistent', 'lastError']);
 }

@@ -152,5 +152,5 @@ export function useLiveQuery<T>(
 export function useSyncStatus(): StateRefs<SyncStatus> {
   const provider = trackProvider();
   const status = track(() => statusOf(provider.value));
-  return refsOf(status, ['online', 'pending', 'rejected', 'held', 'lastError']);
+  return refsOf(status, ['online', 'pending', 'rejected', 'held', 'persistent', 'lastError']);
 }
