@@ -2,6 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { runHere } from '../support/cli.ts';
 import { insert, numbers, Site } from './kit.ts';
@@ -118,7 +119,7 @@ test('a backup of a higher feature level is rejected', async () => {
   await db.ready();
   await expect(db.backups.restore({ cluster })).rejects.toMatchObject({
     code: 'NOT_SUPPORTED',
-    message: expect.stringContaining('feature level 3'),
+    message: expect.stringContaining(`feature level ${FEATURE_LEVELS[1]}`),
   });
 });
 
