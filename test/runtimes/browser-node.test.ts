@@ -158,7 +158,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     await start(page, "{ storage: Q.memory('a'), log: 'warn' }");
     await page.evaluate("node.client.query('SELECT 1')");
     const loaded = [...files.asked].map((path) => gzipSync(readFileSync(path)).length);
-    expect(loaded.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(920_000);
+    expect(loaded.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(890_000);
   }, 60_000);
 
   test('has the database hash of Node for the same commands', {
