@@ -11,6 +11,7 @@ export function observerRuntime(
     monotonicMs: () => platform.clock.monotonicMs(),
     timers: platform.timers,
     entropy: platform.entropy,
+    codec: platform.codec,
     dial: (url, events) => dialWebSocket(webSocket, url, events),
   };
 }

@@ -30,12 +30,28 @@ export interface Entropy {
   fill(out: Uint8Array): void;
 }
 
+/** Receives null after a failure. It is never called before the function that takes it returns. */
+export type CodecCallback = (result: Uint8Array | null) => void;
+
+/** Links compress with `deflate` and `inflate`, and resume transfers with `digest`. */
+export interface Codec {
+  /** Produces the zlib format (RFC 1950). */
+  readonly deflate?: ((bytes: Uint8Array, done: CodecCallback) => void) | undefined;
+  /** Fails if the result would exceed `maxBytes`. */
+  readonly inflate?:
+    | ((bytes: Uint8Array, maxBytes: number, done: CodecCallback) => void)
+    | undefined;
+  /** SHA-256. */
+  readonly digest?: ((bytes: Uint8Array, done: CodecCallback) => void) | undefined;
+}
+
 export interface Platform {
   /** Such as `node 20.20.2`. */
   readonly runtime: string;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly entropy: Entropy;
+  readonly codec?: Codec | undefined;
   /** Identifies this boot of the operating system, or '' when unknown (rule D12). */
   readonly osBootId: string;
 }

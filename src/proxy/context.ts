@@ -1,6 +1,7 @@
 /** State that all requests of a proxy share. */
 
 import type { NodeLimits } from '../config/limits.ts';
+import type { PartialMessages } from '../flow/partial-messages.ts';
 import type { SharedPool } from '../node/pools.ts';
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 import type { HealthMonitor } from './cluster/health-monitor.ts';
@@ -19,6 +20,8 @@ export interface ProxyContext {
   bufferedBytes: number;
   /** WebSocket messages that are still arriving, by the identity in the client's hello. */
   readonly uploads: SharedPool;
+  /** Uploads of lost WebSockets, which their clients may resume. */
+  readonly partials: PartialMessages;
   /** Callbacks that close each event stream and WebSocket when the proxy stops. */
   readonly onShutdown: Set<() => void>;
 }

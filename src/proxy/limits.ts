@@ -19,6 +19,8 @@ export const MAX_TOTAL_BUFFER_BYTES: number = 64 * MIB;
 export const PARSED_BYTES: number = 64 * KIB;
 /** Bytes that may be queued for a WebSocket before its sources are paused. */
 export const BUFFERED_BYTES: number = MIB;
+/** Minimum interval between reports to a client that a transfer to or from a node progresses. */
+export const PROGRESS_MS = 400;
 /** Bytes that a client may send before a node has welcomed it. */
 export const LOGIN_BYTES: number = 64 * KIB;
 export const LOGIN_MS = 10_000;

@@ -2,9 +2,11 @@
  * Starts and stops the proxy, a single address for a cluster: its listener, health checks and
  * optional local replica.
  */
+
 import { uploadPool } from '../api/access/pools.ts';
 import { type HostPort, isLoopback } from '../config/address.ts';
 import type { NodeLimits } from '../config/limits.ts';
+import { PartialMessages } from '../flow/partial-messages.ts';
 import { listenHttp } from '../runtime/node/server.ts';
 import type { NodeServer } from '../runtime/servers/listening.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
@@ -16,6 +18,7 @@ import { serveHttp, serveUpgrades } from './handlers.ts';
 import { Admission } from './local-replica/admission.ts';
 import { openCopy, type StartObserver } from './local-replica/replica.ts';
 import { listenForScrapes } from './metrics.ts';
+import { FLOW_RUNTIME } from './stream/peer.ts';
 import { openProxyTls, type ProxyTls } from './tls.ts';
 import { Traffic } from './traffic.ts';
 import { Upstream } from './upstream/upstream.ts';
@@ -63,6 +66,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     traffic: new Traffic(),
     bufferedBytes: 0,
     uploads: uploadPool(limits),
+    partials: new PartialMessages(FLOW_RUNTIME, 2 * limits.maxBodyBytes),
     onShutdown: new Set(),
   };
   const onFull = (): void =>
@@ -77,6 +81,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   async function close(): Promise<void> {
     await server.close();
     await scrapes?.close();
+    context.partials.clear();
     watch.close();
     await closeCopy?.();
   }

@@ -2,6 +2,7 @@
  * Interface of the transport between nodes: unreliable frames to authenticated peers, on
  * prioritised lanes. Frames may be lost, delayed or duplicated.
  */
+import type { LinkStatus } from '../flow/contract.ts';
 import type { Link, LinkEvents } from '../platform/links.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import type { LevelRange } from '../wire/feature-level.ts';
@@ -69,6 +70,8 @@ export interface Hello {
   readonly wakeMs?: number | undefined;
   /** The largest message that its runtime accepts. Absent: any frame size. */
   readonly messageBytes?: number | undefined;
+  /** Whether it supports the flow layer. Releases before 0.4 do not. */
+  readonly flow?: boolean | undefined;
   /** Free disk space beyond its limit `minFreeBytes`; negative if the disk is full. Absent: unknown. */
   readonly spareBytes?: number | undefined;
   /** The range of supported feature levels. Absent: level 1. */
@@ -151,6 +154,8 @@ export interface Transport {
   send(to: ReplicaId, lane: Lane, parts: readonly Uint8Array[], all?: boolean): boolean;
   /** Bytes waiting for a peer on a lane. */
   buffered(to: ReplicaId, lane: Lane): number;
+  /** Null without a connection. */
+  link(to: ReplicaId): LinkStatus | null;
   peers(): readonly Peer[];
   /**
    * Sends the current `handler.hello()` to all peers. Peers of a different cluster are disconnected

@@ -9,6 +9,7 @@ const FLAG_PRISTINE = 2;
 const FLAG_LEARNER = 4;
 const FLAG_LARGE = 8;
 const FLAG_SERVER = 16;
+const FLAG_FLOW = 32;
 const SYNC_MODES = ['durable', 'interval', 'os'] as const;
 
 export function encodeHello(hello: Hello): Uint8Array {
@@ -23,7 +24,8 @@ export function encodeHello(hello: Hello): Uint8Array {
       (hello.pristine ? FLAG_PRISTINE : 0) |
       (hello.role === 'learner' ? FLAG_LEARNER : 0) |
       (hello.large ? FLAG_LARGE : 0) |
-      (hello.server ? FLAG_SERVER : 0),
+      (hello.server ? FLAG_SERVER : 0) |
+      (hello.flow ? FLAG_FLOW : 0),
   );
   out.u8(SYNC_MODES.indexOf(hello.sync));
   out.uint(hello.index);
@@ -93,6 +95,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     role: (flags & FLAG_LEARNER) !== 0 ? 'learner' : 'voter',
     ...((flags & FLAG_LARGE) !== 0 && { large: true }),
     ...((flags & FLAG_SERVER) !== 0 && { server: true }),
+    ...((flags & FLAG_FLOW) !== 0 && { flow: true }),
     ...(engineBytes > 0 && { engineBytes }),
     ...(wakeMs > 0 && { wakeMs }),
     ...(lineage.length > 0 && { lineage }),

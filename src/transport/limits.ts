@@ -4,7 +4,7 @@
 import type { NodeLimits } from '../config/limits.ts';
 
 export interface TransportLimits {
-  /** Timeout from dialling or accepting to the end of the handshake. */
+  /** Timeout of each step of the handshake. */
   readonly handshakeMs: number;
   /** Bytes that a peer may send before it is authenticated. */
   readonly unauthenticatedBytes: number;
@@ -14,7 +14,7 @@ export interface TransportLimits {
   readonly frameBytes: number;
   /** The largest message that this node accepts. Larger frames are fragmented. 0 means no limit. */
   readonly messageBytes: number;
-  /** Bulk and snapshot frames enter the link only while less than this is buffered in it. */
+  /** Without the flow layer, bulk and snapshot frames enter the link only while less than this is buffered in it. */
   readonly windowBytes: number;
   /** Maximum queued bulk bytes per peer. A single frame may exceed it. */
   readonly bulkQueueBytes: number;

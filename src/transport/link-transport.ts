@@ -10,6 +10,8 @@
  * - If both are in the handshake, the one dialled by the smaller replica id wins. The dialer
  *   decides, because it learns first that both sides are authenticated.
  */
+import { flowRuntime, type LinkStatus } from '../flow/contract.ts';
+import { PartialMessages } from '../flow/partial-messages.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../platform/links.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -55,6 +57,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   readonly limits: TransportLimits;
   readonly platform: Platform;
   readonly key: Uint8Array;
+  readonly partials: PartialMessages;
   readonly stats: MutableStats = {
     framesSent: 0,
     framesReceived: 0,
@@ -84,6 +87,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     this.limits = options.limits;
     this.platform = options.platform;
     this.key = handshakeKey(options.secret);
+    this.partials = new PartialMessages(flowRuntime(this.platform), this.limits.frameBytes);
     this.#dialer = options.dialer;
     this.#logger = options.logger;
   }
@@ -131,6 +135,10 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     return this.#peers.get(to)?.buffered(lane) ?? 0;
   }
 
+  link(to: ReplicaId): LinkStatus | null {
+    return this.#peers.get(to)?.status ?? null;
+  }
+
   peers(): readonly Peer[] {
     return Array.from(this.#peers.values(), (link) => link.peer);
   }
@@ -156,6 +164,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     this.#targets = [];
     this.#pending.clear();
     this.#peers.clear();
+    this.partials.clear();
   }
 
   // RedialOwner.
@@ -177,7 +186,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const self = must(this.#handler, 'a transport is started before it is used').hello();
     this.cluster = self.cluster;
     const { messageBytes } = this.limits;
-    return messageBytes === 0 ? self : { ...self, messageBytes };
+    return { flow: true, ...self, ...(messageBytes > 0 && { messageBytes }) };
   }
 
   judge(pending: PendingLink, hello: Hello): Refusal | null {

@@ -1,4 +1,6 @@
 /**
+ * Serves peers without the flow layer.
+ *
  * Prioritises the outgoing frames of one link: control, then bulk, then snapshot. Control frames
  * enter the link immediately. The others wait in bounded queues while the link has a full window
  * buffered, so a control frame waits for at most one window and one frame (rule R11).
@@ -13,21 +15,11 @@ type Message = Uint8Array | LazyMessage;
 
 class MessageQueue {
   bytes = 0;
-  readonly #limit: number;
   #items: Message[] = [];
   #head = 0;
 
-  constructor(limit: number) {
-    this.#limit = limit;
-  }
-
   get empty(): boolean {
     return this.bytes === 0;
-  }
-
-  /** An empty queue admits a message of any size. */
-  admits(count: number): boolean {
-    return this.bytes === 0 || this.bytes + count <= this.#limit;
   }
 
   push(message: Message): void {
@@ -52,15 +44,13 @@ class MessageQueue {
 export class Outbox {
   readonly #link: Link;
   readonly #window: number;
-  readonly #bulk: MessageQueue;
-  readonly #snapshot: MessageQueue;
+  readonly #bulk = new MessageQueue();
+  readonly #snapshot = new MessageQueue();
   #paused = false;
 
   constructor(link: Link, limits: TransportLimits) {
     this.#link = link;
     this.#window = limits.windowBytes;
-    this.#bulk = new MessageQueue(limits.bulkQueueBytes);
-    this.#snapshot = new MessageQueue(limits.snapshotQueueBytes);
   }
 
   /** Whether frames wait for the link. */
@@ -80,12 +70,6 @@ export class Outbox {
   waitingBytes(lane: Lane): number {
     if (lane === FrameKind.bulk) return this.#bulk.bytes;
     return lane === FrameKind.snapshot ? this.#snapshot.bytes : 0;
-  }
-
-  /** Whether a lane has capacity for `bytes`. Checked before the message is built. */
-  admits(lane: Lane, bytes: number): boolean {
-    if (lane === FrameKind.bulk) return this.#bulk.admits(bytes);
-    return lane !== FrameKind.snapshot || this.#snapshot.admits(bytes);
   }
 
   /** Sends a message, or queues it until the link has capacity. */

@@ -26,6 +26,8 @@ function helloOf(node: number): Hello {
     protocol: [1, 1],
     nodes: [1, 2],
     role: 'voter',
+    // As in releases before 0.4.
+    flow: false,
   };
 }
 

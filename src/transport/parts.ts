@@ -1,4 +1,6 @@
 /**
+ * Serves peers without the flow layer.
+ *
  * Fragments large frames and reassembles them. Some runtimes limit the message size, and fragments
  * avoid copying a large entry in one event-loop iteration.
  */

@@ -2,6 +2,10 @@
  * An authenticated connection to a peer: sends and validates frames, and detects silence with
  * pings.
  */
+import { flowRuntime, type LinkStatus, plainLinkStatus } from '../flow/contract.ts';
+import { Flow } from '../flow/flow.ts';
+import type { PartialMessages } from '../flow/partial-messages.ts';
+import type { Platform } from '../platform/contract.ts';
 import type { Link } from '../platform/links.ts';
 import { assert } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
@@ -28,6 +32,10 @@ import { cutFrame, PartCollector } from './parts.ts';
 import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 
 const NOTHING: readonly Uint8Array[] = [];
+/** Heartbeats between two measurements of the round trip. */
+const BEATS_PER_PROBE = 4;
+/** A caller may reuse the buffer of a smaller part. */
+const RETAINED_BYTES = 64 * 1024;
 
 /** Counters since the transport started. They exclude the transport's own frames. */
 export type MutableStats = { -readonly [K in keyof TransportStats]: number };
@@ -35,6 +43,8 @@ export type MutableStats = { -readonly [K in keyof TransportStats]: number };
 /** The transport's callbacks. */
 export interface PeerLinkOwner {
   readonly limits: TransportLimits;
+  readonly platform: Platform;
+  readonly partials: PartialMessages;
   readonly stats: MutableStats;
   /** Cluster id of this node, 0 while it belongs to none. */
   readonly cluster: number;
@@ -55,6 +65,8 @@ export interface Origin {
   readonly label: string;
   /** The negotiated protocol version. */
   readonly version: number;
+  /** The shortest round trip of the handshake. */
+  readonly rttMs: number;
 }
 
 /** The `Peer` that handlers see. Its hello is replaced on each update. */
@@ -68,6 +80,8 @@ export class PeerLink {
   readonly origin: Origin;
   readonly #owner: PeerLinkOwner;
   readonly #link: Link;
+  /** Null for a peer of a release before 0.4, which is served by `#outbox` and `#parts`. */
+  readonly #flow: Flow | null;
   readonly #outbox: Outbox;
   readonly #self: Hello;
   #parts: PartCollector | null = null;
@@ -76,6 +90,7 @@ export class PeerLink {
   /** Whether anything arrived since the last heartbeat. */
   #heard = true;
   #missed = 0;
+  #beats = 0;
 
   constructor(
     owner: PeerLinkOwner,
@@ -92,11 +107,37 @@ export class PeerLink {
     this.origin = origin;
     this.peer = { hello, connection };
     this.#template = this.#newTemplate(self.cluster);
+    this.#flow = self.flow && hello.flow ? this.#startFlow() : null;
+  }
+
+  #startFlow(): Flow {
+    const { platform, limits, partials } = this.#owner;
+    return new Flow({
+      link: this.#link,
+      runtime: flowRuntime(platform),
+      rttMs: this.origin.rttMs,
+      maxBytes: limits.frameBytes,
+      partials,
+      owner: String(this.peer.hello.replica),
+      events: {
+        message: (bytes) => this.#receiveFrame(bytes),
+        failed: ({ message }) => this.refuse({ duplicate: false, reason: message }),
+      },
+    });
+  }
+
+  get status(): LinkStatus {
+    return this.#flow?.status ?? plainLinkStatus(this.origin.rttMs);
+  }
+
+  /** Silent heartbeats, without those that a ping and one retransmission take on this link. */
+  get #overdue(): number {
+    return this.#missed - Math.floor((2 * this.status.rttMs) / this.#owner.limits.heartbeatMs);
   }
 
   /** True after two silent heartbeats: the peer is probably dead, but not yet disconnected. */
   get suspect(): boolean {
-    return this.#missed >= 2;
+    return this.#overdue >= 2;
   }
 
   get waiting(): boolean {
@@ -110,7 +151,8 @@ export class PeerLink {
 
   /** Bytes waiting on a lane, in the queue and in the link. */
   buffered(lane: Lane): number {
-    return this.#outbox.waitingBytes(lane) + this.#link.bufferedBytes;
+    const queued = this.#flow?.sender.queuedOn(lane) ?? this.#outbox.waitingBytes(lane);
+    return queued + this.#link.bufferedBytes;
   }
 
   /** Sends a frame; false when its lane is full. `all`: see `Transport.send`. */
@@ -121,9 +163,11 @@ export class PeerLink {
       bytes <= this.#owner.limits.frameBytes,
       () => `a frame of ${bytes} bytes exceeds the limit of ${this.#owner.limits.frameBytes}`,
     );
-    if (!this.#open || !this.#outbox.admits(lane, bytes)) return false;
+    if (!this.#open || !this.#admits(lane, bytes)) return false;
     const { messageBytes = Number.POSITIVE_INFINITY } = this.peer.hello;
-    if (bytes <= messageBytes) {
+    if (this.#flow !== null) {
+      this.#sendInFlow(this.#flow, lane, parts, all);
+    } else if (bytes <= messageBytes) {
       this.#outbox.send(lane, joinFrame(this.#template, lane, parts, all));
     } else {
       this.#outbox.sendParts(lane, cutFrame(this.#template, lane, parts, messageBytes, all));
@@ -133,6 +177,27 @@ export class PeerLink {
     stats.bytesSent += bytes;
     if (this.#outbox.waiting) this.#owner.blocked(this);
     return true;
+  }
+
+  /** An empty lane admits a frame of any size. */
+  #admits(lane: Lane, bytes: number): boolean {
+    if (lane === FrameKind.control) return true;
+    const queued = this.#flow?.sender.queuedOn(lane) ?? this.#outbox.waitingBytes(lane);
+    const { bulkQueueBytes, snapshotQueueBytes } = this.#owner.limits;
+    return (
+      queued === 0 ||
+      queued + bytes <= (lane === FrameKind.bulk ? bulkQueueBytes : snapshotQueueBytes)
+    );
+  }
+
+  /** A large last part, such as an entry, is shared by the queues of all peers. */
+  #sendInFlow({ sender }: Flow, lane: Lane, parts: readonly Uint8Array[], all: boolean): void {
+    if (!all && parts.length > 1 && parts.at(-1)!.length >= RETAINED_BYTES) {
+      sender.send(lane, [joinFrame(this.#template, lane, parts.slice(0, -1)), parts.at(-1)!]);
+      return;
+    }
+    const frame = joinFrame(this.#template, lane, parts, all);
+    if (lane === FrameKind.control || !sender.trySend(frame)) sender.send(lane, [frame]);
   }
 
   /** Moves waiting frames into the link while it has capacity. */
@@ -161,13 +226,14 @@ export class PeerLink {
    * once, and pending messages are read before the next one (rule T1).
    */
   beat(): void {
+    if (++this.#beats % BEATS_PER_PROBE === 0) this.#flow?.sender.mark(false);
     if (this.#heard) {
       this.#heard = false;
       this.#missed = 0;
       return;
     }
     this.#missed++;
-    if (this.#missed > this.#owner.limits.missedHeartbeats) {
+    if (this.#overdue > this.#owner.limits.missedHeartbeats) {
       this.#end(SILENT, false);
     } else {
       this.ping();
@@ -175,8 +241,13 @@ export class PeerLink {
   }
 
   receive(bytes: Uint8Array): void {
-    if (!this.#open) return;
     this.#heard = true;
+    if (this.#flow === null) this.#receiveFrame(bytes);
+    else this.#flow.receive(bytes);
+  }
+
+  #receiveFrame(bytes: Uint8Array): void {
+    if (!this.#open) return;
     const defect = this.#defect(bytes);
     if (defect !== null) {
       this.refuse({ duplicate: false, reason: defect });
@@ -198,6 +269,7 @@ export class PeerLink {
   lost(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
+    this.#flow?.close();
     this.#owner.ended(this, reason, false);
   }
 
@@ -214,6 +286,7 @@ export class PeerLink {
     if (!this.#open) return;
     if (goodbye) this.#sendOwn(FrameKind.goodbye, NOTHING);
     this.#open = false;
+    this.#flow?.close();
     this.#link.close(reason);
   }
 
@@ -273,7 +346,7 @@ export class PeerLink {
       this.refuse({ duplicate: false, reason: asQuorliteError(error).message });
       return;
     }
-    if (frame !== null) this.receive(frame);
+    if (frame !== null) this.#receiveFrame(frame);
   }
 
   #refused(refusal: Refusal): void {
@@ -310,6 +383,7 @@ export class PeerLink {
   #end(reason: string, clean: boolean): void {
     if (!this.#open) return;
     this.#open = false;
+    this.#flow?.close();
     this.#link.close(reason);
     this.#owner.ended(this, reason, clean);
   }

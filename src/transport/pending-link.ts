@@ -59,7 +59,9 @@ export class PendingLink implements LinkEvents {
   /** The expected node id; 0 accepts any. */
   readonly expected: number;
   readonly #owner: PendingOwner;
-  readonly #timer: TimerHandle;
+  #timer: TimerHandle;
+  #sentAt = -Infinity;
+  #rttMs = Infinity;
   readonly #nonce: Uint8Array;
   #link: Link | null = null;
   #stage: Stage;
@@ -132,6 +134,7 @@ export class PendingLink implements LinkEvents {
 
   #handshake(bytes: Uint8Array): void {
     this.#received += bytes.length;
+    this.#rttMs = Math.min(this.#rttMs, this.#owner.platform.clock.monotonicMs() - this.#sentAt);
     const defect =
       this.#received > this.#owner.limits.unauthenticatedBytes
         ? 'the handshake message is too large'
@@ -238,7 +241,7 @@ export class PendingLink implements LinkEvents {
     const version = must(commonProtocol(self, hello));
     this.#finish();
     link.limitIncoming?.(null);
-    const origin = { side: this.side, label: this.label, version };
+    const origin = { side: this.side, label: this.label, version, rttMs: this.#rttMs };
     this.#peer = this.#owner.connect(this, link, origin, self, hello);
   }
 
@@ -264,7 +267,16 @@ export class PendingLink implements LinkEvents {
       own.replica,
       this.#hello?.replica ?? 0,
     );
+    if (this.#stage !== 'done') this.#awaitResponse();
     must(this.#link).send(joinFrame(template, kind, parts));
+  }
+
+  /** A whole handshake takes up to six round trips, so each step has its own timeout. */
+  #awaitResponse(): void {
+    const { platform, limits } = this.#owner;
+    this.#sentAt = platform.clock.monotonicMs();
+    platform.timers.cancel(this.#timer);
+    this.#timer = platform.timers.after(limits.handshakeMs, () => this.#timeOut());
   }
 
   #finish(): boolean {

@@ -54,4 +54,5 @@ export function writeLeader(out: ByteWriter, hint: LeaderHint): void {
     out.uint(id);
     out.text(url);
   }
+  if (hint.flow) out.uint(1);
 }

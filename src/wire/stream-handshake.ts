@@ -101,6 +101,11 @@ export interface LeaderHint {
   readonly leader: number;
   /** Members that can be dialled. */
   readonly members: readonly { readonly id: number; readonly url: string }[];
+  /**
+   * The client may start the flow layer. This is not in `welcome`, because a proxy of an earlier
+   * release forwards that unchanged, whereas it rewrites this frame.
+   */
+  readonly flow?: boolean | undefined;
 }
 
 /** Ignores trailing fields from newer servers. */
@@ -111,6 +116,7 @@ export function readLeader(input: ByteReader, end: number): LeaderHint {
   const count = input.uint();
   if (count > end - input.at) throw malformed('member count');
   const members = Array.from({ length: count }, () => ({ id: input.uint(), url: input.text() }));
+  const flow = input.at < end && input.uint() === 1;
   restOfFrame(input, end);
-  return { history, node, leader, members };
+  return { history, node, leader, members, ...(flow && { flow }) };
 }

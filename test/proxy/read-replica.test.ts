@@ -6,11 +6,13 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { uploadPool } from '../../src/api/access/pools.ts';
 import { DEFAULT_LIMITS as limits } from '../../src/config/limits.ts';
+import { PartialMessages } from '../../src/flow/partial-messages.ts';
 import { Pool } from '../../src/proxy/cluster/pool.ts';
 import { Prober } from '../../src/proxy/cluster/probe.ts';
 import type { ProxyContext } from '../../src/proxy/context.ts';
 import { serveHttp, serveUpgrades } from '../../src/proxy/handlers.ts';
 import { Admission } from '../../src/proxy/local-replica/admission.ts';
+import { FLOW_RUNTIME } from '../../src/proxy/stream/peer.ts';
 import { Traffic } from '../../src/proxy/traffic.ts';
 import { Upstream } from '../../src/proxy/upstream/upstream.ts';
 import { listenHttp } from '../../src/runtime/node/server.ts';
@@ -35,6 +37,7 @@ test("a client whose node has no leader stops reading from the proxy's replica",
     traffic: new Traffic(),
     bufferedBytes: 0,
     uploads: uploadPool(limits),
+    partials: new PartialMessages(FLOW_RUNTIME, 0),
     onShutdown: new Set(),
   };
   const proxy = await listenHttp(

@@ -6,6 +6,7 @@ import { importsOf, listFiles, readSource } from './source.ts';
 /** Layers by path prefix. The longest prefix wins. */
 const LAYERS: { readonly [beginning: string]: string } = {
   'src/wire/': 'wire',
+  'src/flow/': 'flow',
   'src/raft/': 'raft',
   'src/platform/': 'platform',
   'src/storage/': 'storage',
@@ -108,7 +109,16 @@ const MODULE_FILE_LAYERS: { readonly [file: string]: string } = {
   fencing: 'wire',
 };
 
-const BASE = ['wire', 'raft', 'platform', 'storage', 'transport', 'engine', 'state-machine'];
+const BASE = [
+  'wire',
+  'flow',
+  'raft',
+  'platform',
+  'storage',
+  'transport',
+  'engine',
+  'state-machine',
+];
 const SHARED = [
   ...BASE,
   'page-stores',
@@ -131,6 +141,7 @@ const SHARED = [
 /** The layers whose code each layer may import. */
 const USES: { readonly [room: string]: readonly string[] } = {
   wire: [],
+  flow: ['wire'],
   raft: ['wire'],
   platform: ['wire', 'raft'],
   engine: [],
@@ -140,7 +151,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   config: ['wire'],
   telemetry: ['wire'],
   storage: ['wire', 'raft', 'platform', 'engine', 'config'],
-  transport: ['wire', 'raft', 'platform', 'config', 'telemetry'],
+  transport: ['wire', 'flow', 'raft', 'platform', 'config', 'telemetry'],
   'state-machine': ['wire', 'engine', 'page-stores', 'row-hook', 'storage', 'config'],
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
@@ -150,7 +161,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'import-options': [],
   import: ['import-options', 'wire', 'client', 'state-machine'],
   // The rest of the client layer also imports only `wire`.
-  remote: ['wire', 'client'],
+  remote: ['wire', 'flow', 'client'],
   // It uses the state machine's statement splitter.
   rqlite: ['wire', 'client', 'remote', 'state-machine'],
   // It uses the API's option validation and JSON encoding of values.
@@ -173,6 +184,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
 const SEES: { readonly [room: string]: readonly string[] } = {
   config: ['engine', 'storage', 'telemetry'],
   telemetry: ['node', 'config', 'client', 'platform'],
+  flow: ['platform'],
   storage: ['telemetry'],
   'state-machine': ['telemetry', 'platform'],
   client: ['node', 'import'],
@@ -246,7 +258,7 @@ describe('imports point one way', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('the remote client reaches nothing but wire and the shared parts of the client', () => {
+  test('the remote client reaches nothing but wire, flow and the shared parts of the client', () => {
     const seen = new Set<string>();
     const queue = files.filter((path) => layerOf(path) === 'remote');
     for (let path = queue.pop(); path !== undefined; path = queue.pop()) {
@@ -258,6 +270,8 @@ describe('imports point one way', () => {
       }
     }
     const rooms = new Set([...seen].map(layerOf));
-    expect([...rooms].filter((room) => !['remote', 'wire', 'client'].includes(room))).toEqual([]);
+    expect(
+      [...rooms].filter((room) => !['remote', 'wire', 'flow', 'client'].includes(room)),
+    ).toEqual([]);
   });
 });

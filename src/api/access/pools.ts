@@ -88,9 +88,9 @@ function fitting(size: number, largest: number): { size: number; share: number }
 /** The claim of a client's socket. A link does not report every byte that leaves, so its backlog is sampled. */
 export class SocketClaim extends Claim {
   readonly pools: ApiPools;
-  readonly #link: Link;
+  readonly #link: Pick<Link, 'bufferedBytes'>;
 
-  constructor(owner: string, pools: ApiPools, link: Link) {
+  constructor(owner: string, pools: ApiPools, link: Pick<Link, 'bufferedBytes'>) {
     super(owner);
     this.pools = pools;
     this.#link = link;

@@ -4,6 +4,10 @@
  * (`limits.ts`).
  */
 
+import { flowRuntime } from '../../flow/contract.ts';
+import { FlowMessage } from '../../flow/messages.ts';
+import type { PartialMessages } from '../../flow/partial-messages.ts';
+import { StreamFlow } from '../../flow/stream-flow.ts';
 import { ADMIN } from '../../node/pools.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
@@ -36,6 +40,7 @@ const FRAMES_PER_TICK = { token: 128, admin: 8192 } as const;
 const MESSAGE_BYTES = 512;
 
 export interface ConnectionContext extends RequestContext, HandshakeContext {
+  readonly partials: PartialMessages;
   leaderBody(): Uint8Array;
   authenticated(connection: StreamConnection): void;
   closed(connection: StreamConnection): void;
@@ -47,6 +52,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   readonly frames: FrameWriter = new FrameWriter();
   claim: SocketClaim | null = null;
   readonly #link: Link;
+  /** Null until the client starts it. */
+  #flow: StreamFlow | null = null;
+  #welcomedAt = 0;
+  /** Bytes of incomplete messages in the socket and in the flow layer. */
+  readonly #incomplete = { socket: 0, flow: 0 };
   /** Messages with frames that wait for a later tick. */
   readonly #inbox = new Fifo<ByteReader>();
   #isBehind = false;
@@ -105,7 +115,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   /** Bytes of responses that the client has not read yet. */
   get bufferedBytes(): number {
-    return this.#link.bufferedBytes + this.frames.length;
+    return this.#link.bufferedBytes + (this.#flow?.sender.queuedBytes ?? 0) + this.frames.length;
   }
 
   get isDraining(): boolean {
@@ -116,13 +126,43 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   receiving(bytes: number): void {
     try {
-      this.claim?.set(this.claim.pools.uploads, bytes);
+      this.#chargeUpload('socket', bytes);
     } catch (error) {
       this.refuse(asQuorliteError(error));
     }
   }
 
+  #chargeUpload(where: 'socket' | 'flow', bytes: number): void {
+    this.#incomplete[where] = bytes;
+    this.claim?.set(this.claim.pools.uploads, this.#incomplete.socket + this.#incomplete.flow);
+  }
+
   message(bytes: Uint8Array): void {
+    if (bytes[0] === FlowMessage.start && this.#state === 'open' && this.#admitted === null)
+      this.#flow ??= this.#startFlow();
+    if (this.#flow === null) this.#receive(bytes);
+    else this.#flow.receive(bytes);
+  }
+
+  #startFlow(): StreamFlow {
+    const { platform, limits, partials, caller } = this.context;
+    return new StreamFlow({
+      link: this.#link,
+      runtime: flowRuntime(platform),
+      rttMs: platform.clock.monotonicMs() - this.#welcomedAt,
+      maxBytes: limits.messageBytes + MESSAGE_EXTRA_BYTES,
+      partials,
+      owner: caller?.poolOwner,
+      events: {
+        message: (bytes) => this.#receive(bytes),
+        reserve: (bytes) => this.#chargeUpload('flow', bytes),
+        progressed: () => this.#checkBacklog(),
+        failed: (error) => this.refuse(error),
+      },
+    });
+  }
+
+  #receive(bytes: Uint8Array): void {
     if (this.#state === 'closed') return;
     const { limits } = this.context;
     const maxBytes =
@@ -221,6 +261,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     platform.timers.cancel(this.#deadline);
     logger.debug('client connected', { remote: this.#remote, agent: this.#handshake.agent });
     this.context.authenticated(this);
+    this.#welcomedAt = platform.clock.monotonicMs();
     this.#welcome(signature);
   }
 
@@ -235,7 +276,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     const service = this.context.endpoint?.enter(caller.service, null) ?? caller.service;
     this.context = { ...this.context, service, caller };
     const pools = this.context.gate?.pools;
-    if (pools) this.claim = new SocketClaim(caller.poolOwner, pools, this.#link);
+    if (pools) this.claim = new SocketClaim(caller.poolOwner, pools, this);
     this.#stopListening = caller.onEnd((error) => this.refuse(error));
   }
 
@@ -275,6 +316,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
         return;
       }
       case StreamFrame.cancel:
+        this.#flow?.cancel(request);
         this.#requests.cancel(request);
         return;
       case StreamFrame.ping:
@@ -335,9 +377,13 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   #flush(): void {
     if (this.#state === 'closed' || this.frames.length === 0) return;
-    this.#link.send(this.frames.take());
+    (this.#flow ?? this.#link).send(this.frames.take());
+    this.#checkBacklog();
+  }
+
+  #checkBacklog(): void {
     const fits = this.claim?.holdBacklog() ?? true;
-    if (fits && this.#link.bufferedBytes <= this.context.limits.stalledBytes) return;
+    if (fits && this.bufferedBytes <= this.context.limits.stalledBytes) return;
     this.context.logger.warn('client stalled', { remote: this.#remote });
     this.#close('the client is not reading its responses');
   }
@@ -352,6 +398,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
       code: error.code,
       reason: error.message,
     });
+    this.#flush();
+    // The error must not wait in a queue.
+    this.#flow?.sender.discard();
     this.sendError(0, error);
     this.#flush();
     this.#close(error.code);
@@ -378,6 +427,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
       this.#flush();
       // An HTTP response stays charged until it has been read. `taken` calls again.
       if (this.#once && this.#link.bufferedBytes > SMALL_BACKLOG_BYTES) return;
+      this.#flow?.sender.flush();
       this.#close(this.#draining ? 'the node is shutting down' : 'done');
     });
   }
@@ -400,6 +450,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#disconnect?.();
     this.context.closed(this);
     this.#requests.cancelAll();
+    this.#flow?.close();
     this.#inbox.takeAll();
     this.claim?.close();
   }

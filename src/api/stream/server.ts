@@ -3,6 +3,8 @@
  * drains clients at shutdown.
  */
 
+import { flowRuntime } from '../../flow/contract.ts';
+import { PartialMessages } from '../../flow/partial-messages.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -15,7 +17,7 @@ import type { Gate } from '../access/contract.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RunningRequest, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
-import type { StreamLimits } from './limits.ts';
+import { MESSAGE_EXTRA_BYTES, type StreamLimits } from './limits.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
 export interface StreamServerOptions {
@@ -52,6 +54,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     gate: options.gate,
     endpoint: options.endpoint,
     feeds,
+    partials: new PartialMessages(flowRuntime(platform), limits.messageBytes + MESSAGE_EXTRA_BYTES),
     leaderBody: () => encodeLeader(service),
     authenticated() {
       unauthenticated--;
@@ -132,6 +135,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       stopping = true;
       stopped = () => {
         platform.timers.cancel(deadline);
+        context.partials.clear();
         done();
       };
       if (connections.size === 0) idle();
@@ -150,6 +154,7 @@ function encodeLeader(service: NodeService): Uint8Array {
     node: status.node,
     leader: status.leader ?? 0,
     members: status.members.filter(({ url }) => url !== '').map(({ id, url }) => ({ id, url })),
+    flow: true,
   });
   return out.take();
 }

@@ -3,6 +3,7 @@
  * outcome if no response arrives.
  */
 
+import type { LinkStatus } from '../../flow/contract.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { mapErrors, readConstraintTrailer } from '../../wire/constraint-trailer.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
@@ -55,8 +56,16 @@ export abstract class Call implements RetryState {
   id = 0;
   /** Monotonic milliseconds. */
   deadline = 0;
-  /** The timeout that restarts while a long write runs, or 0. */
+  /** The timeout that restarts while a long write runs or a transfer progresses, or 0. */
   restartMs = 0;
+  /** Connections in a row that were lost without finishing or resuming a transfer. */
+  setbacks = 0;
+  /** Attempts that a node responded to with an error. */
+  refusals = 0;
+  /** `refusals` when a transfer first restarted the timeout. */
+  refusalsAtRestart: number = Infinity;
+  /** The link of its last connection, if that was lost during a transfer. */
+  lostLink: LinkStatus | null = null;
   /** The connection on which a response is awaited. */
   connection: ClientConnection | null = null;
   lastError: QuorliteError | null = null;

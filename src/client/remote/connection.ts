@@ -3,6 +3,10 @@
  * the timeouts).
  */
 
+import { type LinkStatus, plainLinkStatus } from '../../flow/contract.ts';
+import { MAX_RESPONSE_BYTES } from '../../flow/messages.ts';
+import type { PartialMessages } from '../../flow/partial-messages.ts';
+import { offersFlow, StreamFlow } from '../../flow/stream-flow.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
@@ -25,7 +29,7 @@ import { asClientError } from '../local-error.ts';
 import { type Credentials, fixedCredentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
-import type { RemoteLimits } from './limits.ts';
+import { LOCAL_RTT_MS, type RemoteLimits } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 import { type IssuedToken, TokenSource } from './token-source.ts';
 
@@ -78,6 +82,8 @@ export interface ConnectionOptions {
   readonly credentials: Credentials | TokenSource | null;
   /** Without it, the connection dials immediately. */
   readonly logins?: Logins | undefined;
+  /** Lets a response resume on a later connection. */
+  readonly partials?: PartialMessages | undefined;
   readonly agent: string;
   readonly events: ConnectionEvents;
 }
@@ -92,6 +98,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   isProving = false;
   /** It failed for a reason in this process, which another node would not change. */
   failedLocally = false;
+  /** A call of more than trivial size has completed on it. */
+  hasTransferred = false;
   traces = false;
   traceStates = false;
   /** Whether the node can restart timeouts during long writes. */
@@ -111,6 +119,15 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
    */
   #withholdsToken = false;
   #link: ClientLink = NO_LINK;
+  /** Null over HTTP, and with a node of a release before 0.4. */
+  #flow: StreamFlow | null = null;
+  #isFlowOffered = false;
+  /** The shortest round trip to the node, through any proxy. */
+  #rttMs = Infinity;
+  /** When the latest hello, proof or ping was sent. */
+  #askedAt = -Infinity;
+  /** When the link last reported a part of a message. */
+  #progressAt = -Infinity;
   #state: 'connecting' | 'open' | 'closed' = 'connecting';
   #unwatch = (): void => {};
   #lastReceivedAt: number;
@@ -119,6 +136,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
    * pending.
    */
   #pingAgeMs = -1;
+  /** Pings without a pong. */
+  #pings = 0;
   #flushing = false;
 
   constructor(url: string, options: ConnectionOptions) {
@@ -176,12 +195,23 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     return this.#state === 'open';
   }
 
+  get link(): LinkStatus {
+    const rttMs = this.#rttMs === Infinity ? 0 : this.#rttMs;
+    return this.#flow?.status ?? plainLinkStatus(rttMs, this.#progressAt);
+  }
+
+  /** Whether it has continued a transfer of an earlier connection. */
+  get hasResumed(): boolean {
+    return this.#flow?.hasResumed === true;
+  }
+
   hasCapacity(isStep?: boolean): boolean {
     const most = this.maxRequests * (isStep ? 2 : 1);
     if (this.#state !== 'open' || this.draining || this.calls.size >= most) return false;
     return this.calls.size === 0 || this.#buffered <= this.#options.limits.bufferedBytes;
   }
 
+  /** Excludes the flow layer's queues, in which small calls overtake. `limits.callBytes` bounds them. */
   get #buffered(): number {
     return this.#link.bufferedBytes + this.frames.length;
   }
@@ -192,6 +222,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#withholdsToken =
       isJwt(token) && !this.#link.carriesToken && !maySendToken(token, streamUrl(this.url));
     try {
+      if (!this.#link.carriesToken) this.#startHandshakeTimer();
+      this.#askedAt = this.#options.runtime.monotonicMs();
       const nonce = new Uint8Array(NONCE_BYTES);
       this.#options.runtime.entropy.fill(nonce);
       this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholdsToken);
@@ -201,11 +233,39 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#flush();
   }
 
-  message(bytes: Uint8Array): void {
-    if (this.#state === 'closed') return;
+  receiving(): void {
+    this.#heard();
+    this.#progressAt = this.#lastReceivedAt;
+  }
+
+  #heard(): void {
     this.#lastReceivedAt = this.#options.runtime.monotonicMs();
     this.#pingAgeMs = -1;
+  }
+
+  #measureRtt(): void {
+    this.#rttMs = Math.min(this.#rttMs, this.#lastReceivedAt - this.#askedAt);
+    this.#askedAt = -Infinity;
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#state === 'closed') return;
+    this.#heard();
     try {
+      if (this.#flow === null) this.#receive(bytes);
+      else this.#flow.receive(bytes);
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  #receive(bytes: Uint8Array): void {
+    try {
+      if (this.#state === 'connecting') {
+        this.#measureRtt();
+        // The offer follows `welcome`, which already sends the waiting calls.
+        this.#isFlowOffered = !this.#link.carriesToken && offersFlow(bytes);
+      }
       readFrames(bytes, this);
     } catch (thrown) {
       if (!(thrown instanceof QuorliteError)) {
@@ -218,7 +278,9 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   }
 
   closed(reason: string): void {
-    this.#end(unreachable(this.url, reason));
+    const end = (): void => this.#end(unreachable(this.url, reason));
+    if (this.#flow === null) end();
+    else this.#flow.afterDelivery(end);
   }
 
   refused({ code, detail, hint }: NodeProblem): void {
@@ -251,6 +313,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         this.sendEmpty(StreamFrame.pong, 0);
         return;
       case StreamFrame.pong:
+        this.#pings--;
+        this.#measureRtt();
         return;
       case StreamFrame.waiting:
         events.waiting?.();
@@ -281,7 +345,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       );
       return;
     }
-    if (isFirst) this.#startHandshakeTimer();
+    if (isFirst) {
+      this.#startHandshakeTimer();
+      this.#askedAt = this.#options.runtime.monotonicMs();
+    }
     this.frames.begin(StreamFrame.proof, 0);
     this.frames.out.raw(proof);
     this.frames.end();
@@ -296,11 +363,25 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.waits = welcome.waits === true;
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
+    if (this.#isFlowOffered) this.#startFlow();
+    if (!this.isOpen) return;
     this.#watchSilence();
     const { credentials, events } = this.#options;
     if (credentials instanceof TokenSource)
       this.#leaveSource = credentials.watch(() => this.isOpen && events.renewed(this));
     events.ready(this, welcome);
+  }
+
+  #startFlow(): void {
+    const { runtime, partials } = this.#options;
+    this.#flow = new StreamFlow({
+      link: { send: (bytes) => this.#write(this.#link, bytes) },
+      runtime,
+      rttMs: this.link.rttMs,
+      maxBytes: MAX_RESPONSE_BYTES,
+      partials,
+      events: { message: (bytes) => this.#receive(bytes), failed: (error) => this.#fail(error) },
+    });
   }
 
   /** Passes an error of the node through `TokenSource.checkRefusal`, if the token came from a function. */
@@ -325,9 +406,13 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         (isUrgent ? limits.silenceMs : quietMs)
       ) {
         this.#pingAgeMs = 0;
+        // Only one ping is timed at a time, because a pong does not name its ping.
+        if (this.#pings++ === 0) this.#askedAt = runtime.monotonicMs();
         this.sendEmpty(StreamFrame.ping, 0);
       }
-      const overdueMs = this.#pingAgeMs - limits.pongMs;
+      // A round trip for the ping, one for the queue on the link, and one for a retransmission.
+      const linkMs = this.#rttMs > LOCAL_RTT_MS ? 3 * Math.min(this.#rttMs, limits.connectMs) : 0;
+      const overdueMs = this.#pingAgeMs - limits.pongMs - linkMs;
       if (overdueMs < 0 || (overdueMs < limits.graceMs && isUrgent && !this.#canMove()))
         this.#watchSilence();
       else this.#fail(unreachable(this.url, 'the node stopped responding'));
@@ -379,8 +464,12 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   #flush(): void {
     if (this.#state === 'closed' || this.frames.length === 0) return;
+    this.#write(this.#flow ?? this.#link, this.frames.take());
+  }
+
+  #write(target: Pick<ClientLink, 'send'>, bytes: Uint8Array): void {
     try {
-      this.#link.send(this.frames.take());
+      target.send(bytes);
     } catch (error) {
       this.threw(error);
     }
@@ -396,6 +485,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   #setState(state: 'open' | 'closed'): void {
     this.#state = state;
+    if (state === 'closed') this.#flow?.close();
     this.#unwatch();
     this.#leaveSource();
     this.#options.logins?.leave(this);

@@ -48,7 +48,8 @@ export class Deadlines {
     let next = Infinity;
     for (const call of [...this.#calls.values()]) {
       if (call.deadline <= now) this.#expire(call);
-      else next = Math.min(next, call.deadline);
+      // `expire` may have extended the deadline instead.
+      if (call.deadline > now) next = Math.min(next, call.deadline);
     }
     this.watch(next);
   }

@@ -4,6 +4,7 @@
  * number, so it is applied exactly once (C1). An outcome is never guessed (C2, C3).
  */
 
+import type { LinkStatus } from '../../flow/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -34,6 +35,12 @@ import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionManager } from './session-manager.ts';
 import { holderChanged, TokenSource } from './token-source.ts';
+import {
+  LARGE_BYTES,
+  noteLostTransfer,
+  restartAtProgress,
+  slowLinkError,
+} from './transfer-timeouts.ts';
 
 /** A node repeats its report of a long write several times within this interval. */
 const REPORT_MS = 500;
@@ -207,7 +214,10 @@ export class Dispatcher implements Dispatching {
         return;
       }
     }
-    const left = call.deadline - this.runtime.monotonicMs();
+    const now = this.runtime.monotonicMs();
+    // The call may have waited for the transfers of others.
+    if (call.deadline - now < call.restartMs / 2) this.#extend(call, connection);
+    const left = call.deadline - now;
     call.connection = connection;
     call.attempts++;
     connection.calls.add(call);
@@ -234,12 +244,14 @@ export class Dispatcher implements Dispatching {
   ): void {
     const call = this.#calls.get(request);
     if (call?.connection !== connection) return;
+    const bytes = end - input.at;
     const progress: CallProgress =
       type === StreamFrame.error
         ? { type: 'failed', error: readError(input), decided: false }
         : call.answer(type, input, end, this.#recordIndex);
     if (progress.type === 'more') return;
     this.#detach(call);
+    if (call.bytes + bytes > LARGE_BYTES) connection.hasTransferred = true;
     if (progress.type === 'done') this.#settle(call);
     else this.#failed(call, connection, progress);
     this.#router.settle(connection);
@@ -258,6 +270,17 @@ export class Dispatcher implements Dispatching {
     return this.runtime.monotonicMs() - this.#longWriteAt < REPORT_MS;
   }
 
+  /** The connection for new calls, if there is one. */
+  get link(): LinkStatus | null {
+    return this.#router.active?.link ?? null;
+  }
+
+  /** Calls that wait for a session which the cluster refuses are not delayed by the link. */
+  #extend(call: Call, connection: ClientConnection | null): void {
+    if (connection === null || (isKeyed(call) && !call.session && this.#sessions.lastError)) return;
+    restartAtProgress(call, connection.link);
+  }
+
   #detach(call: Call): void {
     call.connection?.calls.delete(call);
     call.connection = null;
@@ -268,6 +291,8 @@ export class Dispatcher implements Dispatching {
     if (isTokenTrouble(attempt.error)) this.#router.unauthenticated(connection);
     const verdict = judge(call, attempt);
     call.lastError = attempt.error;
+    if (call.bytes > LARGE_BYTES) this.#extend(call, connection);
+    call.refusals++;
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
     if (verdict.avoid) this.#router.avoid(connection);
     const pause = verdict.again ? this.#backoffMs(call) : 0;
@@ -293,6 +318,11 @@ export class Dispatcher implements Dispatching {
 
   /** Requeues the connection's pending calls before newer ones. Its writes are now in doubt. */
   lost(connection: ClientConnection, error: QuorliteError): void {
+    for (const call of this.#calls.values()) {
+      if ((call.connection ?? connection) !== connection) continue;
+      noteLostTransfer(call, connection);
+      this.#extend(call, connection);
+    }
     const again: Call[] = [];
     const pending = Array.from(connection.calls, ({ id }) => this.#calls.get(id)!);
     for (const call of pending.sort((a, b) => a.id - b.id)) {
@@ -315,6 +345,15 @@ export class Dispatcher implements Dispatching {
   }
 
   #expired(call: Call): void {
+    const connection = call.connection ?? this.#router.active;
+    const now = this.runtime.monotonicMs();
+    this.#extend(call, connection);
+    if (call.deadline > now) return;
+    const slow = slowLinkError(call, connection, now);
+    if (slow !== null) {
+      this.#cancel(call, slow);
+      return;
+    }
     const { outcome } = call;
     const reason =
       (this.#router.active === null ? this.#tokens?.problem : null) ??

@@ -5,18 +5,18 @@
  */
 
 import type { Timers } from '../../platform/contract.ts';
-import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
-import { callFetch, LocalError } from '../local-error.ts';
-import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import {
   concatBytes,
   type FrameBounds,
   FrameSplitter,
   framesOf,
   readUint,
-} from './frame-splitter.ts';
+} from '../../wire/frame-splitter.ts';
+import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
+import { bearerHeader } from '../../wire/token-format.ts';
+import { callFetch, LocalError } from '../local-error.ts';
+import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
 
 export interface HttpLinkOptions {

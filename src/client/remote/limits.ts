@@ -3,6 +3,9 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** Timeouts and windows grow on links with a longer round trip. */
+export const LOCAL_RTT_MS = 20;
+
 /** The queue sizes, buffer sizes and timeouts of a remote client. Times are in milliseconds. */
 export interface RemoteLimits {
   /** Maximum number of pending calls. Further calls fail with `OVERLOADED`. Default: 16,384. */
@@ -21,11 +24,11 @@ export interface RemoteLimits {
    * tick. Default: 256 KiB.
    */
   readonly flushBytes: number;
-  /** Maximum bytes of rows in flight per stream. Default: 512 KiB. */
+  /** Maximum bytes of rows in flight per stream. Default: 512 KiB, or 4 MiB if a round trip exceeds 20 ms. */
   readonly streamCreditBytes: number;
   /**
-   * Timeout of each half of the handshake: from connecting to the challenge, and from the proof to
-   * the welcome. Default: 3,000.
+   * Timeout of each step of the handshake: opening the socket, the challenge, and the
+   * welcome. Default: 3,000.
    */
   readonly connectMs: number;
   /**
@@ -52,7 +55,7 @@ export interface RemoteLimits {
    * 30,000.
    */
   readonly idleMs: number;
-  /** Timeout of a ping. Default: 700. */
+  /** Timeout of a ping, in addition to three round trips. Default: 700. */
   readonly pongMs: number;
   /**
    * Extra time for a ping while no pending call can move to another node, such as a restore or a

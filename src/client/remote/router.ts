@@ -2,6 +2,7 @@
  * Chooses the node that a remote client talks to: connects, fails over and follows the leader.
  * `limits.ts` has the delays.
  */
+import { PartialMessages } from '../../flow/partial-messages.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
@@ -58,6 +59,7 @@ export class Router implements ConnectionEvents {
   /** The cluster's id, or '' until it is known. A client never works with two clusters. */
   history = '';
   readonly #options: RouterOptions;
+  readonly #partials: PartialMessages;
   readonly #nodes: Map<string, Node> = new Map();
   /**
    * The URL at which each node id was reached. The caller's URL may work when the advertised one
@@ -78,6 +80,7 @@ export class Router implements ConnectionEvents {
 
   constructor(options: RouterOptions) {
     this.#options = options;
+    this.#partials = new PartialMessages(options.runtime, options.limits.callBytes);
     for (const url of options.urls) this.#learn(url, true);
   }
 
@@ -146,7 +149,11 @@ export class Router implements ConnectionEvents {
   }
 
   #dial(url: string): void {
-    const connection = new ClientConnection(url, { ...this.#options, events: this });
+    const connection = new ClientConnection(url, {
+      ...this.#options,
+      partials: this.#partials,
+      events: this,
+    });
     this.#dialling.add(connection);
     connection.start();
   }
@@ -324,6 +331,7 @@ export class Router implements ConnectionEvents {
     this.#redial?.();
     for (const connection of this.#dialling) connection.close('closed');
     for (const connection of this.#open) connection.close('closed');
+    this.#partials.clear();
     this.#open.clear();
     this.#dialling.clear();
     this.active = null;

@@ -1,5 +1,5 @@
 /** The interfaces between a remote client and its runtime. */
-import type { Entropy, Timers } from '../../platform/contract.ts';
+import type { Codec, Entropy, Timers } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { ErrorCode } from '../../wire/error.ts';
 import type { Hashing } from './hashing.ts';
@@ -44,6 +44,7 @@ export interface ClientRuntime extends ClientClock {
    * that carries it with every message.
    */
   dial(url: string, events: ClientLinkEvents, token?: string): ClientLink;
+  readonly codec?: Codec | undefined;
   /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;
 }

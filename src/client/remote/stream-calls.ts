@@ -17,12 +17,17 @@ import {
   type SendContext,
   sendRead,
 } from './calls.ts';
+import { DEFAULT_REMOTE_LIMITS, LOCAL_RTT_MS } from './limits.ts';
 
 const MORE: CallProgress = { type: 'more' };
 const DONE: CallProgress = { type: 'done' };
 
 /** The initial credit is small, so that leaving a loop early wastes little. */
 const FIRST_CREDIT_BYTES = 64 * 1024;
+/** Replaces the default window on a link with a long round trip. Nodes grant no more. */
+const DISTANT_WINDOW_BYTES = 4 * 1024 * 1024;
+/** Credit returns at least this often, so that a node does not take a slow link for an idle reader. */
+const RETURN_BYTES = 128 * 1024;
 
 interface Waiter<T> {
   resolve(part: T | null): void;
@@ -103,13 +108,16 @@ abstract class PartsCall<T> extends Call {
   }
 
   /**
-   * Returns credit whenever half of the window is consumed, and doubles the window up to its
+   * Returns credit for the consumed parts, and doubles the window up to its
    * maximum.
    */
   #consumed(bytes: number): void {
     this.#taken += bytes;
-    if (this.#taken < this.#window / 2 || this.#ended) return;
-    const window = Math.min(2 * this.#window, this.#maxWindow);
+    if (this.#taken < Math.min(this.#window / 2, RETURN_BYTES) || this.#ended) return;
+    const isDefault = this.#maxWindow === DEFAULT_REMOTE_LIMITS.streamCreditBytes;
+    const isDistant = (this.connection?.link.rttMs ?? 0) > LOCAL_RTT_MS;
+    const most = isDefault && isDistant ? DISTANT_WINDOW_BYTES : this.#maxWindow;
+    const window = Math.max(this.#window, Math.min(2 * this.#window, most));
     this.connection?.sendCredit(this.id, this.#taken + window - this.#window);
     this.#window = window;
     this.#taken = 0;

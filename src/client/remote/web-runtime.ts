@@ -1,4 +1,5 @@
 /** The runtime of remote clients in browsers, Deno, Bun, workers and Node. */
+import { webCodec } from '../../flow/web-codec.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';
 import { createWebDialer } from './web-dialer.ts';
@@ -14,5 +15,5 @@ export interface WebRuntimeOptions {
 export function webRuntime(options: WebRuntimeOptions): ClientRuntime {
   const { webSocket, fetch = globalThis.fetch } = options;
   const clock = webClock();
-  return { ...clock, dial: createWebDialer({ webSocket, fetch, ...clock }) };
+  return { ...clock, codec: webCodec, dial: createWebDialer({ webSocket, fetch, ...clock }) };
 }

@@ -1,8 +1,9 @@
 /** Inspects, filters and creates frames of the client protocol for the proxy. */
-import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
+
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import { type FrameBounds, framesOf } from '../../wire/frame-splitter.ts';
 import { readError, writeError } from '../../wire/result.ts';
 import { type FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -87,7 +88,7 @@ export function hideMembers(message: Uint8Array, onHint: (hint: LeaderHint) => v
     if (frame.type !== StreamFrame.leader) return message.subarray(frame.from, frame.end);
     const hint = readBody(message, frame, readLeader);
     onHint(hint);
-    const hidden = { ...hint, node: 0, members: [] };
+    const hidden = { ...hint, node: 0, members: [], flow: true };
     return frameOf(StreamFrame.leader, 0, (out) => writeLeader(out, hidden));
   });
   return Buffer.concat(pieces);

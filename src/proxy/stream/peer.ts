@@ -1,17 +1,33 @@
 /**
  * One WebSocket of a relay, with backpressure: a source that fills a socket is paused until the
- * socket drains.
+ * socket drains. Each socket has its own flow layer, so the relay sees whole messages.
  */
 
 import { json } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
 import type { Problem } from '../../api/problem.ts';
+import { webClock } from '../../client/remote/web-clock.ts';
+import type { FlowRuntime } from '../../flow/contract.ts';
+import type { FlowOptions } from '../../flow/flow.ts';
+import { FlowMessage, MAX_RESPONSE_BYTES, MAX_WINDOW_BYTES } from '../../flow/messages.ts';
+import { offersFlow, StreamFlow } from '../../flow/stream-flow.ts';
+import { webCodec } from '../../flow/web-codec.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { BUFFERED_BYTES } from '../limits.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
+import { BUFFERED_BYTES, PROGRESS_MS } from '../limits.ts';
 import type { HeaderFields } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { frameOf } from './frames.ts';
+
+export const FLOW_RUNTIME: FlowRuntime = { ...webClock(), codec: webCodec };
+
+type FlowLimits = Pick<FlowOptions, 'maxBytes' | 'partials' | 'owner'>;
 
 export interface PeerEvents {
+  /** Reserves memory for incomplete messages. May throw, which closes the socket. */
+  reserve?(bytes: number): void;
+  /** A large message to or from this peer has progressed on a slow link. */
+  progressed?(): void;
   /** May throw, which closes the socket. */
   message(bytes: Uint8Array): void;
   /** The last event. */
@@ -21,27 +37,95 @@ export interface PeerEvents {
 export class Peer {
   readonly #socket: WebSocket;
   #events: PeerEvents | null;
-  /** The number of pending sends that keep this socket paused. */
+  #flow: StreamFlow | null = null;
+  /** Set once a client is authenticated, and may start the flow layer. */
+  #flowLimits: FlowLimits | null = null;
+  #isNode = false;
+  /** When the last message before the flow layer was sent. */
+  #sentAt = 0;
+  #progressAt = -Infinity;
+  /** The sources that wait for this socket to drain. */
+  readonly #held: Set<Peer> = new Set();
+  /** The number of sockets that this one waits for, and the bytes received meanwhile. */
   #holds = 0;
+  #heldBytes = 0;
 
   constructor(socket: WebSocket, events: PeerEvents) {
     this.#socket = socket;
     this.#events = events;
-    socket.on('error', () => this.#end()).on('close', () => this.#end());
-    socket.on('message', (data: Buffer) => {
-      try {
-        this.#events?.message(data);
-      } catch (error) {
-        const { message } = asQuorliteError(error);
-        this.#end(new QuorliteError('BAD_REQUEST', `a message is malformed: ${message}`));
-      }
+    socket.on('error', () => this.#end());
+    socket.on('close', () =>
+      this.#flow ? this.#flow.afterDelivery(() => this.#end()) : this.#end(),
+    );
+    socket.on('message', (data: Buffer) => this.#guarded(() => this.#receive(data)));
+  }
+
+  /** Restarts a client's default timeouts, because it cannot see a transfer between the proxy and a node. */
+  reportProgress(): void {
+    this.#flow?.send(frameOf(StreamFrame.waiting));
+  }
+
+  allowFlow(limits: FlowLimits): void {
+    this.#flowLimits = limits;
+  }
+
+  #receive(data: Buffer): void {
+    if (this.#events === null) return;
+    if (this.#isNode && data[0] === StreamFrame.welcome && offersFlow(data))
+      this.#flow ??= this.#startFlow({ maxBytes: MAX_RESPONSE_BYTES });
+    if (this.#flowLimits && data[0] === FlowMessage.start)
+      this.#flow ??= this.#startFlow(this.#flowLimits);
+    if (this.#flow === null) this.#events.message(data);
+    else this.#flow.receive(data);
+  }
+
+  #startFlow(limits: FlowLimits): StreamFlow {
+    const events = this.#events!;
+    return new StreamFlow({
+      ...limits,
+      link: { send: (bytes) => this.#write(bytes) },
+      runtime: FLOW_RUNTIME,
+      rttMs: performance.now() - this.#sentAt,
+      events: {
+        message: (bytes) => this.#guarded(() => this.#deliver(bytes)),
+        ...(events.reserve && { reserve: (bytes) => events.reserve!(bytes) }),
+        progressed: () => this.#progressed(),
+        failed: (error) => this.#end(error),
+      },
     });
+  }
+
+  /** Urgent messages ignore the window, so a source that keeps sending is paused after all. */
+  #deliver(message: Uint8Array): void {
+    if (this.#holds > 0) this.#heldBytes += message.length;
+    if (this.#heldBytes > 2 * MAX_WINDOW_BYTES) this.#socket.pause();
+    this.#events?.message(message);
+  }
+
+  #progressed(): void {
+    // Acknowledgements pile up for a peer that sends but does not read.
+    if (this.#socket.bufferedAmount > 2 * MAX_WINDOW_BYTES) this.#hold(this);
+    this.#release();
+    const { progressAt, bytesPerSecond } = this.#flow!.status;
+    if (bytesPerSecond === null || progressAt <= this.#progressAt + PROGRESS_MS) return;
+    this.#progressAt = progressAt;
+    this.#events?.progressed?.();
+  }
+
+  #guarded(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      const { message } = asQuorliteError(error);
+      this.#end(new QuorliteError('BAD_REQUEST', `a message is malformed: ${message}`));
+    }
   }
 
   /** Connects to a node on behalf of a client, and sends that client's `hello`. */
   static dial(node: Upstream, headers: HeaderFields, hello: Uint8Array, events: PeerEvents): Peer {
     const socket = node.dial(headers);
     const peer = new Peer(socket, events);
+    peer.#isNode = true;
     const cut = (): void => peer.#end();
     node.inFlight.add(cut);
     socket.once('close', () => node.inFlight.delete(cut));
@@ -55,21 +139,53 @@ export class Peer {
   }
 
   send(message: Uint8Array, source?: Peer): void {
-    const socket = this.#socket;
-    if (socket.readyState !== WebSocket.OPEN) return;
-    if (source === undefined || socket.bufferedAmount + message.length < BUFFERED_BYTES) {
-      socket.send(message);
-      return;
-    }
-    if (source.#holds++ === 0) source.#socket.pause();
-    socket.send(message, () => {
-      if (--source.#holds === 0) source.#socket.resume();
-    });
+    if (this.#socket.readyState !== WebSocket.OPEN) return;
+    if (this.#flow === null) {
+      this.#sentAt = performance.now();
+      this.#write(message);
+    } else this.#flow.send(message);
+    if (source !== undefined && this.#isFull) this.#hold(source);
   }
+
+  /** Drops what is still queued for a request. */
+  cancel(request: number): void {
+    this.#flow?.cancel(request);
+  }
+
+  #write(bytes: Uint8Array): void {
+    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.send(bytes, this.#release);
+  }
+
+  get #isFull(): boolean {
+    return this.#socket.bufferedAmount + (this.#flow?.sender.queuedBytes ?? 0) >= BUFFERED_BYTES;
+  }
+
+  /** A paused socket would also stop the acknowledgements and small calls of the flow layer. */
+  #hold(source: Peer): void {
+    if (this.#held.has(source)) return;
+    this.#held.add(source);
+    source.#holds++;
+    if (source.#flow === null) source.#socket.pause();
+    else source.#flow.hold(true);
+  }
+
+  readonly #release = (): void => {
+    if (this.#held.size === 0 || (this.#isFull && this.#events !== null)) return;
+    for (const source of this.#held) {
+      if (--source.#holds > 0) continue;
+      source.#heldBytes = 0;
+      source.#flow?.hold(false);
+      source.#socket.resume();
+    }
+    this.#held.clear();
+  };
 
   /** Closes after the queued messages, without emitting `ended`. */
   close(): void {
     this.#events = null;
+    this.#flow?.sender.flush();
+    this.#flow?.close();
+    this.#release();
     this.#socket.close();
   }
 

@@ -4,10 +4,10 @@
  * before its first response, goes to the client's first node.
  */
 
-import type { FrameBounds } from '../../client/remote/frame-splitter.ts';
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { TRANSIENT_ERRORS } from '../../client/remote/retry-policy.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import type { FrameBounds } from '../../wire/frame-splitter.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import { MAX_REQUEST_BUFFER_BYTES } from '../limits.ts';
@@ -95,6 +95,10 @@ export class ReadConnection implements PeerEvents {
         : this.#onResponseFrame(message, frame),
     );
     if (passed !== null) this.#options.client.send(passed, this.#peer);
+  }
+
+  progressed(): void {
+    this.#options.client.reportProgress();
   }
 
   /** Returns whether to forward the frame to the client. */

@@ -6,10 +6,11 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { WebSocket } from 'ws';
-import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
+import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import { Claim } from '../../node/pools.ts';
 import { watchIncomplete } from '../../runtime/node/links.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { type FrameBounds, framesOf } from '../../wire/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
 import { readHello } from '../../wire/stream-handshake-server.ts';
@@ -57,6 +58,8 @@ export class Relay implements PeerEvents {
   #first: FirstConnection | null = null;
   /** Null until a node has accepted the identity. */
   #claim: Claim | null = null;
+  /** Bytes of incomplete messages in the socket and in the flow layer. */
+  readonly #incomplete = { socket: 0, flow: 0 };
   #reader: ReadConnection | null = null;
   #nextReaderAt = 0;
   /**
@@ -71,7 +74,7 @@ export class Relay implements PeerEvents {
     this.#context = context;
     watchIncomplete(socket, request.socket, (bytes) => {
       try {
-        this.#claim?.set(context.uploads, bytes);
+        this.reserve(bytes, 'socket');
       } catch (error) {
         this.ended(error as QuorliteError);
       }
@@ -84,6 +87,11 @@ export class Relay implements PeerEvents {
     this.#endLogin = limitLogin(request, () => socket.terminate());
     context.onShutdown.add(this.#askToReconnect);
     context.pool.listeners.add(this.#onPoolChange);
+  }
+
+  reserve(bytes: number, where: 'socket' | 'flow' = 'flow'): void {
+    this.#incomplete[where] = bytes;
+    this.#claim?.set(this.#context.uploads, this.#incomplete.socket + this.#incomplete.flow);
   }
 
   message(message: Uint8Array): void {
@@ -119,6 +127,7 @@ export class Relay implements PeerEvents {
     };
     const peer: Peer = Peer.dial(node, this.#headers, hello, {
       message: (message) => this.#onNodeMessage(hideMembers(message, onHint), peer),
+      progressed: () => this.#client.reportProgress(),
       ended: (error) => this.ended(error),
     });
     this.#excluded.add(node);
@@ -149,7 +158,10 @@ export class Relay implements PeerEvents {
     this.#state = 'open';
     this.#endLogin();
     this.#claim ??= new Claim(this.#first!.identity);
-    if (this.#context.pool.copy === null) return;
+    const { limits, partials, pool } = this.#context;
+    const maxBytes = limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
+    this.#client.allowFlow({ maxBytes, partials, owner: this.#claim.owner });
+    if (pool.copy === null) return;
     this.#mayReadCopy = 'asked';
     peer.send(
       frameOf(StreamFrame.call, OWN_REQUEST, (out) => writeCall(out, 'whoami', LOGIN_MS, 0, '{}')),
@@ -161,6 +173,7 @@ export class Relay implements PeerEvents {
     const rest = filterFrames(message, (frame) => {
       // Otherwise the client could forge the response to the proxy's `whoami` call.
       if (frame.request === OWN_REQUEST) throw new Error('this request id is reserved');
+      if (frame.type === StreamFrame.cancel) this.#client.cancel(frame.request);
       if (!this.#isForReader(message, frame, first)) return true;
       forReader.push(message.subarray(frame.from, frame.end));
       return false;

@@ -1,4 +1,5 @@
 /** The `Platform` of web pages and workers. */
+import { webCodec } from '../../flow/web-codec.ts';
 import type { Platform, Timers } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
 
@@ -9,6 +10,7 @@ export function createBrowserPlatform(runtime: string = browserName()): Platform
     clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
     timers: createBrowserTimers(),
     entropy: createSystemEntropy(),
+    codec: webCodec,
     osBootId: '',
   };
 }

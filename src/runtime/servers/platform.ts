@@ -1,6 +1,8 @@
 /** The `Platform` of the server runtimes: clock, timers, entropy and OS boot id. */
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { webCodec } from '../../flow/web-codec.ts';
 import type { Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
 
@@ -17,6 +19,7 @@ export function createNodePlatform(options: NodePlatformOptions = {}): Platform 
     clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
     timers: createNodeTimers(options.keepAlive ?? true),
     entropy: createSystemEntropy(),
+    codec: webCodec,
     osBootId: readOsBootId(),
   };
 }

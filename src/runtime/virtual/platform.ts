@@ -1,5 +1,13 @@
 /** The clock, timers and entropy of a simulated process. */
-import type { Clock, Entropy, Platform, TimerHandle, Timers } from '../../platform/contract.ts';
+import { sha256 } from '@noble/hashes/sha2.js';
+import type {
+  Clock,
+  Codec,
+  Entropy,
+  Platform,
+  TimerHandle,
+  Timers,
+} from '../../platform/contract.ts';
 import type { VirtualClock } from './contract.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Random } from './random.ts';
@@ -75,5 +83,6 @@ export function createVirtualPlatform(
     },
   };
   const entropy: Entropy = { fill: (out) => random.fill(out) };
-  return { runtime: 'virtual', clock, timers, entropy, osBootId };
+  const codec: Codec = { digest: (bytes, done) => timers.soon(() => done(sha256(bytes))) };
+  return { runtime: 'virtual', clock, timers, entropy, codec, osBootId };
 }

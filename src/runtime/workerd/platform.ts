@@ -1,5 +1,7 @@
 /** The `Platform` of a Durable Object, whose clock stands still while code runs, and whose CPU time is limited. */
+
 import type { Engine, EngineHost } from '../../../wasm/engine.ts';
+import { webCodec } from '../../flow/web-codec.ts';
 import type { Clock, Platform } from '../../platform/contract.ts';
 import { STEP_MS } from '../../state-machine/cpu-budget.ts';
 import type { RowStorage } from '../../storage/page-backing/rows.ts';
@@ -142,6 +144,7 @@ export function createWorkerdPlatform(
     },
     entropy: createSystemEntropy(),
     // Not needed: the platform syncs storage before any output leaves, so sync is never relaxed.
+    codec: webCodec,
     osBootId: '',
   };
 }

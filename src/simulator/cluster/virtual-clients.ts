@@ -90,6 +90,7 @@ export function clientRuntime(runtime: VirtualRuntime): ClientRuntime {
     monotonicMs: () => platform.clock.monotonicMs(),
     timers: platform.timers,
     entropy: platform.entropy,
+    codec: platform.codec,
     dial: (url, events) => runtime.dialer.dial(url, events),
     findHashing: async () => hashing,
   };

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import type { Client } from '../../../src/client/contract.ts';
 import { connect } from '../../../src/client/remote/connect.ts';
-import { framesOf } from '../../../src/client/remote/frame-splitter.ts';
 import type { ClientRuntime } from '../../../src/client/remote/runtime.ts';
 import { frameOf } from '../../../src/proxy/stream/frames.ts';
 import {
@@ -18,6 +17,7 @@ import {
 import { encodeIntroduction } from '../../../src/transport/handshake.ts';
 import { encodeHello } from '../../../src/transport/hello.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
+import { framesOf } from '../../../src/wire/frame-splitter.ts';
 import type { FrameType } from '../../../src/wire/stream.ts';
 import { clientRuntime } from '../../kit/virtual-clients.ts';
 import { urlOf } from '../../kit/virtual-cluster.ts';

@@ -3,7 +3,6 @@
  * the proxy.
  */
 import assert from 'node:assert/strict';
-import { FrameSplitter, framesOf } from '../../../src/client/remote/frame-splitter.ts';
 import {
   filterFrames,
   frameOf,
@@ -13,6 +12,7 @@ import {
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { ByteReader, type ByteWriter } from '../../../src/wire/bytes.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
+import { FrameSplitter, framesOf } from '../../../src/wire/frame-splitter.ts';
 import {
   readEntries,
   readFeedPages,

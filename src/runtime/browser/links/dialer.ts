@@ -3,6 +3,7 @@
 import { diagnoseUrl } from '../../../client/remote/diagnose-url.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
 import { dialWebSocket } from '../../../client/remote/websocket.ts';
+import { webCodec } from '../../../flow/web-codec.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
 import { hasSuffix } from './custom-links.ts';
@@ -70,6 +71,7 @@ export function browserClientRuntime(
 ): ClientRuntime {
   return {
     monotonicMs: () => clock.monotonicMs(),
+    codec: webCodec,
     timers,
     entropy,
     dial: (url, events) =>
