@@ -130,7 +130,8 @@ export class Assembler {
   #begin(lane: number, id: number, length: number): Incoming {
     const { maxBytes } = this.#options;
     if (lane >= LANES) throw malformed(`lane ${lane}`);
-    if (length > maxBytes) throw malformed(`a message of ${length} bytes exceeds the limit of ${maxBytes}`);
+    if (length > maxBytes)
+      throw malformed(`a message of ${length} bytes exceeds the limit of ${maxBytes}`);
     this.expectedBytes += length;
     this.#reserve();
     const bytes = new Uint8Array(length);

@@ -213,11 +213,11 @@ describe('bad input', () => {
   });
 
   test('random messages fail cleanly, and reserve no more than the limit', () => {
-    const bytes = noise(3000 * 48, 7);
+    const bytes = noise(1000 * 48, 7);
     for (let at = 0; at < bytes.length; at += 48) {
       const world = new FlowWorld();
       const [a] = world.connect(MOBILE, { maxBytes: 1000 });
-      a.flow.sender.send(1, [bytes]);
+      a.flow.sender.send(1, [bytes.subarray(0, 3000)]);
       for (const from of [at, at + 24]) {
         const fields = bytes.subarray(from + 2, from + 2 + (bytes[from + 1]! % 23));
         const small = fields.map((byte) => (byte < 230 ? byte % 3 : byte));

@@ -12,6 +12,7 @@ import { readFrames } from '../wire/stream.ts';
 import * as StreamFrame from '../wire/stream-frames.ts';
 import { readLeader } from '../wire/stream-handshake.ts';
 import { TRACE_MARK } from '../wire/stream-requests.ts';
+import { decodeStep, FLAG_KEEP_ALIVE } from '../wire/transaction-steps.ts';
 import { Flow } from './flow.ts';
 import { URGENT_LANE } from './messages.ts';
 
@@ -116,5 +117,7 @@ function laneOfWrite(input: ByteReader): number {
   }
   // These two renew leases.
   if (code === RENEW.code || code === DEFER.code) return URGENT_LANE;
-  return isStep(code) ? SERIES_LANE : BULK_LANE;
+  if (!isStep(code)) return BULK_LANE;
+  const { flags } = decodeStep(input.bytes.subarray(input.at - 1, input.end));
+  return flags & FLAG_KEEP_ALIVE ? URGENT_LANE : SERIES_LANE;
 }

@@ -20,7 +20,7 @@ export interface ProxyContext {
   bufferedBytes: number;
   /** WebSocket messages that are still arriving, by the identity in the client's hello. */
   readonly uploads: SharedPool;
-  /** Uploads of lost WebSockets, which their clients may resume. */
+  /** Incomplete messages of lost WebSockets, which their senders may resume. */
   readonly partials: PartialMessages;
   /** Callbacks that close each event stream and WebSocket when the proxy stops. */
   readonly onShutdown: Set<() => void>;

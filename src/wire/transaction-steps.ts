@@ -54,6 +54,8 @@ const FLAG_NO_MODE = 32;
  * one result for each that is not 0. An older leader ignores it.
  */
 export const FLAG_UNREAD_IDS = 64;
+/** Flag of a statement that only restarts the idle timeout. See `keepAliveFor`. */
+export const FLAG_KEEP_ALIVE = 128;
 /** The number of steps of one transaction that may be in flight. */
 export const PIPELINE_MAX = 32;
 
@@ -129,6 +131,24 @@ export function decodeStep(bytes: Uint8Array): Step {
 }
 
 /**
+ * The step that keeps the transaction of `pending` open while that step or its response is in transit. It has the number
+ * of the begin, so an older leader takes it for a duplicate. Returns null if the leader is not waiting for `pending`.
+ */
+export function keepAliveFor(pending: Uint8Array): Uint8Array | null {
+  const step = decodeStep(pending);
+  if (step.flags & FLAG_KEEP_ALIVE || !(step.statement || step.action === 'commit')) return null;
+  const out = new ByteWriter();
+  writeStep(out, STEP_CODE, {
+    ...step,
+    action: 'statement',
+    number: 1,
+    flags: (step.flags & FLAG_PIPELINED) | FLAG_KEEP_ALIVE,
+    statement: encodeStatement('SELECT 1', undefined),
+  });
+  return out.view();
+}
+
+/**
  * Prefixes the transaction id with `owner`, so that other callers cannot reach the transaction.
  * Without `mayWrite`, a begin becomes read-only. One without a mode gets `defaultMode`. Throws `BAD_REQUEST`.
  */
@@ -164,12 +184,15 @@ export interface StepResponse {
 
 /**
  * Wraps a response in a successful write outcome, so that no intermediary retries the step or
- * treats its outcome as unknown.
+ * treats its outcome as unknown. Later `session` reads of the client wait for `index`.
  */
-export function stepOutcome({ state, ticket, results }: StepResponse): CommandOutcome {
+export function stepOutcome(
+  { state, ticket, results }: StepResponse,
+  index: number = 0,
+): CommandOutcome {
   const head = { rowsAffected: state, lastInsertRowid: ticket };
   const rest = 'code' in results ? [{ error: results }] : results;
-  return { ok: true, index: 0, result: { type: 'statements', results: [head, ...rest] } };
+  return { ok: true, index, result: { type: 'statements', results: [head, ...rest] } };
 }
 
 /** The inverse of `stepOutcome`. */

@@ -20,6 +20,7 @@ import {
   writeQueryHeader,
   writeWriteHeader,
 } from '../../wire/stream-requests.ts';
+import { keepAliveFor } from '../../wire/transaction-steps.ts';
 import type { DriverResult } from '../driver.ts';
 import type { ClientConnection } from './connection.ts';
 import { type RetryState, withSqliteDetails } from './retry-policy.ts';
@@ -110,6 +111,11 @@ export abstract class Call implements RetryState {
 
   /** Called when the connection is lost while a response is awaited. */
   lost(): void {}
+
+  /** A call that keeps this one's transaction from being idle during a transfer. */
+  keepAlive(): Call | null {
+    return null;
+  }
 }
 
 /** A keyed write gets a sequence number of the session. Other writes are harmless to repeat. */
@@ -121,6 +127,8 @@ export class WriteCall extends Call {
   sequence = 0;
   /** An attempt may have been applied. */
   inDoubt = false;
+  /** Calls of `keepAlive`. A step that sees only one is not slow. */
+  #checks = 0;
   readonly #operation: Uint8Array;
   readonly #done: (outcome: CommandOutcome) => void;
 
@@ -146,6 +154,12 @@ export class WriteCall extends Call {
 
   override lost(): void {
     this.inDoubt = true;
+  }
+
+  override keepAlive(): Call | null {
+    if (!this.isStep || this.#checks++ === 0) return null;
+    const step = keepAliveFor(this.#operation);
+    return step && new WriteCall(step, false, () => {});
   }
 
   send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {

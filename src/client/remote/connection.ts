@@ -39,6 +39,8 @@ export interface PendingCall {
   readonly listens: boolean;
 }
 
+export const TRANSFER_REPORT_MS = 1_000;
+
 /** Placeholder until the connection is dialled. */
 const NO_LINK: ClientLink = { send() {}, bufferedBytes: 0, close() {} };
 
@@ -55,6 +57,8 @@ export interface ConnectionEvents {
   ): void;
   /** The node reports a long write. */
   waiting?(): void;
+  /** Called about once per `TRANSFER_REPORT_MS` while a transfer progresses. */
+  transferring?(): void;
   /** There is a newer token than this open connection's, which the node closes when its token expires. */
   renewed(connection: ClientConnection): void;
   /** The node is shutting down. */
@@ -138,6 +142,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   #pingAgeMs = -1;
   /** Pings without a pong. */
   #pings = 0;
+  #reportedAt = -Infinity;
   #flushing = false;
 
   constructor(url: string, options: ConnectionOptions) {
@@ -398,6 +403,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     const { runtime, limits } = this.#options;
     const period = Math.min(limits.silenceMs, limits.pongMs) / 2;
     const timer = runtime.timers.after(period, () => {
+      if (this.calls.size > 0) this.#reportTransfer();
       const isUrgent = this.#isUrgent();
       const quietMs = this.calls.size > 0 ? limits.listenMs : limits.idleMs;
       if (this.#pingAgeMs >= 0) this.#pingAgeMs += period;
@@ -418,6 +424,13 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       else this.#fail(unreachable(this.url, 'the node stopped responding'));
     });
     this.#unwatch = () => runtime.timers.cancel(timer);
+  }
+
+  #reportTransfer(): void {
+    const { progressAt } = this.link;
+    if (progressAt <= this.#reportedAt + TRANSFER_REPORT_MS) return;
+    this.#reportedAt = progressAt;
+    this.#options.events.transferring?.();
   }
 
   /** Whether a pending call could be retried on another node. */

@@ -16,7 +16,7 @@ import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { asClientError } from '../local-error.ts';
 import { type Call, type CallProgress, WriteCall } from './calls.ts';
-import type { ClientConnection } from './connection.ts';
+import { type ClientConnection, TRANSFER_REPORT_MS } from './connection.ts';
 import { Deadlines } from './deadlines.ts';
 import { backoff, type RemoteLimits } from './limits.ts';
 import {
@@ -264,6 +264,13 @@ export class Dispatcher implements Dispatching {
     this.#longWriteAt = now;
     for (const call of this.#calls.values())
       if (call.restartMs > 0) call.deadline = now + call.restartMs;
+  }
+
+  transferring(): void {
+    for (const call of [...this.#calls.values()]) {
+      const keepAlive = call.keepAlive();
+      if (keepAlive) this.submit(keepAlive, { signal: undefined, timeoutMs: TRANSFER_REPORT_MS });
+    }
   }
 
   get hasLongWrite(): boolean {

@@ -11,7 +11,8 @@ import { backoff } from './limits.ts';
 import { isTokenTrouble } from './retry-policy.ts';
 import { randomFraction } from './runtime.ts';
 
-export interface RouterEvents extends Pick<ConnectionEvents, 'answer' | 'waiting'> {
+export interface RouterEvents
+  extends Pick<ConnectionEvents, 'answer' | 'waiting' | 'transferring'> {
   /** New calls go to this connection now. */
   available(connection: ClientConnection, welcome: StreamWelcome): void;
   /** A connection that was open has closed. */
@@ -283,6 +284,10 @@ export class Router implements ConnectionEvents {
 
   waiting(): void {
     this.#options.events.waiting?.();
+  }
+
+  transferring(): void {
+    this.#options.events.transferring?.();
   }
 
   closed(connection: ClientConnection, error: QuorliteError): void {

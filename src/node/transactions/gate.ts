@@ -23,6 +23,7 @@ import {
   decodeStep,
   FLAG_BRIEF,
   FLAG_CONCURRENT,
+  FLAG_KEEP_ALIVE,
   FLAG_PIPELINED,
   FLAG_UNREAD_IDS,
   PIPELINE_MAX,
@@ -219,6 +220,11 @@ export class TransactionGate implements WriteGate {
     // is applied.
     if (scope && action !== 'commit' && action !== 'rollback') {
       stateMachine.acting?.admitScope(scope, stateMachine.elapsed);
+    }
+    if (step.flags & FLAG_KEEP_ALIVE) {
+      if (transaction) transaction.idleSince = Math.max(transaction.idleSince, this.#usedAt);
+      proposals.answer(write, outcomeOf(transaction, []));
+      return;
     }
     const isOrdered = isPipelined && (action === 'commit' || step.statement !== undefined);
     if (transaction && isOrdered && this.#queues(write, step, transaction)) return;

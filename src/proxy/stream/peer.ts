@@ -24,6 +24,8 @@ export const FLOW_RUNTIME: FlowRuntime = { ...webClock(), codec: webCodec };
 type FlowLimits = Pick<FlowOptions, 'maxBytes' | 'partials' | 'owner'>;
 
 export interface PeerEvents {
+  /** Lets a node's response resume on a later connection. */
+  readonly partials?: FlowLimits['partials'];
   /** Reserves memory for incomplete messages. May throw, which closes the socket. */
   reserve?(bytes: number): void;
   /** A large message to or from this peer has progressed on a slow link. */
@@ -72,7 +74,11 @@ export class Peer {
   #receive(data: Buffer): void {
     if (this.#events === null) return;
     if (this.#isNode && data[0] === StreamFrame.welcome && offersFlow(data))
-      this.#flow ??= this.#startFlow({ maxBytes: MAX_RESPONSE_BYTES });
+      this.#flow ??= this.#startFlow({
+        maxBytes: MAX_RESPONSE_BYTES,
+        partials: this.#events.partials,
+        owner: this.#socket.url,
+      });
     if (this.#flowLimits && data[0] === FlowMessage.start)
       this.#flow ??= this.#startFlow(this.#flowLimits);
     if (this.#flow === null) this.#events.message(data);

@@ -127,6 +127,7 @@ export class Relay implements PeerEvents {
     };
     const peer: Peer = Peer.dial(node, this.#headers, hello, {
       message: (message) => this.#onNodeMessage(hideMembers(message, onHint), peer),
+      partials: this.#context.partials,
       progressed: () => this.#client.reportProgress(),
       ended: (error) => this.ended(error),
     });
