@@ -45,6 +45,7 @@ import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { knownNumberBinding } from '../wire/number-binding.ts';
+import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import { ClusterClient } from './cluster-client.ts';
 import type {
@@ -254,10 +255,13 @@ class Service implements ObserverService, ObserverDeps {
   // Writes.
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+    // A step is not logged: its index only orders later `session` reads.
+    const { operation, code } = request;
+    const isStep = (typeof operation === 'function' ? code : operation[0]) === STEP_CODE;
     return this.#cluster.write(request, (outcome) => {
       this.#saw(outcome.index);
-      if (outcome.ok) this.#observer.wrote(outcome.index);
-      if (this.#options.wakeMs > 0) done(outcome);
+      if (outcome.ok && !isStep) this.#observer.wrote(outcome.index);
+      if (isStep || this.#options.wakeMs > 0) done(outcome);
       else
         whenAppliedLocally(this.#observer, outcome.index, request.timeoutMs, () => done(outcome));
     });

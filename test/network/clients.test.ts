@@ -41,7 +41,7 @@ async function open(route = ROUTES.direct, profile: object = SLOW) {
   onTestFinished(async () => {
     await db.close();
     await link.close();
-    await node.close();
+    await node.shutdown();
   });
   await db.execute('DELETE FROM t');
   const isStored = async (options = {}) => {

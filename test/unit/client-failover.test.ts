@@ -358,3 +358,39 @@ test.each([
     ),
   ).toBe(expected);
 });
+
+test('a session read is not older than a transaction that was rolled back', async () => {
+  const nodes = cluster('rolled back');
+  const { world } = nodes;
+  nodes.converge();
+  const leader = nodes.leader()!.id;
+  const [behind, third] = ALL.filter((id) => id !== leader) as [number, number];
+  for (const id of [leader, third]) world.network.cut(`n${id}`, `n${behind}`);
+  nodes.execute(leader, 'INSERT INTO t VALUES (1)');
+  const client = nodes.connect([leader, behind]);
+  const tx = await drive(world, client.begin({ mode: 'readonly' }));
+  expect(await drive(world, tx.query('SELECT n FROM t'))).toEqual([{ n: 1 }]);
+  await drive(world, tx.rollback());
+  for (const id of [leader, third]) nodes.member(id).process.kill();
+  const read = (consistency: 'stale' | 'session') =>
+    drive(world, client.query('SELECT n FROM t', [], { consistency, timeoutMs: 2000 }));
+  expect(await read('stale')).toEqual([]);
+  await expect(read('session')).rejects.toMatchObject({ retryable: true });
+});
+
+test('a lock wait whose entry cannot be removed has an unknown outcome', async () => {
+  const nodes = cluster('aborted wait');
+  const { world } = nodes;
+  const holder = nodes.connect(ALL);
+  await drive(world, holder.lock('job'));
+  const stop = new AbortController();
+  const waiting = nodes.connect(ALL).lock('job', { signal: stop.signal });
+  world.after(500, () => {
+    world.network.isolate(world.processes.at(-1)!.name);
+    stop.abort();
+  });
+  await expect(drive(world, waiting)).rejects.toMatchObject({
+    code: 'ABORTED',
+    outcome: 'unknown',
+  });
+});

@@ -64,7 +64,7 @@ export interface ConnectOptions extends DecodeOptions {
     | undefined;
   /**
    * Whether to connect to the leader, which saves one network hop per write. With `false`, the
-   * client uses only the given URLs. Default: `true`.
+   * client stays with its node until that fails, and then tries any member. Default: `true`.
    */
   readonly followLeader?: boolean | undefined;
   /** The name of this client in the logs of the nodes. */

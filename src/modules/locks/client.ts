@@ -171,7 +171,7 @@ async function acquire(
       }
       return startRenewing(context, { key, token: given, ttlMs, maxHoldMs, leasedAt });
     } catch (error) {
-      if (signal?.aborted) throw aborted(signal, 'not-applied');
+      if (signal?.aborted) throw aborted(signal, (error as QuorliteError).outcome);
       // A waiter that was suspended until its queue entry expired joins the end of the queue again.
       const isLost = isLoss(error) && token === undefined;
       if (!isLost || clock.monotonicMs() >= until) throw error;
@@ -189,7 +189,7 @@ function unlessAborted<T>(
 ): Promise<T> {
   if (signal === undefined) return pending;
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(aborted(signal, 'not-applied'));
+    const abort = (): void => reject(aborted(signal, 'unknown'));
     signal.addEventListener('abort', abort, { once: true });
     pending
       .finally(() => signal.removeEventListener('abort', abort))

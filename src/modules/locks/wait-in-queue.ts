@@ -2,8 +2,11 @@
  * Waits in a lock's queue: long-polls for the lock, renews the queue entry meanwhile, and removes
  * it on failure.
  */
+
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
+import { isLoss } from '../lease.ts';
 import { POLL_MARGIN_MS } from '../retry-wait.ts';
 import { RELEASE, RENEW, TURN } from './operations.ts';
 
@@ -68,7 +71,10 @@ export async function waitInQueue(
     return leasedAt;
   } catch (error) {
     const release = { operation: RELEASE, params: [key, token] };
-    await write(release, { timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => {});
-    throw error;
+    const hasLeft = await write(release, { timeoutMs: LEAVE_TIMEOUT_MS }).then(() => true, isLoss);
+    if (isLoss(error) || !(error instanceof QuorliteError)) throw error;
+    // An entry that is still queued may hold the lock until its TTL expires.
+    const outcome = hasLeft ? 'not-applied' : 'unknown';
+    throw error.outcome === outcome ? error : amendError(error, { outcome });
   }
 }

@@ -347,7 +347,7 @@ export function outcomeOf(transaction: Transaction | undefined, results: Answer)
   if (transaction === undefined || transaction.hasEnded)
     return stepOutcome({ state: State.ended, ticket: 0, results });
   const state = transaction.needsLog ? State.writing : State.reading;
-  return stepOutcome({ state, ticket: transaction.ticket, results });
+  return stepOutcome({ state, ticket: transaction.ticket, results }, transaction.snapshot?.index);
 }
 
 /** Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order. */

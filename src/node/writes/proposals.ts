@@ -30,6 +30,7 @@ import {
   Op,
   operationIsSlow,
   runsSql,
+  STEP_CODE,
   writeOperation,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -499,6 +500,13 @@ export class Proposals {
     const latest = this.#forwarding.takeCurrent(id);
     const write = latest ?? this.#forwarding.takeSuperseded(id);
     if (!write) return;
+    const mayBeStep = write.done !== null && outcome.ok && outcome.result.type === 'statements';
+    if (mayBeStep && bodyOf(write)[0] === STEP_CODE) {
+      // Its transaction may hold the write lock, so only later `session` reads wait for the index.
+      this.#options.long?.answeredEarly(outcome.index);
+      this.answer(write, outcome);
+      return;
+    }
     if (outcome.ok || outcome.index > 0) {
       write.held = outcome;
       this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
