@@ -14,9 +14,9 @@ import {
 import { writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { ImportOptions, ImportPreview } from './contract.ts';
+import type { ImportOptions } from './contract.ts';
 import type { LiveSchema } from './plan/survey.ts';
-import type { Target } from './source.ts';
+import type { Target, TargetColumn } from './source.ts';
 import { classifyStatement } from './sql/statements.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -84,12 +84,13 @@ export class ClusterClient implements Target {
     );
   }
 
-  async columnsOf(table: string): Promise<ImportPreview['columns'] | null> {
-    const rows = await this.rows<[string, string]>(
-      'SELECT name, type FROM pragma_table_info(?)',
+  async columnsOf(table: string): Promise<TargetColumn[] | null> {
+    const rows = await this.rows<[string, string, number]>(
+      `SELECT name, type, "notnull" OR (pk AND type = 'INTEGER') FROM pragma_table_info(?)`,
       table,
     );
-    return rows.length === 0 ? null : rows.map(([name, type]) => ({ name, type }));
+    if (rows.length === 0) return null;
+    return rows.map(([name, type, required]) => ({ name, type, isRequired: Boolean(required) }));
   }
 
   async generatedOf(table: string): Promise<string[]> {

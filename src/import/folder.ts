@@ -4,13 +4,12 @@ import { fileNameOf } from '../wire/export-format.ts';
 import type { Part } from './blocks.ts';
 import type { ImportFile } from './contract.ts';
 import { readLayout } from './csv/layout.ts';
-import { textOf } from './csv/records.ts';
-import { rowsOf } from './csv/source.ts';
-import type { Notation } from './csv/values.ts';
-import { objectsOf, rowsByKeys } from './json/source.ts';
+import { JsonGrid } from './json/source.ts';
 import type { Source, SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
 import { classifyStatement } from './sql/statements.ts';
+import { type Conversion, convertRows } from './table/rows.ts';
+import type { Notation } from './table/values.ts';
 
 const EXPORTED: Notation = { null: '', decimal: undefined, quotesAll: false, exact: true };
 /** Suffixes of the shadow tables of FTS5 and R-Tree. */
@@ -69,31 +68,26 @@ async function* tableRows(
   start: number,
 ): AsyncGenerator<SourceRows, number> {
   let lines = [start];
-  for await (const rows of file.name.endsWith('.jsonl')
-    ? jsonRows(table, file)
-    : csvRows(table, file)) {
-    lines = rows.lines.map((line) => start + line);
-    yield { ...rows, lines };
+  const isJson = file.name.endsWith('.jsonl');
+  const delimiter = file.name.endsWith('.tsv') ? '\t' : ',';
+  const grid = isJson
+    ? new JsonGrid(file)
+    : await readLayout(file, { header: true, delimiter, quotes: true, escapes: false });
+  for await (const batch of grid.rows()) {
+    const columns = grid.titles!.map(
+      ({ name }, at): Conversion => ({
+        name: name ?? '',
+        fields: [at],
+        affinity: 'none',
+        notation: EXPORTED,
+      }),
+    );
+    for (const rows of convertRows(file.name, table, batch, columns, isJson)) {
+      lines = rows.lines.map((line) => start + line);
+      yield { ...rows, lines, hasGenerated: isJson };
+    }
   }
   return lines.at(-1)!;
-}
-
-async function* csvRows(table: string, file: ImportFile): AsyncGenerator<SourceRows> {
-  const delimiter = file.name.endsWith('.tsv') ? '\t' : ',';
-  const layout = await readLayout(file, { header: true, delimiter, quotes: true, escapes: false });
-  const columns = layout.header!.fields.map((title, field) => ({
-    name: textOf(title),
-    type: '',
-    field,
-  }));
-  yield* rowsOf(layout, table, columns, () => EXPORTED);
-}
-
-async function* jsonRows(table: string, file: ImportFile): AsyncGenerator<SourceRows> {
-  for await (const objects of objectsOf(file)) {
-    for (const rows of rowsByKeys(file, table, objects, (key) => key))
-      yield { ...rows, hasGenerated: true };
-  }
 }
 
 function mismatch(message: string): QuorliteError {

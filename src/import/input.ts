@@ -6,6 +6,8 @@ import { piecesOf } from './source.ts';
 
 /** A quarter of a Durable Object's memory. */
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
+/** Keeps a small gzip file from filling the disk. Data compresses by a factor of 3 to 30, but empty pages by 1,000. */
+const EXPANSION = { factor: 200, exemptMib: 256 } as const;
 
 /** Opens inputs, and releases their spool files on close. */
 export class Inputs {
@@ -31,10 +33,8 @@ export class Inputs {
         else controller.enqueue(value);
       },
     });
-    return this.#fileOf(
-      packed.pipeThrough(new DecompressionStream('gzip')),
-      name.replace(/\.gz$/i, ''),
-    );
+    const chunks = this.#checked(packed.pipeThrough(new DecompressionStream('gzip')), name);
+    return this.#spooled(withinExpansionLimit(chunks, file), name.replace(/\.gz$/i, ''));
   }
 
   async close(): Promise<void> {
@@ -51,17 +51,20 @@ export class Inputs {
       };
     if (input instanceof Blob) return fileOfBlob(input, name);
     if (typeof input === 'object' && input !== null) {
-      if ('getReader' in input || Symbol.asyncIterator in input) {
-        const file = await this.#spool(this.#checked(input, name), name);
-        this.#closers.push(file.close);
-        return file;
-      }
+      if ('getReader' in input || Symbol.asyncIterator in input)
+        return this.#spooled(this.#checked(input, name), name);
       if (typeof input.read === 'function' && input.size >= 0)
         return { name, size: input.size, read: (at, length) => input.read(at, length) };
     }
     throw new QuorliteError('BAD_REQUEST', 'import takes a Blob, bytes or a stream', {
       hint: 'use fs.openAsBlob(path) for a path, or new Blob([text]) for a string',
     });
+  }
+
+  async #spooled(chunks: AsyncIterable<Uint8Array>, name: string): Promise<ImportFile> {
+    const file = await this.#spool(chunks, name);
+    this.#closers.push(file.close);
+    return file;
   }
 
   async *#checked(
@@ -81,6 +84,25 @@ export class Inputs {
         { cause },
       );
     }
+  }
+}
+
+async function* withinExpansionLimit(
+  chunks: AsyncIterable<Uint8Array>,
+  packed: ImportFile,
+): AsyncGenerator<Uint8Array> {
+  const { factor, exemptMib } = EXPANSION;
+  let left = Math.max(exemptMib * 1024 * 1024, factor * packed.size);
+  for await (const chunk of chunks) {
+    left -= chunk.length;
+    if (left < 0) {
+      throw new QuorliteError(
+        'BAD_REQUEST',
+        `${packed.name} expands to more than ${exemptMib} MiB and more than ${factor} times its size, the limit for gzip input`,
+        { hint: 'decompress it with gunzip, and import the result; nothing was imported' },
+      );
+    }
+    yield chunk;
   }
 }
 

@@ -30,20 +30,26 @@ export const ROW_OPTIONS: OptionSpecs = {
   sheet: { kind: 'text', help: 'Excel: name of the sheet (default: the first one with data)' },
   header: { kind: 'switch', help: 'CSV, Excel: the first row holds the column names' },
   skipLines: { kind: 'count', help: 'CSV, Excel: number of lines to skip before the header' },
-  null: { kind: 'text', help: 'CSV, Excel: string that means NULL (default: an empty field)' },
+  null: {
+    kind: 'text',
+    help: 'CSV, JSON, Excel: string that means NULL (default: an empty field)',
+  },
   encoding: {
     kind: 'text',
     help: 'CSV, JSON: character encoding (default: UTF-8 or Windows-1252, detected)',
   },
   delimiter: { kind: 'text', help: 'CSV: field delimiter (default: detected)' },
-  decimal: { kind: ['.', ','], help: 'CSV: decimal separator (default: detected)' },
+  decimal: {
+    kind: ['.', ','],
+    help: 'CSV, JSON, Excel: decimal separator in text (default: detected)',
+  },
   quotes: { kind: 'switch', help: 'CSV: quotes enclose fields' },
   escapes: { kind: 'switch', help: 'CSV: decode backslash escapes of PostgreSQL and MySQL' },
   ragged: { kind: 'switch', help: 'CSV: fill short rows with NULL, and ignore empty extra fields' },
 };
 
 const CSV = Object.keys(ROW_OPTIONS).filter((name) => name !== 'sheet');
-const JSON_ROWS = ['table', 'types', 'encoding'];
+const JSON_ROWS = ['table', 'types', 'encoding', 'null', 'decimal'];
 
 /** The row options that apply to each format. */
 export const FORMAT_OPTIONS: { readonly [F in ImportFormat]: readonly string[] } = {
@@ -53,7 +59,7 @@ export const FORMAT_OPTIONS: { readonly [F in ImportFormat]: readonly string[] }
   tsv: CSV,
   json: JSON_ROWS,
   jsonl: JSON_ROWS,
-  xlsx: ['table', 'types', 'sheet', 'header', 'skipLines', 'null'],
+  xlsx: ['table', 'types', 'sheet', 'header', 'skipLines', 'null', 'decimal'],
 };
 
 export const OPTION_SPECS: OptionSpecs = {

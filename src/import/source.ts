@@ -36,10 +36,18 @@ export interface Source<Part = SourcePart> {
   readonly preview?: ImportPreview | undefined;
 }
 
+/** A column of an existing table. */
+export interface TargetColumn {
+  readonly name: string;
+  readonly type: string;
+  /** Whether it is NOT NULL or an integer primary key. */
+  readonly isRequired?: boolean;
+}
+
 /** The schema queries that a source may make. */
 export interface Target {
   /** Returns the writable columns; null if the table does not exist. */
-  columnsOf(table: string): Promise<ImportPreview['columns'] | null>;
+  columnsOf(table: string): Promise<readonly TargetColumn[] | null>;
   /** Returns the names of the generated columns. */
   generatedOf(table: string): Promise<readonly string[]>;
 }

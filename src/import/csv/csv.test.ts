@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quotedField } from '../../wire/csv.ts';
 import type { ImportOptions, ImportPreview } from '../contract.ts';
-import { type CsvRecord, type Field, RecordReader } from './records.ts';
+import { type Field, type Row, textOf } from '../table/grid.ts';
+import { RecordReader } from './records.ts';
 import { openCsv } from './source.ts';
 
 type Input = string | Uint8Array;
@@ -24,7 +25,7 @@ async function read(
   return { columns, rows, notes: source.notes };
 }
 
-function records(text: string, size: number): CsvRecord[] | string {
+function records(text: string, size: number): Row[] | string {
   const reader = new RecordReader('t', {
     delimiter: ',',
     quotes: true,
@@ -52,7 +53,7 @@ test('quoted and bare fields round-trip with any line ending', () => {
   const property = fc.property(table, fc.constantFrom('\n', '\r', '\r\n'), size, (rows, end, n) => {
     const lines = rows.map(
       (row) =>
-        row.map((one) => (typeof one === 'string' ? one : quotedField(one.quoted))).join() + end,
+        row.map((one) => (typeof one === 'string' ? one : quotedField(textOf(one)))).join() + end,
     );
     expect(records(lines.join(''), n)).toMatchObject(rows.map((fields) => ({ fields })));
   });

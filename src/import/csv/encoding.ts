@@ -4,7 +4,7 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf } from '../source.ts';
-import { errorAt } from './records.ts';
+import { errorAt } from '../table/grid.ts';
 
 const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' } as const;
 const HINT = 'save it as UTF-8, or set `encoding`, for example to windows-1252 or utf-16le';

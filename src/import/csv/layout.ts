@@ -5,34 +5,27 @@
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
+import {
+  errorAt,
+  type Grid,
+  isBlank,
+  type Row,
+  SAMPLE_ROWS,
+  sampleOf,
+  textOf,
+} from '../table/grid.ts';
+import { hasDecimalComma } from '../table/values.ts';
 import { textPieces } from './encoding.ts';
-import { checkHeader } from './header.ts';
-import { type CsvRecord, type Dialect, errorAt, isBlank, RecordReader, textOf } from './records.ts';
+import { type Dialect, RecordReader } from './records.ts';
 import { TabDialects } from './tab-dialects.ts';
-import { hasDecimalComma } from './values.ts';
 
 const DELIMITERS = ['\t', ';', ',', '|'];
-const SAMPLE_ROWS = 100;
-
-/** The rows of a CSV file or worksheet. */
-export interface Layout {
-  readonly file: ImportFile;
-  /** Null for a worksheet. */
-  readonly delimiter: string | null;
-  /** The number of fields in the first row. */
-  readonly width: number;
-  readonly header: CsvRecord | null;
-  /** Complete after `records` has been read once. */
-  readonly notes: readonly string[];
-  /** The records after the header, in batches. Fields that a record lacks are NULL. */
-  records(): AsyncGenerator<CsvRecord[]>;
-}
 
 /** Throws `BAD_REQUEST`. */
-export async function readLayout(file: ImportFile, options: ImportOptions): Promise<Layout> {
+export async function readLayout(file: ImportFile, options: ImportOptions): Promise<Grid> {
   const dialect = await dialectOf(file, options);
   const { delimiter } = dialect;
-  async function* batches(): AsyncGenerator<CsvRecord[]> {
+  async function* batches(): AsyncGenerator<Row[]> {
     const reader = new RecordReader(file.name, dialect);
     for await (const [text, last] of textPieces(file, options.encoding)) {
       yield [...reader.push(text, last)];
@@ -41,7 +34,7 @@ export async function readLayout(file: ImportFile, options: ImportOptions): Prom
   const sample = await sampleOf(batches());
   const [first] = sample;
   if (first === undefined) throw badRequest(`${file.name} has no rows`);
-  const notes = options.header === undefined ? checkHeader(file.name, sample, true) : [];
+  const notes: string[] = [];
   const header = options.header === false ? null : first;
   const width = first.fields.length;
   // `a, b, c`: the spaces belong to the delimiter.
@@ -50,9 +43,9 @@ export async function readLayout(file: ImportFile, options: ImportOptions): Prom
     first.fields.slice(1).every((field) => typeof field === 'string' && field[0] === ' ');
   const fitted = fitter(file.name, sample, options, notes);
   const tabs = delimiter === '\t' ? new TabDialects(file.name, width, options) : null;
-  async function* records(): AsyncGenerator<CsvRecord[]> {
+  async function* records(): AsyncGenerator<Row[]> {
     for await (const batch of batches()) {
-      const rows: CsvRecord[] = [];
+      const rows: Row[] = [];
       for (const record of batch) {
         if (record.line <= (header?.line ?? 0)) continue;
         tabs?.take(record);
@@ -62,30 +55,30 @@ export async function readLayout(file: ImportFile, options: ImportOptions): Prom
       yield rows;
     }
   }
+  // Quotes protect the spaces around a name.
+  const titles =
+    header &&
+    trimmed(header).fields.map((field) => ({ name: textOf(field) || null, line: header.line }));
   return {
-    file,
+    fileName: file.name,
     delimiter,
-    width,
-    header,
-    records,
+    sample,
+    titles,
+    rows: records,
+    quotesAll: await quotesAll(first, batches()),
     get notes() {
       return [...notes, ...(tabs?.notes ?? [])];
     },
   };
 }
 
-/** The first rows that are not empty. */
-export async function sampleOf(batches: AsyncIterable<CsvRecord[]>): Promise<CsvRecord[]> {
-  const sample: CsvRecord[] = [];
-  let count = 0;
-  for await (const batch of batches) {
-    const filled = batch.filter(({ fields }) => !fields.every(isBlank));
-    sample.push(...filled.slice(0, SAMPLE_ROWS - sample.length));
-    // Long rows must not fill the memory.
-    if (sample.length > 0) count++;
-    if (sample.length === SAMPLE_ROWS || count > 4) break;
-  }
-  return sample;
+/** Whether every non-empty field is quoted. */
+async function quotesAll(first: Row, batches: AsyncIterable<Row[]>): Promise<boolean> {
+  const hasBare = ({ fields }: Row): boolean =>
+    fields.some((field) => typeof field === 'string' && !isBlank(field));
+  if (hasBare(first)) return false;
+  for await (const batch of batches) if (batch.some(hasBare)) return false;
+  return true;
 }
 
 async function dialectOf(file: ImportFile, options: ImportOptions): Promise<Dialect> {
@@ -117,8 +110,8 @@ async function dialectOf(file: ImportFile, options: ImportOptions): Promise<Dial
   return using(best);
 }
 
-function firstRecords(records: Iterable<CsvRecord>): CsvRecord[] {
-  const sample: CsvRecord[] = [];
+function firstRecords(records: Iterable<Row>): Row[] {
+  const sample: Row[] = [];
   try {
     for (const record of records) {
       if (!record.fields.every(isBlank) && sample.push(record) === SAMPLE_ROWS) break;
@@ -131,7 +124,7 @@ function firstRecords(records: Iterable<CsvRecord>): CsvRecord[] {
 }
 
 /** Whether every comma is inside a number, when the rows are split at semicolons. */
-function hasOnlyDecimalCommas(sample: readonly CsvRecord[], { decimal }: ImportOptions): boolean {
+function hasOnlyDecimalCommas(sample: readonly Row[], { decimal }: ImportOptions): boolean {
   const withComma = sample.flatMap(({ fields }) =>
     fields.filter((field) => typeof field === 'string' && field.includes(',')).map(textOf),
   );
@@ -142,7 +135,7 @@ function hasOnlyDecimalCommas(sample: readonly CsvRecord[], { decimal }: ImportO
 }
 
 /** Scores a delimiter by how many rows have the usual width, and then by that width; 0 if it splits too few rows. */
-function evenness(sample: readonly CsvRecord[]): number {
+function evenness(sample: readonly Row[]): number {
   const widths = sample.map(({ fields }) => fields.length);
   const count = (width: number): number => widths.filter((other) => other === width).length;
   const likely = widths.filter((width) => width === widths[0] || count(width) >= count(1));
@@ -155,10 +148,10 @@ function evenness(sample: readonly CsvRecord[]): number {
  */
 function fitter(
   name: string,
-  [first, ...rest]: readonly CsvRecord[],
+  [first, ...rest]: readonly Row[],
   { ragged, header }: ImportOptions,
   notes: string[],
-): (record: CsvRecord) => CsvRecord | null {
+): (record: Row) => Row | null {
   const width = first!.fields.length;
   const accepted = new Set([width]);
   // Some programs end only the header, or only the data rows, with a delimiter.
@@ -188,7 +181,7 @@ function fitter(
   };
 }
 
-function trimmed({ fields, line }: CsvRecord): CsvRecord {
+function trimmed({ fields, line }: Row): Row {
   return {
     fields: fields.map((field) => (typeof field === 'string' ? field.trim() : field)),
     line,

@@ -1,5 +1,6 @@
 /** Incremental CSV parser (RFC 4180, with any line ending). */
-import { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { errorAt, type Field, type Row } from '../table/grid.ts';
 
 /** In characters. Without a limit, an unclosed quote would load the whole file into memory. */
 const MAX_RECORD = 64 * 1024 * 1024;
@@ -27,28 +28,6 @@ export interface Dialect {
   readonly skipLines: number;
 }
 
-/** A quoted field is a string even if it looks like a number. */
-export type Field = string | { readonly quoted: string };
-
-export interface CsvRecord {
-  readonly fields: Field[];
-  /** First line, 1-based. */
-  readonly line: number;
-}
-
-export function textOf(field: Field): string {
-  return typeof field === 'string' ? field : field.quoted;
-}
-
-/** Whether a field has no quotes and only whitespace. */
-export function isBlank(field: Field): boolean {
-  return typeof field === 'string' && field.trim() === '';
-}
-
-export function errorAt(file: string, line: number, what: string, hint: string): QuorliteError {
-  return new QuorliteError('BAD_REQUEST', `${file}:${line}: ${what}`, { hint });
-}
-
 /** Accepts the input in arbitrary chunks. */
 export class RecordReader {
   readonly #name: string;
@@ -65,7 +44,7 @@ export class RecordReader {
   }
 
   /** Yields the records that this chunk completes. Throws `BAD_REQUEST`. */
-  *push(piece: string, last: boolean): Generator<CsvRecord> {
+  *push(piece: string, last: boolean): Generator<Row> {
     this.#text += piece;
     if (this.#text.length < this.#awaited && !last) return;
     while (this.#at < this.#text.length) {

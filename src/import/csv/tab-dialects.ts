@@ -3,7 +3,7 @@
  * (PostgreSQL, MySQL). This finds the rows that another dialect than the default would read differently.
  */
 import type { CsvOptions } from '../contract.ts';
-import { type CsvRecord, errorAt, textOf } from './records.ts';
+import { errorAt, type Row, textOf } from '../table/grid.ts';
 
 /** Collects the evidence in the records of one file. Each field below is the first line that has the feature. */
 export class TabDialects {
@@ -23,15 +23,15 @@ export class TabDialects {
   }
 
   /** Throws `BAD_REQUEST` if the default dialect is probably wrong. */
-  take({ fields, line }: CsvRecord): void {
+  take({ fields, line }: Row): void {
     const { quotes, escapes } = this.#options;
     if (escapes) return;
     let isMultiline = false;
     for (const field of fields) {
       if (typeof field !== 'string') {
         this.#quoted ??= line;
-        isMultiline ||= /[\r\n]/.test(field.quoted);
-        if (isMultiline && (this.#width === 1 || field.quoted.includes('\t')))
+        isMultiline ||= /[\r\n]/.test(textOf(field));
+        if (isMultiline && (this.#width === 1 || textOf(field).includes('\t')))
           this.#multiline ??= line;
       } else if (field === '\\N') this.#escapedNull ??= line;
       else {

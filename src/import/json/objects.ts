@@ -4,7 +4,7 @@
  */
 import { countLineEnds } from '../../wire/decode-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { errorAt } from '../csv/records.ts';
+import { errorAt } from '../table/grid.ts';
 
 /** Limits of one object, which is held in memory. */
 const CHARACTERS_MAX = 64 * 1024 * 1024;

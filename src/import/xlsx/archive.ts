@@ -3,6 +3,7 @@ import { type FileEntry, Reader, ZipReader } from '@zip.js/zip.js/lib/zip-core-c
 import { SaxesParser } from 'saxes';
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
+import { markedEncodingOf } from '../csv/encoding.ts';
 
 const MIB = 1024 * 1024;
 const ENTRIES_MAX = 10_000;
@@ -45,7 +46,7 @@ class FileReader extends Reader<ImportFile> {
 export class Archive {
   readonly file: ImportFile;
   readonly #yieldIfDue: () => Promise<void>;
-  /** By lowercase path. */
+  /** By normalized path. */
   readonly #entries = new Map<string, FileEntry>();
 
   /** `yieldIfDue` is awaited between slices of XML. */
@@ -57,7 +58,7 @@ export class Archive {
       for await (const entry of reader.getEntriesGenerator()) {
         if (++count > ENTRIES_MAX)
           throw tooLarge(file, `it is a zip archive with more than ${ENTRIES_MAX} files`);
-        if (!entry.directory) archive.#entries.set(entry.filename.toLowerCase(), entry);
+        if (!entry.directory) archive.#entries.set(normalizedPath(entry.filename), entry);
       }
     } catch (error) {
       throw damaged(file, error);
@@ -76,7 +77,7 @@ export class Archive {
   }
 
   has(path: string): boolean {
-    return this.#entries.has(path.toLowerCase());
+    return this.#entries.has(normalizedPath(path));
   }
 
   /** Parses a file whose content the handler keeps, and which therefore has a size limit. */
@@ -102,10 +103,11 @@ export class Archive {
     });
     parser.on('text', (text) => handler.text?.(text));
     parser.on('cdata', (text) => handler.text?.(text));
-    const decoder = new TextDecoder('utf-8', { fatal: true });
+    let decoder: TextDecoder | undefined;
     try {
       for await (const chunk of this.#inflate(path)) {
         for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
+          decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
           const text = decoder.decode(chunk.subarray(at, at + SLICE_BYTES), { stream: true });
           pending += text.length;
           if (pending > TOKEN_CHARACTERS_MAX)
@@ -125,7 +127,7 @@ export class Archive {
   }
 
   #entry(path: string): FileEntry {
-    const entry = this.#entries.get(path.toLowerCase());
+    const entry = this.#entries.get(normalizedPath(path));
     if (entry === undefined) throw damaged(this.file, new Error(`${path} is missing`));
     return entry;
   }
@@ -181,6 +183,30 @@ export function damaged(file: ImportFile, cause: unknown): QuorliteError {
     `${file.name} is not a readable Excel workbook or zip archive: ${why}`,
     { hint: 'the file may be truncated; save it again as .xlsx or CSV', cause },
   );
+}
+
+/** The names of parts ignore case, and programs write them with backslashes, `.`, `..` and percent-encoding. */
+export function normalizedPath(path: string): string {
+  const segments: string[] = [];
+  for (const segment of percentDecoded(path).toLowerCase().split(/[\\/]/)) {
+    if (segment === '..') segments.pop();
+    else if (segment !== '' && segment !== '.') segments.push(segment);
+  }
+  return segments.join('/');
+}
+
+function percentDecoded(path: string): string {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return path;
+  }
+}
+
+/** A part is UTF-8 or UTF-16. Without a byte-order mark, its first character is ASCII. */
+function encodingOf(start: Uint8Array): string {
+  if (start[0] === 0) return 'utf-16be';
+  return start[1] === 0 ? 'utf-16le' : (markedEncodingOf(start) ?? 'utf-8');
 }
 
 function localName(name: string): string {

@@ -1,8 +1,10 @@
-/** Streams the rows of a worksheet as records. Numbers are unquoted fields, and everything else is quoted. */
+/** Streams the rows of a worksheet. */
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
-import { type CsvRecord, errorAt, type Field } from '../csv/records.ts';
+import { errorAt, type Field, isQuoted, NULL_FIELD, type Row } from '../table/grid.ts';
+import { numberField } from '../table/values.ts';
 import { type Attributes, damaged, tooLarge, type XmlHandler } from './archive.ts';
-import { CellText, numberField } from './cells.ts';
+import { CellText } from './cell-text.ts';
+import { numericField } from './number-formats.ts';
 import type { Sheet, Workbook } from './workbook.ts';
 
 const MIB = 1024 * 1024;
@@ -12,7 +14,7 @@ const ROW_CHARACTERS_MAX = 64 * MIB;
 const EXPANSION = { factor: 1000, exemptCharacters: 64 * MIB } as const;
 
 /** A row whose shared strings are still numbers. A hole is an empty cell. */
-interface Row {
+interface StoredRow {
   readonly line: number;
   readonly cells: (Field | number | undefined)[];
 }
@@ -29,14 +31,14 @@ export async function* recordsOf(
   sheet: Sheet,
   nullText: string | undefined,
   formulas: Formulas = {},
-): AsyncGenerator<CsvRecord[]> {
+): AsyncGenerator<Row[]> {
   const { file } = workbook.archive;
   const handler = new RowHandler(workbook, formulas);
   const totalMax = EXPANSION.exemptCharacters + EXPANSION.factor * file.size;
   let total = 0;
-  function fieldOf(cell: Row['cells'][number], rowStart: number): Field {
-    if (cell === undefined) return nullText ?? '';
-    if (typeof cell === 'string') return cell;
+  function fieldOf(cell: StoredRow['cells'][number], rowStart: number): Field {
+    if (cell === undefined) return NULL_FIELD;
+    if (typeof cell !== 'number' && !isQuoted(cell)) return cell;
     const text = typeof cell === 'number' ? workbook.stringAt(cell) : cell.quoted;
     total += text.length;
     if (total > totalMax || total - rowStart > ROW_CHARACTERS_MAX)
@@ -44,12 +46,13 @@ export async function* recordsOf(
     return text === (nullText ?? '') ? text : { quoted: text };
   }
   for await (const _ of workbook.archive.stream(sheet.path, handler)) {
-    let batch: CsvRecord[] = [];
+    let batch: Row[] = [];
     let batchStart = total;
     for (const { cells, line } of handler.rows.splice(0)) {
       const rowStart = total;
       const fields = Array.from(cells, (cell) => fieldOf(cell, rowStart));
-      if (fields.some((field) => field !== '')) batch.push({ fields, line });
+      if (fields.some((field) => field !== '' && field !== NULL_FIELD))
+        batch.push({ fields, line });
       if (total - batchStart < BATCH_CHARACTERS) continue;
       yield batch;
       [batch, batchStart] = [[], total];
@@ -60,11 +63,11 @@ export async function* recordsOf(
 
 class RowHandler implements XmlHandler {
   /** The complete rows that the caller has not removed yet. */
-  readonly rows: Row[] = [];
+  readonly rows: StoredRow[] = [];
   readonly #workbook: Workbook;
   readonly #formulas: Formulas;
   readonly #text: CellText;
-  #row: Row = { line: 0, cells: [] };
+  #row: StoredRow = { line: 0, cells: [] };
   #characters = 0;
   #column = -1;
   #cell: Attributes = {};
@@ -126,10 +129,10 @@ class RowHandler implements XmlHandler {
     if (this.#characters > ROW_CHARACTERS_MAX)
       throw tooLarge(archive.file, `row ${line} has more than ${ROW_CHARACTERS_MAX} characters`);
     if (type === 's') cells[this.#column] = Number(text);
-    else if (type === 'b') cells[this.#column] = /^(?:1|true)$/.test(text) ? '1' : '0';
+    else if (type === 'b') cells[this.#column] = numberField(/^(?:1|true)$/.test(text) ? '1' : '0');
     else if (type === 'd') cells[this.#column] = { quoted: text.replace(/(?<=\d)T/, ' ') };
     else if (type !== 'n') cells[this.#column] = { quoted: text };
-    else cells[this.#column] = numberField(text, formats[Number(style)] ?? 'number', uses1904);
+    else cells[this.#column] = numericField(text, formats[Number(style)] ?? 'number', uses1904);
   }
 
   #outOfOrder(): Error {

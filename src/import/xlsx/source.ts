@@ -1,12 +1,9 @@
 /** One sheet of an Excel workbook (.xlsx) as the source of an import. */
 import { badRequest } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
-import { checkHeader } from '../csv/header.ts';
-import { type Layout, sampleOf } from '../csv/layout.ts';
-import type { CsvRecord } from '../csv/records.ts';
-import { openLayout } from '../csv/source.ts';
 import type { Source, Target } from '../source.ts';
-import { destinationOf } from '../table.ts';
+import { type Grid, type Row, sampleOf, textOf } from '../table/grid.ts';
+import { destinationOf, openGrid } from '../table/source.ts';
 import { Archive } from './archive.ts';
 import { type Formulas, recordsOf } from './sheet.ts';
 import { openWorkbook, type Sheet, type Workbook } from './workbook.ts';
@@ -23,7 +20,7 @@ export async function openXlsx(
   const notes: string[] = [];
   const sheet = await chooseSheet(workbook, options.sheet, notes);
   const formulas: Formulas = {};
-  async function* rowsAfter(line: number, nullText?: string): AsyncGenerator<CsvRecord[]> {
+  async function* rowsAfter(line: number, nullText?: string): AsyncGenerator<Row[]> {
     for await (const batch of recordsOf(workbook, sheet, nullText, formulas))
       yield batch.filter((record) => record.line > line);
   }
@@ -32,20 +29,19 @@ export async function openXlsx(
   const [first] = sample;
   if (first === undefined)
     throw badRequest(`the sheet ${JSON.stringify(sheet.name)} of ${file.name} has no rows`);
-  const headerNotes = options.header === undefined ? checkHeader(file.name, sample, false) : [];
   const header = options.header === false ? null : first;
-  const layout: Layout = {
-    file,
-    delimiter: null,
-    width: first.fields.length,
-    header,
-    records: () => rowsAfter(header?.line ?? skipLines, options.null),
+  const grid: Grid = {
+    fileName: file.name,
+    sample,
+    titles:
+      header?.fields.map((field) => ({ name: textOf(field).trim() || null, line: header.line })) ??
+      null,
+    rows: () => rowsAfter(header?.line ?? skipLines, options.null),
     get notes() {
-      return [...headerNotes, ...formulaNotes(workbook, formulas)];
+      return formulaNotes(workbook, formulas);
     },
   };
-  const notation = { null: options.null, decimal: undefined, quotesAll: false };
-  return openLayout(layout, notation, destination, options, notes);
+  return openGrid(grid, destination, options, notes);
 }
 
 /** The named sheet, or else the first visible one that has a value. */

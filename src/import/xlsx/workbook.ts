@@ -1,8 +1,9 @@
 /** Reads what the sheets of an .xlsx file share: their names, the cell formats and the shared strings (ECMA-376, part 1). */
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { type Archive, damaged, tooLarge } from './archive.ts';
-import { CellText, type NumberFormat, numberFormatOf } from './cells.ts';
+import { type Archive, damaged, normalizedPath, tooLarge } from './archive.ts';
+import { CellText } from './cell-text.ts';
+import { type NumberFormat, numberFormatOf } from './number-formats.ts';
 
 const MIB = 1024 * 1024;
 /** These parts are held in memory. */
@@ -75,7 +76,7 @@ async function relationshipsOf(archive: Archive, owner: string): Promise<Relatio
   await archive.parse(path, METADATA_BYTES_MAX, {
     open(element, { Id: id, Type: type = '', Target: target }) {
       if (element !== 'Relationship' || target === undefined) return;
-      const resolved = target.startsWith('/') ? target.slice(1) : directory + target;
+      const resolved = normalizedPath(/^[\\/]/.test(target) ? target : directory + target);
       found.push({ id, type: type.slice(type.lastIndexOf('/') + 1), path: resolved });
     },
   });

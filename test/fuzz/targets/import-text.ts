@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { dumpLiteral } from '../../../src/export/text/literals.ts';
 import type { Part } from '../../../src/import/blocks.ts';
 import type { ImportOptions } from '../../../src/import/contract.ts';
-import { type CsvRecord, RecordReader, textOf } from '../../../src/import/csv/records.ts';
+import { RecordReader } from '../../../src/import/csv/records.ts';
 import { openCsv } from '../../../src/import/csv/source.ts';
 import { openSql } from '../../../src/import/sql/source.ts';
+import { type Row, textOf } from '../../../src/import/table/grid.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { csvField } from '../../../src/wire/csv.ts';
 import { TextDecoding } from '../../../src/wire/decode-text.ts';
@@ -150,7 +151,7 @@ const csvRecords: Target = {
       rows.map((row) => row.map(csvField) + random.pick(['\n', '\r\n', '\r'])).join(''),
       ['"', '""', ','],
     );
-    const read = (chunks: readonly string[]): CsvRecord[] => {
+    const read = (chunks: readonly string[]): Row[] => {
       const reader = new RecordReader('t.csv', {
         delimiter: ',',
         quotes: true,

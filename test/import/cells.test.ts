@@ -1,0 +1,230 @@
+/** CSV, JSON and Excel files agree on names, values and notes. The tests read back what SQLite stored. */
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import type { Client, ImportOptions, QuorliteError } from '../../src/exports/index.ts';
+import { quotedField } from '../../src/wire/csv.ts';
+import { nodeWith } from '../export/kit.ts';
+import { bytes, values } from './kit.ts';
+import { type Cell, type Parts, workbookParts, zipped } from './workbook.ts';
+
+/** NULL, a string, or the digits of a number. */
+type Value = null | string | readonly [string];
+
+interface Outcome {
+  columns?: string;
+  /** Each row as SQL literals. */
+  rows?: unknown[];
+  notes?: string;
+  error?: string;
+}
+
+/** Imports into the table `t`, which is new unless `existing` gives its columns. */
+async function load(db: Client, input: string | Uint8Array, options: ImportOptions = {}, existing?: string): Promise<Outcome> {
+  await db.execute('DROP TABLE IF EXISTS t');
+  if (existing !== undefined) await db.execute(`CREATE TABLE t (${existing})`);
+  try {
+    const { notes } = await db.import(typeof input === 'string' ? bytes(input) : input, { ...options, table: 't' });
+    const info = await db.query<{ name: string; type: string }>("SELECT name, type FROM pragma_table_info('t')");
+    const row = info.map(({ name }) => `quote("${name}")`).join(" || ',' || ");
+    return {
+      columns: info.map(({ name, type }) => `${name} ${type}`).join(),
+      rows: await values(db, `SELECT ${row} FROM t ORDER BY rowid`),
+      notes: notes.join('\n'),
+    };
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'BAD_REQUEST' });
+    return { error: (error as QuorliteError).message };
+  }
+}
+
+/** Imports a table from each format, and returns the outcome that they must share. */
+async function loadEach(db: Client, names: string[], rows: Value[][], options?: ImportOptions, existing?: string): Promise<Outcome> {
+  const csvOf = (value: Value): string => typeof value === 'string' ? quotedField(value) : (value?.[0] ?? '');
+  const memberOf = (value: Value, at: number): string => `"${names[at]}": ${Array.isArray(value) ? value[0] : JSON.stringify(value)}`;
+  const csv = [names, ...rows.map((row) => row.map(csvOf))].join('\n');
+  const json = `[\n${rows.map((row) => `{${row.map(memberOf)}}`).join(',\n')}]`;
+  const xlsx = await zipped(workbookParts([names, ...rows]));
+  const outcome = await load(db, csv, options, existing);
+  expect(await load(db, json, options, existing), csv).toEqual(outcome);
+  expect(await load(db, xlsx, options, existing), csv).toEqual(outcome);
+  return outcome;
+}
+
+function numbers(list: string): Value[] {
+  return list.split(' ').map((digits) => [digits]);
+}
+
+test('the same table gives the same columns, rows, notes and errors in every format', async () => {
+  const { db } = await nodeWith();
+  const pools: Value[][] = [
+    numbers('0 -7 42 9007199254740993 -9223372036854775808'),
+    numbers('1 12345678901234567891'),
+    numbers('0.1 -12.5 1.234 1e-7 0.30000000000000004 99999999.999999991'),
+    numbers('2.5 1234567890.1234567891'),
+    ['Zoë 😀', ' a, "b" & <c> ', 'n/a', 'Total', '2024-03-05'],
+    ['007', '+49', '12', '1.10', '12345678901234567891'],
+    ['$12.5', '12,5', '1.200,5', '5%'],
+  ];
+  const column = fc.record({
+    name: fc.constantFrom('a', 'A', 'a_2', 'b', 'größe', 'two words'),
+    type: fc.constantFrom('TEXT', 'INTEGER', 'REAL', 'NUMERIC', 'BLOB'),
+    pool: fc.constantFrom(...pools),
+    other: fc.constantFrom(...pools),
+    picks: fc.array(fc.nat(999), { minLength: 5, maxLength: 5 }),
+  });
+  const table = fc.uniqueArray(column, { selector: ({ name }) => name, minLength: 1, maxLength: 4 });
+  let imported = 0;
+  for (const [trial, columns] of fc.sample(table, { seed: 1, numRuns: 60 }).entries()) {
+    const mode = ['inferred', 'types', 'existing'][trial % 3];
+    const rows = [0, 1, 2, 3, 4].map((y): Value[] => [
+      [String(y)],
+      ...columns.map(({ pool, other, picks }) => {
+        // An inferred JSON column of mixed types keeps them, so that exported rows come back equal.
+        const choices = [...pool, ...(mode === 'inferred' ? [] : other), ...(y > 0 ? [null] : [])];
+        return choices[picks[y]! % choices.length]!;
+      }),
+    ]);
+    const options: ImportOptions = {
+      ...(mode === 'types' && { types: ['INTEGER', ...columns.map(({ type }) => type)].join() }),
+      ...(trial % 5 === 0 && { decimal: '.' }),
+    };
+    const definitions = columns.map(({ name, type }) => `"${name === 'A' && columns.some((one) => one.name === 'a') ? 'A_3' : name}" ${type}`);
+    const hasSecond = columns.some(({ name }) => name === 'a_2');
+    const existing = mode === 'existing' ? `${definitions.reverse()}, n${hasSecond ? '' : ', a_2'}` : undefined;
+    const outcome = await loadEach(db, ['n', ...columns.map(({ name }) => name)], rows, options, existing);
+    if (outcome.rows?.length === rows.length) imported++;
+  }
+  expect(imported).toBeGreaterThan(40);
+}, 120_000);
+
+describe('values', () => {
+  test.each<[Value, string | undefined, string | RegExp, RegExp, ImportOptions?]>([
+    [['12345678901234567891'], undefined, "'12345678901234567891'", /exceeds 64 bits, and is imported as text$/],
+    [['12345678901234567891'], 'v INTEGER', /^1.23.*e\+19$/, /^[^\n]* rounds [^\n]*$/],
+    [['9007199254740993'], 'v REAL', /^9\.?007199254740992/, /rounds "9007199254740993" in line 2/],
+    ['9007199254740993', 'v DOUBLE', /^9\.?007199254740992/, /converts.*\n.*rounds/],
+    [['1234567890.1234567891'], 'v TEXT', "'1234567890.1234567891'", /^$/],
+    [['1.000000000000000001'], undefined, "'1.000000000000000001'", /does not fit a REAL/],
+    [['99999999.999999991'], undefined, /^9\.?9999/, /rounds/],
+    [['0.10000000000000000555'], undefined, /^0\.1$/, /^$/],
+    [['7.0'], undefined, /^7$/, /^$/, { types: 'INTEGER' }],
+    ['007', 'v INTEGER', /^7$/, /converts "007"/],
+    ['007', undefined, "'007'", /^$/],
+    ['$12.5', undefined, "'$12.5'", /remove its formatting/],
+    ['12.5', undefined, "'12.5'", /`types`/],
+    ['12,5', undefined, "'12,5'", /`decimal`/],
+    ['12,5', undefined, /^12\.5$/, /^$/, { decimal: ',' }],
+    ['1.200', 'v INTEGER', /^1200$/, /^$/, { decimal: ',' }],
+    [['-999'], 'v INTEGER', 'NULL', /^$/, { null: '-999' }],
+  ])('%j in the column %s is %s', async (value, existing, stored, notes, options) => {
+    const { db } = await nodeWith();
+    const outcome = await loadEach(db, ['v'], [[value]], options, existing);
+    expect(outcome.rows![0]).toMatch(stored);
+    expect(outcome.notes).toMatch(notes);
+  });
+
+  test('a TEXT column keeps the spelling of JSON numbers', async () => {
+    const { db } = await nodeWith();
+    const { rows } = await load(db, '{"v": 1.10} {"v": 1E3} {"v": "-"}', { types: 'v=TEXT', null: '-' });
+    expect(rows).toEqual(["'1.10'", "'1E3'", 'NULL']);
+  });
+
+  test('text in a column does not hide the note for a converted value', async () => {
+    const { db } = await nodeWith();
+    const { notes } = await loadEach(db, ['v'], [['x'], ['007']], {}, 'v INTEGER');
+    expect(notes).toMatch(/converts "007".*\n.*has the text "x"/);
+  });
+});
+
+describe('names that differ in case', () => {
+  test('reach the same columns in any order, or alone', async () => {
+    const { db } = await nodeWith();
+    const { columns } = await loadEach(db, ['id', 'Id'], [['low', 'up']]);
+    expect(columns).toBe('id TEXT,Id_2 TEXT');
+    expect((await loadEach(db, ['Id', 'id'], [['up', 'low']], {}, columns)).rows).toEqual(["'low','up'"]);
+    expect((await loadEach(db, ['Id'], [['up']], {}, columns)).rows).toEqual(["NULL,'up'"]);
+  });
+
+  test('are refused if only their order could decide', async () => {
+    const { db } = await nodeWith();
+    for (const input of ['ID,iD\n1,2', '{"ID": 1, "iD": 2}']) {
+      for (const existing of ['id', 'id, Id_2'])
+        expect((await load(db, input, {}, existing)).error).toContain('"ID" and "iD"');
+    }
+  });
+
+  test('share a column if no object has both', async () => {
+    const { db } = await nodeWith();
+    for (const existing of [undefined, 'email'])
+      expect((await load(db, '{"Email": "a"} {"email": "b"}', {}, existing)).rows).toEqual(["'a'", "'b'"]);
+  });
+});
+
+describe('rows', () => {
+  test('a first row of values is not silently taken for the header', async () => {
+    const { db } = await nodeWith();
+    const sheets = ['yyyy-mm-dd', '[h]:mm', '000000'].map((code) => zipped(workbookParts([[['45356', code], 'Ada'], [['45357', code], 'Bob']])));
+    const texts = ['"1","Ada"\n"2","Bob"', '2024-03-05T08:30:00Z,Ada\n2024-03-06T09:00:00Z,Bob'];
+    for (const input of [...texts, ...(await Promise.all(sheets))]) {
+      expect((await load(db, input)).error).toContain('does not look like a column name');
+      expect((await load(db, input, { header: false })).rows).toHaveLength(2);
+    }
+    for (const input of ['"town","2024"\n"Bonn","3.5"', 'Ada,ada@example.com\nBob,bob@example.com'])
+      expect((await load(db, input)).notes).toContain('`header: false`');
+    expect(await load(db, 'a,"1"\nx,"2"', {}, 'a, "1"')).toMatchObject({ rows: ["'x','2'"], notes: '' });
+  });
+
+  test('trailing rows of delimiters are skipped, unless they may be exported rows', async () => {
+    const { db } = await nodeWith();
+    const csv = 'a,b\n1,x\n,\n,\n';
+    for (const existing of [undefined, 'a integer PRIMARY KEY, b', 'a, b NOT NULL']) {
+      expect(await load(db, csv, {}, existing)).toMatchObject({ rows: ["1,'x'"], notes: expect.stringMatching(/^the rows from line 3 .* skipped/) });
+    }
+    expect((await load(db, csv, {}, 'a, b')).rows).toHaveLength(3);
+    expect((await load(db, csv, { null: '' })).rows).toHaveLength(3);
+  });
+});
+
+describe('workbooks', () => {
+  test.each([false, true])('cells are read by their format (1904 system: %s)', async (uses1904) => {
+    const { db } = await nodeWith();
+    const cases: [Cell, string][] = [
+      [['2134.0', '00000'], "'02134'"],
+      [['2.134E3', '00000;@'], "'02134'"],
+      [['21341234', '[<=99999]00000;00000\\-0000'], "'02134-1234'"],
+      [['12345678', '000\\-00\\-0000'], "'012-34-5678'"],
+      [['7', '"A-"000'], "'A-007'"],
+      [['123456789012345678', '0'.repeat(20)], "'00123456789012345678'"],
+      [['2.5', '00000'], '2.5'],
+      [['5', '00" kg"'], '5'],
+      [['5', '00.00'], '5'],
+      [['5', '0 m'], '5'],
+      [['0.10000000000000001'], '0.1'],
+      [['-0.0625', '[h]:mm'], "'-01:30:00'"],
+      [['-1.25', '[mm]:ss'], "'-30:00:00'"],
+      [['0.5', 'h:mm:ss.000000'], "'12:00:00'"],
+      [['-18109', 'yyyy-mm-dd'], uses1904 ? "'1854-06-02'" : "'1850-06-01'"],
+      [['-1.25', 'd/m/yy h:mm'], uses1904 ? "'1903-12-30 18:00:00'" : "'1899-12-28 18:00:00'"],
+      [['99999999', 'yyyy-mm-dd'], '99999999'],
+      [{ xml: '<v>7.0</v><is><t>7.</t></is>' }, "'7.'"],
+      [{ xml: '<is><r><t>pe</t></r><r><t>ar</t></r></is><v>pear</v>' }, "'pear'"],
+    ];
+    const book = await zipped(workbookParts([['v'], ...cases.map(([cell]) => [cell])], { uses1904 }));
+    expect((await load(db, book, {}, 'v')).rows).toEqual(cases.map(([, stored]) => stored));
+  });
+
+  test('parts may have any spelling of their name, and be in UTF-16', async () => {
+    const { db } = await nodeWith();
+    const rows = [['name'], ['Zoë']];
+    const changed = (change: (path: string, xml: string) => [string, string | Uint8Array]): Parts =>
+      Object.fromEntries(Object.entries(workbookParts(rows)).map(([path, xml]) => change(path, String(xml))));
+    const targets = ['../xl/sheet.xml', './Sheet.xml', '\\xl\\sheet.xml', 'sh%65et.xml'];
+    for (const parts of [
+      ...targets.map((target) => workbookParts(rows, { target })),
+      changed((path, xml) => [path.replaceAll('/', '\\'), xml]),
+      changed((path, xml) => [path, Buffer.from(`\ufeff${xml}`, 'utf16le')]),
+      changed((path, xml) => [path, Buffer.from(xml, 'utf16le').swap16()]),
+    ])
+      expect(await load(db, await zipped(parts))).toMatchObject({ rows: ["'Zoë'"] });
+  });
+});
