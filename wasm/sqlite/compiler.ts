@@ -273,10 +273,13 @@ export abstract class Compiler implements Authorized, StatementOwner {
    * connects virtual tables, which compile their own statements. This, and the absence of a memory
    * limit, make the result independent of the connection's history.
    */
-  collectTables(sql: string, rights: StatementRights): StatementTables {
+  collectTables(
+    sql: string,
+    rights: StatementRights,
+    collector: TableCollector = new TableCollector(false),
+  ): StatementTables {
     const { instance } = this;
     const script = new Script(instance, sql);
-    const collector = new TableCollector(false);
     const limit = instance.word(WORD.heapLimit);
     instance.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
     this.rights = rights;

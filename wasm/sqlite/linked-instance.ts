@@ -147,6 +147,8 @@ export class LinkedInstance {
     const schema = instance.text(database) ?? '';
     // Nothing outside the command depends on a TEMP table, which may have the name of an ordinary one.
     if (!connection.hasTemp || schema !== 'temp') collector?.note(action, name);
+    if (action === ACTION.READ)
+      collector?.columns?.push([name, instance.text(second) ?? '', instance.text(trigger) ?? '']);
     if (action === ACTION.INSERT && !connection.isCompiling && name.endsWith('_config'))
       connection.wroteOptions = true;
     if (action === ACTION.INSERT && schema === 'temp' && connection.featureLevel > 2) {

@@ -7,6 +7,9 @@ export interface StatementTables {
   readonly written: readonly string[];
 }
 
+/** A column that a statement reads, and the innermost trigger, view or common table expression that does, or ''. */
+export type ColumnRead = readonly [table: string, column: string, within: string];
+
 const ACTION_DELETE = 9;
 const ACTION_INSERT = 18;
 const ACTION_READ = 20;
@@ -29,6 +32,8 @@ export class TableCollector {
   readonly lenient: boolean;
   /** False if the result may depend on the connection's history. */
   isCertain = true;
+  /** Filled only if it is set. */
+  columns: ColumnRead[] | null = null;
   readonly #read = new Set<string>();
   readonly #written = new Set<string>();
 
