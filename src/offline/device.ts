@@ -100,14 +100,17 @@ export class Device implements ObserverFollower {
     this.#observer = observer;
     this.outbox = new Outbox(folder);
     this.#overlay = new Overlay(host, options.limits, options.functions);
-    this.#runner = new WriteRunner(this.#overlay);
-    this.reads = new LocalReads(this.#overlay, options, observer.threads);
+    this.#runner = new WriteRunner(this.#overlay, this.outbox);
+    this.reads = new LocalReads(this.#overlay, options, observer.threads, (sql, result) =>
+      this.#runner.ids.queried(sql, result),
+    );
     this.#uploader = new Uploader({
       outbox: this.outbox,
       observer,
       timers,
       random: () => randomFraction(entropy),
       maySend: () => this.#maySend(),
+      level: () => this.#overlay.level,
       settled: (writes, outcomes, index) => this.#settled(writes, outcomes, index),
       failed: () => this.watchers.changed(),
     });
@@ -167,9 +170,6 @@ export class Device implements ObserverFollower {
     const time = this.#wallMs;
     const seeds = new Uint8Array(writes.length * WRITE_SEED_BYTES);
     this.#options.platform.entropy.fill(seeds);
-    // While connected, the application may have the final ids from `confirmed` before the replica has them.
-    const [firstPending = outbox.lastId + 1] = outbox.pending.keys();
-    const since = this.#isOnline ? firstPending : 0;
     const outcomes = writes.map(({ key, operation }, at) => {
       try {
         this.#admit();
@@ -178,9 +178,9 @@ export class Device implements ObserverFollower {
         // Ids also increase across a loss of the storage, because clients use them as cursors.
         const id = Math.max(outbox.lastId + 1, 1000 * time);
         const write = { id, key, time, seed, operation: operation.slice() };
-        const { uploaded, provisional } = this.#runner.runFirst(write, since);
-        outbox.put({ ...write, ...this.#nextPosition(), uploaded, provisional });
-        return provisional;
+        const ran = this.#runner.runFirst(write);
+        outbox.put({ ...write, ...this.#nextPosition(), ...ran });
+        return ran.provisional;
       } catch (thrown) {
         const error = explain(undefined, asQuorliteError(thrown, 'not-applied'));
         return encodeOutcome({ ok: false, index: 0, error });

@@ -28,19 +28,37 @@ export interface LocalReadsOptions {
   readonly logger: Logger;
 }
 
+type OnRows = (sql: string, result: Pick<QueryResult, 'columns' | 'rows'>) => void;
+
 /** Results carry the replica's log index, never the overlay's version. */
 export class LocalReads {
   readonly #overlay: Overlay;
   readonly #watchers = new Watchers();
+  readonly #onRows: OnRows;
   readonly #gate: ReadGate;
   readonly #tracked: TrackedReads;
   readonly #listeners: AppliedListeners;
 
-  constructor(overlay: Overlay, options: LocalReadsOptions, threads: ThreadPool | undefined) {
+  constructor(
+    overlay: Overlay,
+    options: LocalReadsOptions,
+    threads: ThreadPool | undefined,
+    onRows: OnRows,
+  ) {
     const { platform, limits } = options;
     const stateMachine = (): Overlay => overlay;
     this.#overlay = overlay;
-    this.#gate = new ReadGate({
+    this.#onRows = onRows;
+    // Live and cached queries also pass the gate.
+    class ReportingGate extends ReadGate {
+      override query(request: QueryRequest, done: Callback<QueryResult>): () => void {
+        return super.query(request, (error, result) => {
+          if (result) onRows(request.sql, result);
+          done(error, result);
+        });
+      }
+    }
+    this.#gate = new ReportingGate({
       limits,
       electionMs: ELECTION_MS,
       // No read waits here: the caller has waited for the replica's data.
@@ -78,7 +96,11 @@ export class LocalReads {
         stream && {
           columns: stream.columns,
           index: this.#overlay.baseIndex,
-          next: (maxRows, callback) => stream.next(maxRows, callback),
+          next: (maxRows, callback) =>
+            stream.next(maxRows, (failure, rows, isDone) => {
+              this.#onRows(request.sql, { columns: stream.columns, rows });
+              callback(failure, rows, isDone);
+            }),
           close: () => stream.close(),
         },
       ),

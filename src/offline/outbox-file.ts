@@ -3,7 +3,7 @@
  *
  *     u32 magic `QOB1`, u32 length of the payload, u32 CRC-32C of the payload, payload
  *
- * Format 1 (release 0.3) has the record types 1 to 4, and format 2 adds type 5. The magic is the same, because 0.3 would
+ * Format 1 (release 0.3) has the record types 1 to 4, and format 2 adds 5 and 6. The magic is the same, because 0.3 would
  * truncate a frame with another one as torn, whereas it refuses an unknown record.
  *
  * One flush runs at a time, so only the last frame can be torn. When most of the file is obsolete, a new one with the

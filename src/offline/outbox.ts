@@ -7,7 +7,7 @@
 import type { FileFolder } from '../platform/files.ts';
 import { type ByteReader, type ByteWriter, malformed } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
-import { record, TEXT, UINT } from '../wire/layout.ts';
+import { list, record, TEXT, UINT } from '../wire/layout.ts';
 import { decodeOutcome } from '../wire/result.ts';
 import { BLOB, NO_POSITION, POSITION, type WritePosition } from '../wire/upload.ts';
 import { OutboxFile } from './outbox-file.ts';
@@ -27,6 +27,8 @@ export interface Write extends WritePosition {
   readonly operation: Uint8Array;
   /** The operation that runs in its place, if that differs. */
   readonly uploaded?: Uint8Array | undefined;
+  /** The ids of the earlier writes whose keys it uses. It must not run if one of them is rejected. */
+  readonly needs?: readonly number[] | undefined;
   /** The encoded outcome of its first run on the device. */
   readonly provisional: Uint8Array;
 }
@@ -55,9 +57,16 @@ export interface Owner {
 }
 
 /** Record types. Append only. */
-const RECORD = { owner: 1, write: 2, settlement: 3, removal: 4, rewrittenWrite: 5 } as const;
+const RECORD = {
+  owner: 1,
+  write: 2,
+  settlement: 3,
+  removal: 4,
+  rewrittenWrite: 5,
+  needs: 6,
+} as const;
 const OWNER = record<Owner>({ cluster: TEXT, user: TEXT, after: POSITION, afterIndex: UINT });
-const WRITE = record<Omit<Write, 'uploaded'>>({
+const WRITE = record<Omit<Write, 'uploaded' | 'needs'>>({
   id: UINT,
   key: TEXT,
   epoch: TEXT,
@@ -67,6 +76,9 @@ const WRITE = record<Omit<Write, 'uploaded'>>({
   operation: BLOB,
   provisional: BLOB,
 });
+const NEEDS = record<{ id: number; needs: readonly number[] }>({ id: UINT, needs: list(UINT) });
+/** In `needs`, stands for a rejected write that the file may no longer contain. */
+const SOME_REJECTED = 0;
 const SETTLEMENT = record<Settlement>({ id: UINT, index: UINT, time: UINT, outcome: BLOB });
 
 export class Outbox {
@@ -85,6 +97,8 @@ export class Outbox {
   liveBytes = 0;
   /** The part of `liveBytes` that applied writes take. */
   appliedBytes = 0;
+  /** The rejected writes, also dismissed ones, since the last time that none was pending. */
+  readonly #failed = new Set<number>();
   readonly #file: OutboxFile;
 
   /** Throws `CORRUPT` or `STORAGE_FAILED`. */
@@ -100,7 +114,12 @@ export class Outbox {
       else if (type === RECORD.write) this.#put(WRITE.read(input));
       else if (type === RECORD.rewrittenWrite)
         this.#put({ ...WRITE.read(input), uploaded: input.blob() });
-      else if (type === RECORD.settlement) this.#settle(SETTLEMENT.read(input));
+      else if (type === RECORD.needs) {
+        const { id, needs } = NEEDS.read(input);
+        const write = this.pending.get(id);
+        if (write === undefined) throw malformed('the needs of an unknown write');
+        this.#put({ ...write, needs });
+      } else if (type === RECORD.settlement) this.#settle(SETTLEMENT.read(input));
       else if (type === RECORD.removal) this.#remove(input.uint());
       else throw malformed(`outbox record ${type}`);
     }
@@ -114,11 +133,25 @@ export class Outbox {
   /** Adds a pending write, or replaces the one with its id. */
   put(write: Write): void {
     this.#put(write);
-    writeWrite(this.#file.out, write);
+    this.#writePending(this.#file.out, write);
+  }
+
+  /** Whether a pending write uses a key of a rejected one. */
+  needsRejected({ needs }: Write): boolean {
+    return needs?.some((id) => id === SOME_REJECTED || this.#failed.has(id)) === true;
+  }
+
+  #writePending(out: ByteWriter, write: Write): void {
+    writeWrite(out, write);
+    if (write.needs === undefined) return;
+    const needs = this.needsRejected(write) ? [SOME_REJECTED] : write.needs;
+    out.u8(RECORD.needs);
+    NEEDS.write(out, { id: write.id, needs });
   }
 
   #put(write: Write): void {
-    if (!this.pending.has(write.id)) this.liveBytes += bytesOf(write);
+    const replaced = this.pending.get(write.id);
+    this.liveBytes += bytesOf(write) - (replaced ? bytesOf(replaced) : 0);
     this.pending.set(write.id, write);
     this.idByKey.set(write.key, write.id);
     this.lastId = Math.max(this.lastId, write.id);
@@ -135,6 +168,8 @@ export class Outbox {
     const write = this.pending.get(id)!;
     const isApplied = wasApplied(outcome);
     this.pending.delete(id);
+    if (this.pending.size === 0) this.#failed.clear();
+    else if (!isApplied) this.#failed.add(id);
     (isApplied ? this.applied : this.rejected).set(id, { write, settlement });
     this.liveBytes += outcome.length;
     if (isApplied) this.appliedBytes += bytesOf(write) + outcome.length;
@@ -168,7 +203,7 @@ export class Outbox {
       writeWrite(out, write);
       writeSettlement(out, settlement);
     }
-    for (const write of this.pending.values()) writeWrite(out, write);
+    for (const write of this.pending.values()) this.#writePending(out, write);
   }
 
   /** Calls `done` when all changes so far are durable. */
@@ -191,8 +226,9 @@ function wasApplied(outcome: Uint8Array): boolean {
   return failure?.ok !== false || failure.error.code === 'RESULT_NOT_KEPT';
 }
 
-function bytesOf({ operation, uploaded, provisional }: Write): number {
-  return WRITE_OVERHEAD_BYTES + operation.length + (uploaded?.length ?? 0) + provisional.length;
+function bytesOf({ operation, uploaded, provisional, needs }: Write): number {
+  const added = (uploaded?.length ?? 0) + 8 * (needs?.length ?? 0);
+  return WRITE_OVERHEAD_BYTES + operation.length + provisional.length + added;
 }
 
 function writeOwner(out: ByteWriter, owner: Owner): void {

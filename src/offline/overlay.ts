@@ -8,6 +8,7 @@
 
 import type { Engine, EngineHost, ReadFunctions, Writer } from '../../wasm/engine.ts';
 import { OverlayPages } from '../../wasm/page-store/overlay.ts';
+import { type Access, accessOf } from '../../wasm/sqlite/access.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import { RowTrace, type TraceListener } from '../state-machine/capture/row-trace.ts';
 import type {
@@ -18,7 +19,7 @@ import type {
   StateMachine,
 } from '../state-machine/contract.ts';
 import { Database } from '../state-machine/database/database.ts';
-import { CannotApply } from '../state-machine/database/errors.ts';
+import { CannotApply, isCrash } from '../state-machine/database/errors.ts';
 import type { CommandModules } from '../state-machine/database/executor.ts';
 import { TableMarks } from '../state-machine/database/table-marks.ts';
 import { loneEntry } from '../state-machine/database/trial.ts';
@@ -48,6 +49,7 @@ const NO_MODULES = (): CommandModules => ({}) as CommandModules;
 type LocalWrite = Pick<Write, 'time' | 'seed' | 'operation' | 'uploaded'>;
 
 export interface RunOptions {
+  /** The sequence number of a write is its position. */
   readonly listener?: TraceListener;
   /** The time that SQL sees. Default: now. */
   readonly wallMs?: number;
@@ -148,7 +150,7 @@ export class Overlay implements ReadableState {
     const outcomes: Uint8Array[] = [];
     for (let size = GROUP_WRITES; outcomes.length < writes.length; ) {
       const group = writes.slice(outcomes.length, outcomes.length + size);
-      const outcome = this.#run(group, options);
+      const outcome = this.#run(group, outcomes.length, options);
       if (outcome.ok) outcomes.push(...decode(OUTCOMES, resultBlob(outcome.result)));
       else if (group.length === 1) outcomes.push(encodeOutcome({ ...outcome, index: 0 }));
       // The writes of a group share one budget.
@@ -160,12 +162,13 @@ export class Overlay implements ReadableState {
   /** Runs the code that the cluster runs for an upload, so that the results are the same for the same data. */
   #run(
     group: readonly LocalWrite[],
+    first: number,
     { listener, wallMs = this.wallMs }: RunOptions,
   ): CommandOutcome {
     const { database, trace } = this.#open!;
     const out = new ByteWriter();
-    const writes = group.map(({ time, seed, operation, uploaded: body = operation }) => ({
-      sequence: 0,
+    const writes = group.map(({ time, seed, operation, uploaded: body = operation }, at) => ({
+      sequence: first + at,
       time,
       seed,
       isRejected: false,
@@ -249,6 +252,17 @@ export class Overlay implements ReadableState {
 
   tablesRead(sql: string): string[] {
     return this.#reads.tablesRead(sql);
+  }
+
+  accessOf(sql: string): Access {
+    const { pool } = this.#reads;
+    try {
+      return accessOf(pool.instant(), sql);
+    } catch (error) {
+      if (!isCrash(error)) throw error;
+      pool.crashed();
+      return { written: [], columns: null };
+    }
   }
 
   stats(): ReturnType<ReadableState['stats']> {

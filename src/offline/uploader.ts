@@ -10,6 +10,7 @@ import { amendError, type ErrorCode, type QuorliteError } from '../wire/error.ts
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import { MAX_UPLOAD_WRITES, OUTCOMES, resultBlob } from '../wire/upload.ts';
+import { neededWriteRejected } from './keys/given-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
 import { decode } from './protocol.ts';
 
@@ -36,6 +37,8 @@ export interface UploaderOptions {
   /** A number from 0 to 1. */
   random(): number;
   maySend(): boolean;
+  /** The feature level of the replica. */
+  level(): number;
   /** The cluster has settled the first `outcomes.length` of `writes`, at or before the log index `index`. */
   settled(writes: readonly Write[], outcomes: readonly Uint8Array[], index: number): void;
   /** `lastError` has changed. */
@@ -84,6 +87,7 @@ export class Uploader {
       bytes += (write.uploaded ?? write.operation).length;
       if (write.id > durableId || write.epoch !== first.epoch) break;
       if (write !== first && (writes.length === this.#maxWrites || bytes > UPLOAD_BYTES)) break;
+      if (needsFrom(first, write) && this.#options.level() < 4) break;
       writes.push(write);
     }
     return writes;
@@ -96,18 +100,22 @@ export class Uploader {
   #send(writes: readonly Write[], rejection: QuorliteError | null): void {
     const { outbox, observer } = this.#options;
     const { cluster, user, after } = outbox.owner;
-    const failure = rejection && encodeOutcome({ ok: false, index: 0, error: rejection });
     const out = new ByteWriter();
     writeOperation(out, {
       op: 'upload',
       head: { cluster, user, epoch: writes[0]!.epoch, after },
-      writes: writes.map(({ sequence, time, seed, operation, uploaded }) => ({
-        sequence,
-        time,
-        seed,
-        isRejected: failure !== null,
-        body: failure ?? uploaded ?? operation,
-      })),
+      writes: writes.map((write) => {
+        const { sequence, time, seed, operation, uploaded = operation } = write;
+        const error = outbox.needsRejected(write) ? neededWriteRejected() : rejection;
+        return {
+          sequence,
+          time,
+          seed,
+          isRejected: error !== null,
+          isDependent: needsFrom(writes[0]!, write),
+          body: error ? encodeOutcome({ ok: false, index: 0, error }) : uploaded,
+        };
+      }),
     });
     this.sentId = Math.max(this.sentId, writes.at(-1)!.id);
     let stop = (): void => {};
@@ -152,4 +160,9 @@ export class Uploader {
     });
     failed();
   }
+}
+
+/** Whether `write` needs another write of the upload that begins with `first`. */
+function needsFrom(first: Write, write: Write): boolean {
+  return write.needs?.some((id) => id >= first.id) === true;
 }
