@@ -1,4 +1,5 @@
 /** Cached facts about one version of the device's schema, and about the INSERT statements that run on it. */
+import type { Access } from '../../wasm/sqlite/access.ts';
 import type { ReadableState } from '../state-machine/contract.ts';
 import { foldCase } from '../wire/sql-names.ts';
 import { splitStatements } from '../wire/sql-statements.ts';
@@ -12,7 +13,7 @@ const CACHED_CHARS = 256 * 1024;
 /** A primary key is the rowid exactly if it has no index. */
 const COLUMNS = `SELECT name, pk, pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')
   FROM pragma_table_xinfo(?1) WHERE NOT hidden`;
-const INTEGER_KEY = `SELECT name FROM pragma_table_xinfo(?) WHERE pk AND instr(upper(type), 'INT')`;
+const KEYS = `SELECT i.name, c.name FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c WHERE i."unique"`;
 const UNIQUE = `SELECT min(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
   WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(*) = 1`;
 const REFERENCES = 'SELECT "from", "table", "to" FROM pragma_foreign_key_list(?)';
@@ -24,8 +25,8 @@ export interface Table {
   readonly primaryKey: readonly string[];
   /** The INTEGER PRIMARY KEY. */
   readonly id: string | undefined;
-  /** The only column of the primary key, if it has an integer type. It need not be the rowid. */
-  readonly integerKey: string | undefined;
+  /** The stored columns of the primary key and of each unique index. */
+  readonly keys: readonly (readonly string[])[];
   /** The names by which SQL can refer to the rowid. */
   readonly rowidNames: readonly string[];
   /** The columns that are unique on their own. */
@@ -34,16 +35,19 @@ export interface Table {
   readonly references: readonly { from: string; parent: string; to: string }[];
 }
 
+type State = ReadableState & { accessOf(sql: string): Access };
+
 export class Schema {
-  readonly #state: ReadableState;
+  readonly #state: State;
   readonly #tables = new Map<string, Table>();
   readonly #inserts = new Map<string, Insert | null>();
   readonly #triggerInserts = new Map<string, string[]>();
+  readonly #accesses = new Map<string, Access>();
   #chars = 0;
   #types: ReadonlyMap<string, string> | undefined;
   #triggerSteps: readonly string[] | undefined;
 
-  constructor(state: ReadableState) {
+  constructor(state: State) {
     this.#state = state;
   }
 
@@ -55,10 +59,13 @@ export class Schema {
     const columns = rows.map(([column]) => column);
     const ids = rows.flatMap(([column, , isId]) => (isId === '1' ? [column] : []));
     const primaryKey = rows.flatMap(([column, place]) => (place === '0' ? [] : [column]));
+    const keys = new Map<string, string[]>();
+    for (const [index, column] of this.#names(KEYS, name))
+      if (columns.includes(column)) keys.set(index, [...(keys.get(index) ?? []), column]);
     const table = {
       columns,
       primaryKey,
-      integerKey: primaryKey.length === 1 ? this.#names(INTEGER_KEY, name)[0]?.[0] : undefined,
+      keys: [...ids.map((id) => [id]), ...keys.values()],
       id: ids[0],
       rowidNames: [...ids, ...['rowid', '_rowid_', 'oid'].filter((one) => !columns.includes(one))],
       unique: [...ids, ...this.#names(UNIQUE, name).flat()],
@@ -68,39 +75,86 @@ export class Schema {
     return table;
   }
 
-  /** `table`, `virtual`, `view`, or undefined for any other name. */
+  /** `table`, `virtual`, `view`, `trigger`, or undefined for any other name. */
   typeOf(name: string): string | undefined {
     const sql = `SELECT name, iif(type = 'table' AND rootpage = 0, 'virtual', type)
-      FROM sqlite_schema WHERE type IN ('table', 'view')`;
+      FROM sqlite_schema WHERE type <> 'index' ORDER BY type <> 'trigger'`;
     this.#types ??= new Map(this.#names(sql).map(([found, type]) => [found, type]));
     return this.#types.get(name);
+  }
+
+  get hasTriggers(): boolean {
+    return this.#steps.length > 0;
+  }
+
+  get #steps(): readonly string[] {
+    const query = "SELECT sql FROM sqlite_schema WHERE type = 'trigger'";
+    return (this.#triggerSteps ??= (readAll(this.#state, query).flat() as string[]).flatMap(
+      (sql) => {
+        const begin = [...tokensOf(sql)].find(({ word }) => word === 'BEGIN');
+        return splitStatements(sql.slice(begin?.to)).statements;
+      },
+    ));
   }
 
   /** The INSERT statements of all triggers that write to `table`. */
   triggerInserts(table: string): string[] {
     const known = this.#triggerInserts.get(table);
     if (known !== undefined) return known;
-    const query = "SELECT sql FROM sqlite_schema WHERE type = 'trigger'";
-    this.#triggerSteps ??= (readAll(this.#state, query).flat() as string[]).flatMap((sql) => {
-      const begin = [...tokensOf(sql)].find(({ word }) => word === 'BEGIN');
-      return splitStatements(sql.slice(begin?.to)).statements;
-    });
-    const steps = this.#triggerSteps.filter((sql) => this.insert(sql)?.table === table);
+    const steps = this.#steps.filter((sql) => this.insert(sql)?.table === table);
     this.#triggerInserts.set(table, steps);
     return steps;
   }
 
   insert(sql: string): Insert | null {
-    let insert = this.#inserts.get(sql);
-    if (insert !== undefined) return insert;
+    return this.#cached(this.#inserts, sql, parseInsert);
+  }
+
+  access(sql: string): Access {
+    return this.#cached(this.#accesses, sql, () => {
+      const { written, columns } = this.#state.accessOf(sql);
+      return {
+        written,
+        columns: columns?.map((names) => names.map(foldCase) as [string, string, string]) ?? null,
+      };
+    });
+  }
+
+  #cached<T>(cache: Map<string, T>, sql: string, compute: (sql: string) => T): T {
+    let value = cache.get(sql);
+    if (value !== undefined) return value;
     if (this.#chars > CACHED_CHARS) {
       this.#inserts.clear();
+      this.#accesses.clear();
       this.#chars = 0;
     }
-    insert = parseInsert(sql);
-    this.#inserts.set(sql, insert);
+    value = compute(sql);
+    cache.set(sql, value);
     this.#chars += sql.length;
-    return insert;
+    return value;
+  }
+
+  /** Whether a statement can select rows by a column. A trigger that merely follows the changed rows does not count. */
+  selectsBy(sql: string, table: string, column: string): boolean {
+    const { written, columns } = this.access(sql);
+    if (columns === null) return true;
+    const [target = ''] = written;
+    const feedsTriggers =
+      table !== target && (this.insert(sql) !== null || this.typeOf(target) === 'view');
+    return columns.some(
+      ([from, name, within]) =>
+        from === table &&
+        (name === column || (name === 'rowid' && column === this.table(table).rowidNames[0])) &&
+        (feedsTriggers || this.typeOf(within) !== 'trigger'),
+    );
+  }
+
+  /** The columns of `child` with a foreign key to a column of `table`. */
+  referencesTo(child: string, table: string, column: string): string[] {
+    const isPrimary = this.table(table).primaryKey.includes(column);
+    return this.table(child).references.flatMap(({ from, parent, to }) =>
+      parent === table && (to === '' ? isPrimary : to === column) ? [from] : [],
+    );
   }
 
   /** The position of the rowid among the values of an INSERT, or -1. */

@@ -1,6 +1,6 @@
 /**
  * Runs writes on the overlay. The first run of a write refuses what would be wrong in the cluster, and decides the form
- * in which the write is uploaded: with column lists, and with checks of its random keys.
+ * in which the write is uploaded: with column lists, and with checks of its keys.
  */
 
 import type { TracedStatement } from '../state-machine/capture/row-trace.ts';
@@ -11,12 +11,15 @@ import { decodeOutcome } from '../wire/result.ts';
 import { quotedName } from '../wire/sql-names.ts';
 import { tokensOf } from '../wire/sql-tokenizer.ts';
 import { seedsEachStatement } from '../wire/upload.ts';
-import { computedKeys } from './keys/computed-keys.ts';
+import { computedKeys, givesAllKeys } from './keys/computed-keys.ts';
+import { GivenKeys } from './keys/given-keys.ts';
+import { idsToCheck, type Trial } from './keys/id-uses.ts';
 import { refuseGeneratedIds } from './keys/integer-ids.ts';
-import { assignedIds, ProvisionalIds, type RowId } from './keys/provisional-ids.ts';
+import { PassedValues } from './keys/passed-values.ts';
+import { ProvisionalIds } from './keys/provisional-ids.ts';
 import { type DryRun, hasOneRow, keyChecks } from './keys/random-keys.ts';
 import { hasFixedDraws, refuseVirtualKeys } from './keys/uncheckable-keys.ts';
-import type { Write } from './outbox.ts';
+import type { Outbox, Write } from './outbox.ts';
 import type { Overlay, RunOptions } from './overlay.ts';
 import { needsConnection } from './protocol.ts';
 import { originalOutcome, statementsOf, withStatements } from './write-forms.ts';
@@ -30,30 +33,47 @@ const NEEDS_CHECKS = new QuorliteError('ABORTED', 'the write generates random ke
 type NewWrite = Pick<Write, 'id' | 'time' | 'seed' | 'operation'>;
 
 export class WriteRunner {
+  readonly ids: ProvisionalIds;
   readonly #overlay: Overlay;
-  readonly #ids = new ProvisionalIds();
+  readonly #outbox: Outbox;
+  readonly #keys = new GivenKeys();
+  /** The newest write whose given keys are known. After a start, the first rebase finds them. */
+  #knownId = 0;
 
-  constructor(overlay: Overlay) {
+  constructor(overlay: Overlay, outbox: Outbox) {
     this.#overlay = overlay;
+    this.#outbox = outbox;
+    this.ids = new ProvisionalIds(overlay, outbox);
   }
 
-  /** Moves the overlay to the current state of `machine`, and runs `writes` again. */
-  rebase(machine: StateMachine, writes: readonly Write[]): void {
+  /** Moves the overlay to the current state of `machine`, and runs the writes that it lacks again. */
+  rebase(machine: StateMachine, missing: readonly Write[]): void {
     const overlay = this.#overlay;
-    const ran = (statement: TracedStatement): void =>
-      this.#ids.add(assignedIds(overlay.schema, statement), writes.at(-1)!.id);
-    const wantsValues = (table: string, sql: string): boolean =>
-      computedKeys(overlay.schema, table, sql).length > 0;
-    this.#ids.forgetBefore(writes[0]?.id ?? Infinity);
+    const writes = missing.filter((one) => !this.#outbox.needsRejected(one));
     overlay.rebase(machine);
-    overlay.apply(writes, { listener: { ran, wantsValues } });
+    const { schema } = overlay;
+    let write: Write;
+    let passed: PassedValues;
+    const listener = {
+      begin: (position: number) => {
+        write = writes[position]!;
+        passed = new PassedValues(write.operation);
+      },
+      wantsValues: (table: string, sql: string) =>
+        write.id > this.#knownId || !givesAllKeys(schema, table, sql, passed),
+      ran: (statement: TracedStatement) => {
+        this.ids.ranAgain(write.id, computedKeys(schema, statement, passed));
+        if (write.id > this.#knownId) this.#keys.add(schema, write.id, statement, passed);
+      },
+    };
+    overlay.apply(writes, { listener });
+    this.#knownId = Math.max(this.#knownId, writes.at(-1)?.id ?? 0);
+    this.ids.settleBefore(writes[0]?.id ?? Infinity);
+    this.#keys.retain(this.#outbox.pending);
   }
 
-  /**
-   * Throws the refusal or the error of the write, which then has no effect. The write must not use the provisional ids
-   * of the writes from `since` on.
-   */
-  runFirst(write: NewWrite, since: number): Pick<Write, 'uploaded' | 'provisional'> {
+  /** Throws the refusal or the error of the write, which then has no effect. */
+  runFirst(write: NewWrite): Pick<Write, 'uploaded' | 'provisional' | 'needs'> {
     const { schema, base } = this.#overlay;
     const { operation } = write;
     base!.validate(operation);
@@ -67,44 +87,52 @@ export class WriteRunner {
       base!.validate(bytes);
       return bytes;
     };
-    const guard = this.#ids.guard(schema, statements, since);
-    const unchecked = uploadOf([]);
-    const provisional = this.#run(write, guard, false);
-    if (provisional !== null) return { uploaded: unchecked, provisional };
-    const uploaded = uploadOf(keyChecks(schema, statements, this.#tracer(write, statements)));
-    return { uploaded, provisional: this.#run({ ...write, uploaded }, guard, true)! };
+    const passed = new PassedValues(operation, statements);
+    const idChecks = idsToCheck(schema, passed, this.ids.among(passed), (variant) =>
+      this.#trace(write, variant),
+    ).map((id) => this.ids.checkOf(id));
+    let uploaded = uploadOf(idChecks);
+    let run = this.#run(idChecks.length > 0 ? { ...write, uploaded } : write, false);
+    if (run === null) {
+      uploaded = uploadOf([
+        ...idChecks,
+        ...keyChecks(schema, statements, this.#tracer(write, statements)),
+      ]);
+      run = this.#run({ ...write, uploaded }, true)!;
+    }
+    const { provisional, trace } = run;
+    const needs = this.#keys
+      .usedBy(schema, trace, passed)
+      .filter((id) => this.#outbox.pending.has(id));
+    for (const statement of trace) this.#keys.add(schema, write.id, statement, passed);
+    this.ids.ranFirst(write.id, trace, passed, provisional);
+    this.#knownId = write.id;
+    return { uploaded, provisional, needs: needs.length > 0 ? needs : undefined };
   }
 
-  /** Returns the encoded result, or null without any effect if the write needs checks and has none. */
+  /** Returns null without any effect if the write needs checks of random keys and has none. */
   #run(
     write: NewWrite & Pick<Write, 'uploaded'>,
-    guard: (statement: TracedStatement) => void,
     isChecked: boolean,
-  ): Uint8Array | null {
+  ): { provisional: Uint8Array; trace: TracedStatement[] } | null {
     const { schema } = this.#overlay;
-    let assigned: RowId[][] = [];
+    let trace: TracedStatement[] = [];
     let needsChecks = false;
     const ran = (statement: TracedStatement): void => {
-      guard(statement);
-      assigned.push(assignedIds(schema, statement));
+      trace.push(statement);
       if (statement.usedRandom) refuseVirtualKeys(schema, statement);
       if (isChecked || !statement.usedRandom) return;
-      const hasOwnSeed = assigned.length === 1 || seedsEachStatement(write.seed);
+      const hasOwnSeed = trace.length === 1 || seedsEachStatement(write.seed);
       if (statement.changes === null) this.#requireFixedRows(statement);
       else needsChecks = !hasOwnSeed || !hasOneRow(schema, statement);
       if (needsChecks) throw NEEDS_CHECKS;
     };
-    const listener = {
-      ran,
-      begin: () => void (assigned = []),
-      wantsValues: (table: string, sql: string) => this.#ids.wantsValues(schema, table, sql),
-    };
-    const encoded = originalOutcome(write, this.#overlay.apply([write], { listener })[0]!);
+    const listener = { ran, begin: () => void (trace = []), wantsValues: () => true };
+    const provisional = originalOutcome(write, this.#overlay.apply([write], { listener })[0]!);
     if (needsChecks) return null;
-    const outcome = decodeOutcome(encoded);
+    const outcome = decodeOutcome(provisional);
     if (!outcome.ok) throw outcome.error;
-    this.#ids.add(assigned.flat(), write.id);
-    return encoded;
+    return { provisional, trace };
   }
 
   /** Without the pre-update hook there are no checks, so only statements that need none may use random values. */
@@ -120,17 +148,21 @@ export class WriteRunner {
   #tracer(write: NewWrite, statements: readonly Statement[]): DryRun {
     const { wallMs } = this.#overlay;
     return ({ reseeds, laterMs = 0 }) => {
-      let trace: TracedStatement[] = [];
       const seed = write.seed.slice();
       if (reseeds) seed[0]! ^= 1;
-      const listener = {
-        begin: () => void (trace = []),
-        wantsValues: () => true,
-        ran: (statement: TracedStatement) => void trace.push(statement),
-      };
-      this.#dryRun({ ...write, seed }, statements, { listener, wallMs: wallMs + laterMs });
-      return trace;
+      return this.#trace({ ...write, seed }, statements, wallMs + laterMs).trace;
     };
+  }
+
+  #trace(write: NewWrite, statements: readonly Statement[], wallMs: number = write.time): Trial {
+    let trace: TracedStatement[] = [];
+    const listener = {
+      begin: () => void (trace = []),
+      wantsValues: () => true,
+      ran: (statement: TracedStatement) => void trace.push(statement),
+    };
+    const hasFailed = this.#dryRun(write, statements, { listener, wallMs }) !== null;
+    return { trace, hasFailed };
   }
 
   /** Runs `statements` in place of the write, undoes them, and returns their error. */

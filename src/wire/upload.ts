@@ -3,7 +3,7 @@
  *
  *     text cluster, text user, text epoch, text after.epoch, uint after.sequence
  *     uint number of writes
- *     …    writes: uint sequence, uint time, 16 B seed, u8 rejected, blob body
+ *     …    writes: uint sequence, uint time, 16 B seed, u8 kind, blob body
  *
  * The result is one row with one blob: the encoded outcome of each write, as a list of blobs. It may cover only the
  * first writes.
@@ -71,8 +71,12 @@ export interface UploadedWrite {
   readonly seed: Uint8Array;
   /** Whether `body` is an encoded failure instead of an operation, for a write that the cluster cannot accept. */
   readonly isRejected: boolean;
+  /** From feature level 4: after any rejection, the upload ends before this write, so that the device can withdraw it. */
+  readonly isDependent?: boolean;
   readonly body: Uint8Array;
 }
+
+const KIND = { ordinary: 0, rejected: 1, dependent: 2 } as const;
 
 export const BLOB: Layout<Uint8Array> = {
   write: (out, bytes) => out.blob(bytes),
@@ -97,25 +101,25 @@ export const UPLOAD_HEAD: Layout<UploadHead> = /* @__PURE__ */ record({
 });
 
 export const UPLOADED_WRITES: Layout<readonly UploadedWrite[]> = /* @__PURE__ */ list({
-  write(out, { sequence, time, seed, isRejected, body }) {
+  write(out, { sequence, time, seed, isRejected, isDependent, body }) {
     out.uint(sequence);
     out.uint(time);
     out.raw(seed);
-    out.u8(Number(isRejected));
+    out.u8(isRejected ? KIND.rejected : isDependent ? KIND.dependent : KIND.ordinary);
     out.blob(body);
   },
-  read: readUploadedWrite,
+  read: (input) => readUploadedWrite(input),
 });
 
 /** Leaves `input` after the body, which is a view. */
-export function readUploadedWrite(input: ByteReader): UploadedWrite {
-  return {
-    sequence: input.uint(),
-    time: input.uint(),
-    seed: input.raw(WRITE_SEED_BYTES),
-    isRejected: input.u8() !== 0,
-    body: input.blob(),
-  };
+export function readUploadedWrite(input: ByteReader, level: number = Infinity): UploadedWrite {
+  const sequence = input.uint();
+  const time = input.uint();
+  const seed = input.raw(WRITE_SEED_BYTES);
+  const kind = input.u8();
+  const isDependent = kind === KIND.dependent && level > 3;
+  const isRejected = kind !== KIND.ordinary && !isDependent;
+  return { sequence, time, seed, isRejected, isDependent, body: input.blob() };
 }
 
 /** The prefix of the epochs that start at `wallMs`. Epochs sort by time. */

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { ref } from '../../src/client/ref.ts';
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
-import { ADD, errorOf, withDevice } from './kit.ts';
+import { ADD, errorOf, offlineWith, withDevice } from './kit.ts';
 
 const REFUSED = { code: 'NOT_SUPPORTED', outcome: 'not-applied' };
 const MOVED = { code: 'CONFLICT', outcome: 'not-applied' };
@@ -13,19 +13,6 @@ const COPY = 'INSERT INTO tasks (title) SELECT title FROM template ORDER BY plac
 const TASKS = `${TEMPLATE}; CREATE TABLE tasks (id TEXT PRIMARY KEY DEFAULT (uuid7()), title TEXT, place,
   at DEFAULT (unixepoch('subsec')), due DEFAULT (date('now', '+7 days')))`;
 const KEYS = 'SELECT id, title FROM tasks ORDER BY id';
-
-async function offlineWith(schema: string, level = 4) {
-  const parts = await withDevice({ featureLevel: { 1: level, 2: level, 3: level } });
-  const { device } = parts;
-  await device.node.online.batch(schema);
-  await device.disconnect();
-  async function upload(): Promise<unknown[]> {
-    device.reconnect();
-    await device.synced();
-    return (await device.node.sync.rejected()).map(({ error }) => error);
-  }
-  return { ...parts, upload };
-}
 
 describe('a random key that would move rejects its write', () => {
   test.each([
@@ -277,7 +264,7 @@ describe('integer ids', () => {
 
 test('an engine that does not report rows refuses the writes that it cannot check', async () => {
   const engines = [loadSqljsEngine()] as const;
-  const { device, db } = await withDevice(
+  const { server, device, db } = await withDevice(
     { engines: { 1: engines, 2: engines, 3: engines } },
     { engine: engines[0] },
   );
@@ -292,6 +279,10 @@ test('an engine that does not report rows refuses the writes that it cannot chec
     'DELETE FROM tasks WHERE rowid = 1',
   ])
     expect(await errorOf(db.execute(sql)), sql).toMatchObject(REFUSED);
+  await server.execute('INSERT INTO issues VALUES (1)');
+  device.reconnect();
+  await device.synced();
+  expect(await server.queryColumn('SELECT id FROM issues')).toEqual([1]);
 });
 
 test("a trigger's key is checked by its values if its row lacks the key of the row that fired it", async () => {

@@ -36,6 +36,19 @@ export async function withDevice(
   return { ...parts, device, db: device.node.client, sync: device.node.sync };
 }
 
+export async function offlineWith(schema: string, level = 4) {
+  const parts = await withDevice({ featureLevel: { 1: level, 2: level, 3: level } });
+  const { device } = parts;
+  await device.node.online.batch(schema);
+  await device.disconnect();
+  async function upload(): Promise<unknown[]> {
+    device.reconnect();
+    await device.synced();
+    return (await device.node.sync.rejected()).map(({ error }) => error);
+  }
+  return { ...parts, upload };
+}
+
 export function errorOf(work: Promise<unknown>): Promise<unknown> {
   return work.then(
     () => null,

@@ -77,3 +77,15 @@ test('a 0.3 cluster applies the writes of a current device, and rejects one whos
   await expect(copy.confirmed).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await server.client.query(TASKS)).toEqual(rows);
 });
+
+test('a 0.3 cluster does not run a write that uses the key of a rejected one', async () => {
+  const { device, ofServer } = await disconnected(startNode);
+  await device.client.execute("INSERT INTO tasks VALUES ('a', 'mine')");
+  const removal = await device.client.execute("DELETE FROM tasks WHERE id = 'a'");
+  const hidden = await startReleased({ ...ofServer, listen: false });
+  await hidden.client.execute("INSERT INTO tasks VALUES ('a', 'theirs')");
+  await hidden.shutdown();
+  const server = closing(await startReleased(ofServer));
+  await expect(removal.confirmed).rejects.toMatchObject({ code: 'CONFLICT' });
+  expect(await server.client.query(TASKS)).toEqual([{ id: 'a', title: 'theirs' }]);
+});

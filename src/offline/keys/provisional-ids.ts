@@ -1,232 +1,265 @@
 /**
- * The ids of pending rows that may differ in the cluster: hidden rowids, ids from triggers, and ids that are
- * computed from other rows. Nearly every INSERT makes one, and that is harmless until a later write passes it back.
- * That later write is refused.
+ * The ids of the device's rows that may differ in the cluster: hidden rowids, ids from triggers, and computed keys.
+ * Nearly every INSERT makes one, and that is harmless until a later write passes it back (`id-uses.ts`).
+ *
+ * An id is forgotten when the replica has its write. But if the application has received the id, and the row has got
+ * another one, the id stays as *outdated* until a query returns it again.
  */
-
-import type { TracedStatement } from '../../state-machine/capture/row-trace.ts';
+import type { RowValues, TracedStatement } from '../../state-machine/capture/row-trace.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Statement } from '../../wire/operation.ts';
-import { tokensOf } from '../../wire/sql-tokenizer.ts';
-import { nameOf, readsTable, stringsIn } from '../insert-syntax.ts';
-import type { Schema, Table } from '../schema.ts';
-import { paramsOf } from '../write-forms.ts';
-import { computedKeys } from './computed-keys.ts';
+import { decodeOutcome, type StatementResult } from '../../wire/result.ts';
+import { foldCase, quotedName } from '../../wire/sql-names.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { Outbox, SettledWrite } from '../outbox.ts';
+import type { Overlay } from '../overlay.ts';
+import { readAll } from '../replica-reads.ts';
+import { statementsOf } from '../write-forms.ts';
+import { ANY, type ComputedKey, computedKeys } from './computed-keys.ts';
+import { keyText, type PassedValues, textsIn } from './passed-values.ts';
 
-/** Stands for all ids of a table, on an engine that does not report rows. */
-const ANY = '*';
-/** An integer that is not part of a word, a UUID or a numbered parameter. */
-const INTEGER = /(?<![\w?$.-])-?\d+(?![\w-])/g;
+/** Of one column. The oldest are forgotten. */
+const MAX_OUTDATED = 100_000;
+/** A longer value is compared by its start. */
+const LONG_VALUE = 64;
+/** A date, a time, a Unix time or a Julian day. The cluster's clock gives others. */
+const TIME = /\d{4}-\d\d-\d\d(?!\w*-)|\d\d:\d\d|^[12]\d{9}(\d{3})?(\.|$)|^24\d{5}\./;
 
-/** Stands for the rowid in place of a column name. */
-const ROWID = '';
+type Identity = readonly (readonly [column: string, start: SqlValue])[];
 
-export type RowId = readonly [table: string, id: string, column?: string];
-
-/** The provisional ids that a statement has assigned. */
-export function assignedIds(schema: Schema, statement: TracedStatement): RowId[] {
-  const { sql, written, changes } = statement;
-  const rows =
-    changes?.filter(({ after }) => after) ??
-    written.map((table) => ({ table, before: undefined, after: undefined }));
-  const keys = rows.flatMap(({ table, before, after }) =>
-    computedKeys(schema, table, sql)
-      .filter((column) => !before || before.get(column) !== after!.get(column))
-      .map((column): RowId => [table, after ? `${after.get(column)}` : ANY, column]),
-  );
-  return [...assignedRowids(schema, statement), ...keys];
+export interface ProvisionalId extends Omit<ComputedKey, 'row'> {
+  /** The last write that has assigned it. */
+  write: number;
+  readonly isOutdated?: true;
+  /** How the application has received it. */
+  received: 'lastInsertRowid' | 'row' | null;
+  /** The values by which its row is recognized. */
+  identity: Identity | undefined;
 }
 
-export function assignedRowids(
-  schema: Schema,
-  { sql, written, changes }: TracedStatement,
-): RowId[] {
-  const target = tableWithGivenIds(schema, sql);
-  const isProvisional = (table: string, isIndirect: boolean): boolean => {
-    if (table === target && !isIndirect) return false;
-    // An id that is also a foreign key is its parent's.
-    const { id, references } = schema.table(table);
-    return !references.some(({ from }) => from === id);
-  };
-  if (changes === null) {
-    const inserted = [schema.insert(sql)?.table ?? []].flat();
-    inserted.push(...written.slice(1).filter((one) => schema.triggerInserts(one).length > 0));
-    return inserted.filter((table) => isProvisional(table, false)).map((table) => [table, ANY]);
-  }
-  return changes.flatMap(({ table, kind, isIndirect, rowid }): RowId[] =>
-    kind === 'insert' && rowid !== null && isProvisional(table, isIndirect)
-      ? [[table, `${rowid}`]]
-      : [],
-  );
-}
-
-/** The table of an INSERT whose ids do not depend on the database. */
-function tableWithGivenIds(schema: Schema, sql: string): string | null {
-  const insert = schema.insert(sql);
-  const place = insert === null ? -1 : schema.rowidPlace(insert);
-  if (insert === null || place < 0) return null;
-  const words = insert.rows.flatMap((row) => row[place] ?? []).map(({ word }) => word);
-  if (words.includes('NULL') || words.includes('LAST_INSERT_ROWID')) return null;
-  const isConstant =
-    words.length > 0 && words.every((word) => /^([^A-Z_"`[]|(ABS|RANDOM)$)/.test(word));
-  return isConstant || !readsTable(insert) ? insert.table : null;
+interface ColumnIds {
+  readonly table: string;
+  readonly column: string;
+  /** By `keyText`. */
+  readonly pending: Map<string, ProvisionalId>;
+  readonly outdated: Map<string, ProvisionalId>;
 }
 
 export class ProvisionalIds {
-  /** For each table, column and id: it is provisional until the write with this id is settled. */
-  readonly #tables = new Map<string, Map<string, Map<string, number>>>();
+  readonly #overlay: Overlay;
+  readonly #outbox: Outbox;
+  readonly #columns: ColumnIds[] = [];
 
-  add(ids: readonly RowId[], write: number): void {
-    for (const [table, id, column = ROWID] of ids) {
-      const columns = this.#tables.get(table) ?? new Map<string, Map<string, number>>();
-      const known = columns.get(column) ?? new Map<string, number>();
-      known.set(id, Math.max(write, known.get(id) ?? 0));
-      this.#tables.set(table, columns.set(column, known));
+  constructor(overlay: Overlay, outbox: Outbox) {
+    this.#overlay = overlay;
+    this.#outbox = outbox;
+  }
+
+  ranFirst(
+    write: number,
+    trace: readonly TracedStatement[],
+    passed: PassedValues,
+    outcome: Uint8Array,
+  ): void {
+    const { schema } = this.#overlay;
+    for (const statement of trace) {
+      this.#follow(statement);
+      for (const key of computedKeys(schema, statement, passed)) {
+        this.#idsOf(key).outdated.delete(keyText(key.value));
+        this.#add(write, key);
+      }
+    }
+    for (const [at, result] of resultsOf(outcome).entries()) {
+      const sql = passed.statements[at]?.sql ?? '';
+      const table = schema.insert(sql)?.table;
+      const column = table && schema.table(table).rowidNames[0];
+      const id = column && this.#idsOf({ table, column }).pending.get(`${result.lastInsertRowid}`);
+      if (id && id.write === write) this.#receive(id, 'lastInsertRowid');
+      this.queried(sql, result);
     }
   }
 
-  /** Forgets the ids of earlier writes. Those of other writes stay although a rebase changes them, as in the application. */
-  forgetBefore(write: number): void {
-    for (const [table, columns] of this.#tables) {
-      for (const [column, ids] of columns) {
-        for (const [id, until] of ids) if (until < write) ids.delete(id);
-        if (ids.size === 0) columns.delete(column);
-      }
-      if (columns.size === 0) this.#tables.delete(table);
+  /** The earlier ids of the write stay, as in the application. */
+  ranAgain(write: number, keys: readonly ComputedKey[]): void {
+    for (const key of keys) {
+      const known = this.#idsOf(key).pending.get(keyText(key.value));
+      if (known?.received) known.write = Math.max(known.write, write);
+      else this.#add(Math.max(known?.write ?? 0, write), key);
     }
   }
 
-  /** Whether the rows that `sql` changes in `table` can hold a provisional id other than their rowid. */
-  wantsValues(schema: Schema, table: string, sql: string): boolean {
-    return (
-      this.#columnsOf(table).some((column) => column !== ROWID) ||
-      this.#referencesOf(schema, table).length > 0 ||
-      computedKeys(schema, table, sql).length > 0
-    );
-  }
-
-  #columnsOf(table: string): string[] {
-    return [...(this.#tables.get(table)?.keys() ?? [])];
-  }
-
-  /** The foreign keys of `table` that can hold a provisional id. */
-  #referencesOf(schema: Schema, table: string): Table['references'] {
-    return schema.table(table).references.flatMap(({ from, parent, to }) =>
-      this.#columnsOf(parent).flatMap((column) => {
-        const { id, primaryKey } = schema.table(parent);
-        const isTarget = (to === '' ? primaryKey : [to]).some((name) => name === (column || id));
-        return isTarget ? [{ from, parent, to: column }] : [];
-      }),
-    );
-  }
-
-  /**
-   * Returns a check for each statement of `write`. It throws `NOT_SUPPORTED` if the statement used an id that the write
-   * contains, and that a write from `since` on has assigned.
-   */
-  guard(
-    schema: Schema,
-    write: readonly Statement[],
-    since: number,
-  ): (ran: TracedStatement) => void {
-    let values: ReadonlySet<string> | undefined;
-    const passed = (): ReadonlySet<string> => (values ??= valuesIn(write));
-    const has = (table: string, column: string, id: string): boolean =>
-      (this.#tables.get(table)?.get(column)?.get(id) ?? -1) >= since;
-    const isPassed = (table: string, column: string, id: unknown): boolean =>
-      has(table, column, `${id}`) && passed().has(`${id}`);
-    const aliases = (table: string, column: string): readonly string[] =>
-      column === ROWID ? schema.table(table).rowidNames : [column];
-    let last = { sql: '', names: [] as string[] };
-    return ({ sql, written: [target = ''], changes }) => {
-      if (this.#tables.size === 0) return;
-      const isRepeated = sql === last.sql;
-      if (!isRepeated) last = { sql, names: namesIn(sql) };
-      const { names } = last;
-      const namesId = (table: string, column: string): boolean => {
-        const insert = schema.insert(sql);
-        if (insert === null) return usesId(names, table, aliases(table, column));
-        return column === ROWID
-          ? schema.rowidPlace(insert) >= 0
-          : (insert.columns?.includes(column) ?? true);
-      };
-      const isView = (): boolean => schema.typeOf(target) === 'view';
-      for (const { table, kind, isIndirect, rowid, before, after } of changes ?? []) {
-        const isAddressed = (column: string): boolean =>
-          isPassed(table, column, column === ROWID ? rowid : before?.get(column)) &&
-          (isView() || (!isIndirect && namesId(table, column)));
-        if (kind !== 'insert' && this.#columnsOf(table).some(isAddressed)) throw provisional(table);
-        for (const { from, parent, to } of after ? this.#referencesOf(schema, table) : []) {
-          const id = after!.get(from);
-          if (id !== before?.get(from) && isPassed(parent, to, id)) throw provisional(parent);
-        }
+  /** The application receives these rows. */
+  queried(
+    sql: string,
+    { columns = [], rows = [] }: Pick<StatementResult, 'columns' | 'rows'>,
+  ): void {
+    const { schema, base } = this.#overlay;
+    if (rows.length === 0 || base === null) return;
+    for (const { table, column, pending, outdated } of this.#columns) {
+      if (pending.size + outdated.size === 0 || !schema.selectsBy(sql, table, column)) continue;
+      const others = schema
+        .access(sql)
+        .columns?.flatMap(([, name]) => (name === column ? [] : [name]));
+      const places = columns.flatMap(({ name }, at) =>
+        others?.includes(foldCase(name)) ? [] : [at],
+      );
+      for (const text of rows.flatMap((row) => places.flatMap((at) => textsIn(row[at])))) {
+        outdated.delete(text);
+        if (pending.has(text)) this.#receive(pending.get(text)!, 'row');
       }
-      if (isRepeated) return;
-      // The hook does not report the rows that a statement only reads.
-      for (const table of this.#tables.keys()) {
-        const first = names.indexOf(table);
-        const at = changes !== null && table === target ? names.indexOf(table, first + 1) : first;
-        const isRead = (column: string): boolean =>
-          comparesId(names.slice(at), aliases(table, column)) &&
-          [ANY, ...passed()].some((id) => has(table, column, id));
-        if (at >= 0 && this.#columnsOf(table).some(isRead)) throw provisional(table);
+    }
+  }
+
+  /** The overlay no longer runs the writes before this one. */
+  settleBefore(write: number): void {
+    for (const { pending, outdated } of this.#columns) {
+      for (const [text, id] of pending) {
+        if (id.write >= write) continue;
+        pending.delete(text);
+        if (id.received && this.#read(this.checkOf(id)) === undefined)
+          outdated.set(text, { ...id, isOutdated: true });
       }
+      for (const text of outdated.keys()) {
+        if (outdated.size <= MAX_OUTDATED) break;
+        outdated.delete(text);
+      }
+    }
+  }
+
+  /** The ids that equal a value of a write, in one list for each column. */
+  among(passed: PassedValues): ProvisionalId[][] {
+    const texts = [ANY, ...passed.all];
+    const lists = this.#columns.map(({ table, pending, outdated }) => {
+      const confirmed = new Map<number, ReadonlySet<string>>();
+      return texts.flatMap((text) => {
+        const id = pending.get(text) ?? outdated.get(text);
+        if (id === undefined) return [];
+        const applied = this.#outbox.applied.get(id.write);
+        // Otherwise the device could never again store that number in a plain column.
+        if (applied === undefined) return [id.isOutdated ? { ...id, received: null } : id];
+        if (!confirmed.has(id.write))
+          confirmed.set(id.write, this.#confirmedValues(applied, table));
+        return confirmed.get(id.write)!.has(text) ? [] : [id];
+      });
+    });
+    return lists.filter((ids) => ids.length > 0);
+  }
+
+  /** A query that fails a write unless the id names its row. */
+  checkOf(id: ProvisionalId): Statement {
+    const identity = id.identity ?? this.#readIdentity(id) ?? [];
+    const tests = identity.map(([name, start]) =>
+      isLong(start)
+        ? ` AND instr(t.${quotedName(name)}, ?) = 1`
+        : ` AND t.${quotedName(name)} IS ?`,
+    );
+    return {
+      sql: `SELECT 1 ${rowOf(id)}${tests.join('')} LIMIT 1`,
+      params: [id.value, ...identity.map(([, start]) => start)],
+      expect: { rows: 1 },
     };
   }
-}
 
-/** The tokens of a statement in lower case, up to its RETURNING. */
-function namesIn(sql: string): string[] {
-  const names: string[] = [];
-  for (const token of tokensOf(sql)) {
-    if (token.word === 'RETURNING') break;
-    names.push(token.word[0] === "'" ? "''" : nameOf(sql, token));
+  /** The values from `table` that `confirmed` has returned unchanged, which may be before the replica has them. */
+  #confirmedValues({ write, settlement }: SettledWrite, table: string): Set<string> {
+    const targets = statementsOf(write.operation).map(
+      ({ sql }) => this.#overlay.schema.access(sql).written[0],
+    );
+    const [first = [], final = []] = [write.provisional, settlement.outcome].map((outcome) =>
+      resultsOf(outcome)
+        .filter((_, at) => targets[at] === table)
+        .flatMap(({ lastInsertRowid, rows = [] }) =>
+          [lastInsertRowid, ...rows.flat()].map(keyText),
+        ),
+    );
+    const values = new Set([ANY, ...first]);
+    for (const [at, text] of first.entries()) if (final[at] !== text) values.delete(text);
+    return values;
   }
-  return names;
-}
 
-/** Whether a statement names the id other than to sort by it, or to look it up as in `id IN (SELECT id FROM table …)`. */
-function usesId(names: readonly string[], table: string, idNames: readonly string[]): boolean {
-  const outline = names
-    .filter((name, at) => name !== '.' && names[at + 1] !== '.')
-    .map((name) => (idNames.includes(name) ? 'ID' : name === table ? 'TABLE' : name))
-    .join(' ');
-  const lookup = /ID (not in|in|is|=( ?=)?) \( select (ID|(min|max) \( ID \)) from TABLE/g;
-  const order = /(order by|,) ID (asc|desc|limit) /g;
-  // A further SELECT can add any value to those that are looked up.
-  return (names.includes('union') ? outline : outline.replace(lookup, ''))
-    .replace(order, '')
-    .includes('ID');
-}
-
-/** Whether the query that continues with `names` compares the rowid with a parameter or a number. */
-function comparesId(names: readonly string[], rowidNames: readonly string[]): boolean {
-  let depth = 0;
-  for (const [at, name] of names.entries()) {
-    depth += Number(name === '(') - Number(name === ')');
-    if (depth < 0) break;
-    const next = rowidNames.includes(name) ? names.slice(at + 1, at + 4).join('') : '';
-    if (/^(=+|is|in\()[?:@$\d]/.test(next)) return true;
+  #idsOf({ table, column }: Pick<ComputedKey, 'table' | 'column'>): ColumnIds {
+    const known = this.#columns.find((one) => one.table === table && one.column === column);
+    if (known === undefined)
+      this.#columns.push({ table, column, pending: new Map(), outdated: new Map() });
+    return known ?? this.#columns.at(-1)!;
   }
-  return false;
+
+  #add(write: number, key: ComputedKey): void {
+    const { table, column, value, row } = key;
+    const { pending } = this.#idsOf(key);
+    const identity = row && this.#identityOf(key, row);
+    pending.set(keyText(value), { table, column, value, write, received: null, identity });
+  }
+
+  #receive(id: ProvisionalId, how: ProvisionalId['received']): void {
+    id.identity ??= this.#readIdentity(id);
+    if (id.identity !== undefined) id.received = how;
+  }
+
+  /** Keeps the identities up to date with the device's own changes. */
+  #follow({ changes }: TracedStatement): void {
+    for (const { table, rowid, before, after } of changes ?? []) {
+      for (const ids of before ? this.#columns : []) {
+        const id =
+          ids.table === table && ids.pending.get(keyText(before!.get(ids.column) ?? rowid));
+        if (!id || `${id.identity}` !== `${this.#identityOf(id, before!)}`) continue;
+        id.identity = after && this.#identityOf(id, after);
+        if (after === undefined) id.received = null;
+      }
+    }
+  }
+
+  /** The primary key or, if that has the id, all values except times. */
+  #identityOf({ table, column }: ComputedKey, row: RowValues): Identity {
+    const { primaryKey, columns } = this.#overlay.schema.table(table);
+    const hasOtherKey = primaryKey.length > 0 && !primaryKey.includes(column);
+    return (hasOtherKey ? primaryKey : columns).flatMap((name) => {
+      const value = row.get(name);
+      if (name === column || value === undefined || (!hasOtherKey && TIME.test(keyText(value))))
+        return [];
+      return [[name, startOf(value)] as const];
+    });
+  }
+
+  #readIdentity(id: ProvisionalId): Identity | undefined {
+    const { columns } = this.#overlay.schema.table(id.table);
+    const row = this.#read({
+      sql: `SELECT ${columns.map(quotedName)} ${rowOf(id)} LIMIT 1`,
+      params: [id.value],
+    });
+    return row && this.#identityOf(id, new Map(columns.map((name, at) => [name, row[at]!])));
+  }
+
+  #read({ sql, params }: Statement): SqlValue[] | undefined {
+    try {
+      return readAll(this.#overlay, sql, params as SqlValue[])[0];
+    } catch (error) {
+      // A migration may have removed the table or a column.
+      if (error instanceof QuorliteError) return undefined;
+      throw error;
+    }
+  }
 }
 
-/** The strings and integers in the SQL and the parameters of a write, including integers in JSON. */
-function valuesIn(write: readonly Statement[]): Set<string> {
-  const texts = paramsOf(write).map((value) =>
-    typeof value === 'object' ? `${(value as { $real?: number } | null)?.$real}` : `${value}`,
-  );
-  const all = [...write.map(({ sql }) => sql), ...texts];
-  const strings = write.flatMap(({ sql }) => stringsIn(sql));
-  return new Set([...texts, ...strings, ...all.flatMap((text) => text.match(INTEGER) ?? [])]);
+function rowOf({ table, column }: ProvisionalId): string {
+  return `FROM ${quotedName(table)} AS t WHERE t.${quotedName(column)} = ?`;
 }
 
-function provisional(table: string): QuorliteError {
-  return new QuorliteError(
-    'NOT_SUPPORTED',
-    `the write was not queued: it uses the integer id of a pending row of ${table}, which may name another row in the cluster`,
-    {
-      hint: 'select the row by another key, or read its id again once its write is confirmed; node.online returns final ids',
-    },
-  );
+function isLong(value: SqlValue): value is string | Uint8Array {
+  return (typeof value === 'string' || value instanceof Uint8Array) && value.length >= LONG_VALUE;
+}
+
+function startOf(value: SqlValue): SqlValue {
+  if (!isLong(value)) return value;
+  // A string is cut between characters, and copied so that the whole is not retained.
+  if (typeof value === 'string')
+    return [...value.slice(0, 2 * LONG_VALUE)].slice(0, LONG_VALUE).join('');
+  return value.slice(0, LONG_VALUE);
+}
+
+function resultsOf(encoded: Uint8Array): readonly StatementResult[] {
+  const outcome = decodeOutcome(encoded);
+  if (!outcome.ok) return [];
+  if (outcome.result.type === 'statement') return [outcome.result.result];
+  return outcome.result.type === 'statements' ? (outcome.result.results as StatementResult[]) : [];
 }

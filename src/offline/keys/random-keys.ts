@@ -16,7 +16,7 @@ import type { SqlValue } from '../../wire/value.ts';
 import { stringsIn } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';
 import { paramsOf } from '../write-forms.ts';
-import { assignedRowids } from './provisional-ids.ts';
+import { assignedRowids } from './computed-keys.ts';
 import { hasFixedDraws, refuseTimedRows } from './uncheckable-keys.ts';
 
 /** Changes every field of a date and a time. The short shift is for a write that selects rows by time. */
@@ -59,7 +59,7 @@ export function keyChecks(schema: Schema, write: readonly Statement[], run: DryR
   if (groups.length === 0) return [];
   const timed = timedColumns(trace, run);
   const assigned = new Set(
-    trace.flatMap((one) => assignedRowids(schema, one).map(([name]) => name)),
+    trace.flatMap((one) => assignedRowids(schema, one).map(({ table }) => table)),
   );
   const given = new Set([...paramsOf(write), ...write.flatMap(({ sql }) => stringsIn(sql))]);
   const checks = new Checks();

@@ -2,9 +2,10 @@
  * A part of the `devices` workload. In each round, a device edits a row that has just arrived, and loses power. It then
  * inserts rows with generated keys and deletes some by those keys, while another client changes what they came from.
  * Oracle: the edit is shown after the crash, a key names the same row as on the device, no other row is deleted, and
- * only a write whose keys would move is rejected.
+ * only a write whose keys would move or are taken is rejected.
  */
 import type { OfflineNode } from '../../offline/contract.ts';
+import type { SqlValue } from '../../wire/value.ts';
 import { demand, type SimulatedDevice, type WorkloadContext } from '../contract.ts';
 import { attempt, columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
 import { demandEqual } from './kit/oracles.ts';
@@ -12,9 +13,15 @@ import { demandEqual } from './kit/oracles.ts';
 const SCHEMA = `CREATE TABLE device_steps (round, title, place, note);
   CREATE TABLE device_tasks (id TEXT PRIMARY KEY DEFAULT (uuid7()), title, at DEFAULT (unixepoch('subsec'))) WITHOUT ROWID;
   CREATE TABLE device_numbered (id INTEGER PRIMARY KEY);
+  CREATE TABLE device_names (name TEXT PRIMARY KEY, owner);
+  CREATE TABLE device_bills (number INT PRIMARY KEY, owner);
+  CREATE TABLE device_payments (bill, owner);
   CREATE TABLE device_plain (owner)`.replaceAll('TABLE', 'TABLE IF NOT EXISTS');
 const COPY =
   'INSERT INTO device_tasks (title) SELECT title FROM device_steps WHERE round = ? ORDER BY place';
+const BILL = `INSERT INTO device_bills SELECT next, ? FROM (SELECT coalesce(max(number), 1000) + 1 AS next FROM device_bills)
+  RETURNING number`;
+const MISDIRECTED = `SELECT bill FROM device_payments AS p JOIN device_bills AS b ON number = bill WHERE b.owner NOT IN (p.owner, 'void')`;
 const TASKS = 'SELECT id, title FROM device_tasks';
 
 export class KeyRounds {
@@ -27,6 +34,8 @@ export class KeyRounds {
   /** The rounds whose steps may have been reordered, and those in which the other client's rows were acknowledged. */
   readonly #reordered = new Set<unknown>();
   readonly #rivals: number[] = [];
+  /** The provisional number of the last bill. */
+  #bill: SqlValue = null;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -46,12 +55,16 @@ export class KeyRounds {
       await context.sleep(random.pick([500, 3000]));
       if (!(await this.#receiveSteps(round))) continue;
       this.#device.setLink('offline');
+      await this.#voidBill();
       await this.#editAndCrash(round);
       await this.#generateKeys(round);
+      await this.#contestKeys(round);
       if (random.chance(0.5)) this.#reordered.add(round);
       const rival = this.#server.batch(`
         INSERT INTO device_steps VALUES (${round}, 'new', ${this.#reordered.has(round) ? 0 : 3}, '');
         INSERT INTO device_plain (owner) VALUES (${round});
+        REPLACE INTO device_names VALUES ('name${round}', ${round});
+        ${BILL.replace('?', `${round}`)};
         ALTER TABLE device_plain ADD added${round}`);
       if ((await attempt(context, rival)).ending === 'ok') this.#rivals.push(round);
       this.#device.setLink('online');
@@ -109,6 +122,23 @@ export class KeyRounds {
     await mayRefuse(db.execute('DELETE FROM device_plain WHERE rowid = ?', [lastInsertRowid]));
   }
 
+  /** Uses a passed key and a computed one, which the other client is about to take. */
+  async #contestKeys(round: number): Promise<void> {
+    const db = this.#node.client;
+    const [name, owner] = [`name${round}`, `device${round}`];
+    await db.execute('INSERT INTO device_names VALUES (?, ?)', [name, owner]);
+    await db.execute('UPDATE device_names SET owner = ? WHERE name = ?', [owner, name]);
+    this.#bill = (await db.execute(BILL, [owner])).rows[0]!['number'] as SqlValue;
+    await db.execute('INSERT INTO device_payments VALUES (?, ?)', [this.#bill, owner]);
+    await this.#voidBill();
+  }
+
+  async #voidBill(): Promise<void> {
+    const sql = "UPDATE device_bills SET owner = 'void' WHERE number = ?";
+    const call = this.#node.client.execute(sql, [this.#bill]);
+    await attempt(this.#context, call, ['NOT_SUPPORTED']);
+  }
+
   async check(): Promise<void> {
     const context = this.#context;
     const { sync } = this.#node;
@@ -118,14 +148,18 @@ export class KeyRounds {
       this.#server.query(TASKS),
     ))
       demandEqual(`the row of the generated key ${id}`, title, this.#titles.get(id) ?? title);
-    const owners = await columnOf(context, 'SELECT owner FROM device_plain');
-    for (const round of this.#rivals)
-      demand(
-        owners.includes(round),
-        () => `a device deleted another client's row in round ${round}`,
-      );
+    for (const table of ['device_plain', 'device_names', 'device_bills']) {
+      const owners = await columnOf(context, `SELECT owner FROM ${table}`);
+      for (const round of this.#rivals)
+        demand(
+          owners.includes(round),
+          () => `a device changed another client's row of ${table} in round ${round}`,
+        );
+    }
+    demandEqual("the payments of another client's bills", await columnOf(context, MISDIRECTED), []);
     const { firstLevel, engineSwitches } = context.conditions;
     for (const { statements, error } of await sync.rejected()) {
+      if (/device_(names|payments)/.test(statements[0]!.sql)) continue;
       const [round] = Object.values(statements[0]!.params ?? []);
       const mayMove = this.#reordered.has(round) || firstLevel < 4 || engineSwitches === true;
       demand(error.code === 'CONFLICT' && mayMove, () => `a needless rejection: ${error.message}`);

@@ -98,6 +98,11 @@ export class Items {
     this.#limit = Math.min(this.out.length, this.#maxBytes) + this.#maxBytes;
   }
 
+  /** Like `next`, before a write of an upload. */
+  nextWrite(_sequence: number): void {
+    this.next();
+  }
+
   clear(): void {
     if (this.out.bytes.length > REUSED_BYTES) {
       this.out = new ByteWriter();

@@ -41,7 +41,7 @@ export interface TracedStatement {
 
 export interface TraceListener {
   /** A write starts, or starts again after an attempt that left nothing. */
-  begin?(): void;
+  begin?(sequence: number): void;
   wantsValues?(table: string, sql: string): boolean;
   /** May throw a `QuorliteError`, which fails the write. */
   ran(statement: TracedStatement): void;
@@ -69,8 +69,8 @@ export class RowTrace extends Capture {
     });
   }
 
-  override next(): void {
-    this.listener?.begin?.();
+  override nextWrite(sequence: number): void {
+    this.listener?.begin?.(sequence);
   }
 
   override before({ sql, from }: Statement): void {

@@ -94,17 +94,20 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
   const isOptimistic = count > 1 && !context.skip;
   const outcomes: Uint8Array[] = [];
   const settled: Settled[] = [];
+  let hasFailure = false;
   for (let bytes = 0, previous = 0; outcomes.length < count && bytes <= MAX_RESULT_BYTES; ) {
-    const write = readUploadedWrite(input);
+    const write = readUploadedWrite(input, context.level);
     const { sequence } = write;
     if (progress && sequence <= previous) throw malformed('the sequence numbers of an upload');
     previous = sequence;
     let outcome = progress?.outcomeOf(write);
     if (outcome === undefined) {
+      if (write.isDependent && hasFailure) break;
       outcome = yield* runWrite(context, write, input.at, outcomes.length, isOptimistic);
       settled.push({ sequence, outcome });
     }
     outcomes.push(outcome);
+    hasFailure ||= !isApplied(outcome);
     bytes += outcome.length;
     if (context.pace.due()) yield;
   }
@@ -115,7 +118,7 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
 /** Returns the encoded outcome of a write whose body ends at offset `end` of the entry. */
 function* runWrite(
   context: CommandContext,
-  { time, seed, isRejected, body }: UploadedWrite,
+  { sequence, time, seed, isRejected, body }: UploadedWrite,
   end: number,
   position: number,
   isOptimistic: boolean,
@@ -139,7 +142,7 @@ function* runWrite(
   forgetHistory(writer, 0);
   writer.setCounters(0n, 0, 0);
   context.startResult(0);
-  context.capture?.next();
+  context.capture?.nextWrite(sequence);
   context.end = end;
   input.at = end - body.length;
   const op = input.u8();

@@ -1,0 +1,133 @@
+/**
+ * The keys that pending writes have given to rows. If such a write is rejected, its key may name another device's row.
+ * A later write that uses the key therefore *needs* that write, and is rejected with it.
+ */
+import type { RowValues, TracedStatement } from '../../state-machine/capture/row-trace.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Schema } from '../schema.ts';
+import { storedIn } from './id-uses.ts';
+import { keyText, type PassedValues } from './passed-values.ts';
+
+/** Such a value is often passed with another meaning. */
+const COMMON = /^-?\d{0,6}$/;
+const RANDOM = /[\da-f]{12}/;
+
+interface Key {
+  readonly table: string;
+  readonly columns: readonly string[];
+  /** The id of the write, by the text of the key's values. */
+  readonly writes: Map<string, number>;
+}
+
+export class GivenKeys {
+  readonly #keys = new Map<string, Key>();
+
+  add(
+    schema: Schema,
+    write: number,
+    { sql, changes, usedRandom }: TracedStatement,
+    passed: PassedValues,
+  ): void {
+    const inserted = schema.insert(sql)?.table;
+    if (changes === null && inserted !== undefined) {
+      // Without the rows, any value may be the key.
+      for (const column of schema.table(inserted).keys.flat())
+        for (const text of passed.all) this.#writesOf(inserted, [column]).set(text, write);
+    }
+    for (const { table, isIndirect, before, after } of changes ?? []) {
+      const { id, keys } = schema.table(table);
+      for (const columns of after ? keys : []) {
+        const text = textOf(after, columns);
+        if (text === null || text === textOf(before, columns)) continue;
+        // No other row has a random key, and `ProvisionalIds` has the ids from triggers.
+        if (
+          usedRandom &&
+          text.split('\0').some((part) => RANDOM.test(part) && !passed.all.has(part))
+        )
+          continue;
+        if (!isIndirect || columns[0] !== id) this.#writesOf(table, columns).set(text, write);
+      }
+    }
+  }
+
+  /** The writes whose keys a write uses. One that changes their rows without naming them, such as all rows, uses none. */
+  usedBy(schema: Schema, trace: readonly TracedStatement[], passed: PassedValues): number[] {
+    const used = new Set<number>();
+    for (const key of this.#keys.values()) {
+      for (const text of usedTexts(schema, key, trace, passed)) {
+        const write = text === null ? undefined : key.writes.get(text);
+        if (write !== undefined) used.add(write);
+      }
+    }
+    return [...used];
+  }
+
+  retain(pending: ReadonlyMap<number, unknown>): void {
+    for (const [name, { writes }] of this.#keys) {
+      for (const [text, write] of writes) if (!pending.has(write)) writes.delete(text);
+      if (writes.size === 0) this.#keys.delete(name);
+    }
+  }
+
+  #writesOf(table: string, columns: readonly string[]): Key['writes'] {
+    const name = [table, ...columns].join('\0');
+    if (!this.#keys.has(name)) this.#keys.set(name, { table, columns, writes: new Map() });
+    return this.#keys.get(name)!.writes;
+  }
+}
+
+function* usedTexts(
+  schema: Schema,
+  { table, columns, writes }: Key,
+  trace: readonly TracedStatement[],
+  passed: PassedValues,
+): Generator<string | null> {
+  const selects = (sql: string): boolean =>
+    columns.every((name) => schema.selectsBy(sql, table, name));
+  const equal = [...passed.all].filter((text) => writes.has(text));
+  const hasRows = trace.every(({ changes }) => changes !== null);
+  // The hook does not report the rows that a statement only reads.
+  const isLookedUp =
+    equal.length > 0 &&
+    trace.some(({ sql, written }) => (!hasRows || written[0] !== table) && selects(sql));
+  const hasEffect = (): boolean =>
+    trace.some(({ sql, changes }) => changes?.length || selects(sql));
+  yield* equal.filter((text) => isLookedUp || (!COMMON.test(text) && hasEffect()));
+  for (const { sql, changes } of trace) {
+    const own = changes?.filter((change) => change.table === table && change.before) ?? [];
+    for (const { before } of own) {
+      const text = textOf(before, columns);
+      if (text !== null && writes.has(text) && (schema.insert(sql) !== null || selects(sql)))
+        yield text;
+    }
+    for (const change of changes ?? []) {
+      const references = [
+        ...new Set(columns.flatMap((name) => schema.referencesTo(change.table, table, name))),
+      ];
+      for (const from of columns.length === 1 ? references.map((name) => [name]) : [references]) {
+        const text = textOf(change.after, from);
+        if (text !== textOf(change.before, from)) yield text;
+      }
+      if (equal.length === 0 || change.table === table || change.isIndirect) continue;
+      for (const [, text] of storedIn(change)) if (passed.params.has(text)) yield text;
+    }
+  }
+}
+
+/** Null if a part is NULL, because such a key names no row. */
+function textOf(row: RowValues | undefined, columns: readonly string[]): string | null {
+  const values = columns.map((name) => row?.get(name) ?? null);
+  return values.includes(null) ? null : values.map(keyText).join('\0');
+}
+
+export function neededWriteRejected(): QuorliteError {
+  return new QuorliteError(
+    'CONFLICT',
+    'the write was not applied: it uses a key from a rejected write, which may name another row in the cluster',
+    {
+      outcome: 'not-applied',
+      retryable: false,
+      hint: 'correct the earlier rejected write, and make both again',
+    },
+  );
+}
