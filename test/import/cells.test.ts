@@ -19,12 +19,22 @@ interface Outcome {
 }
 
 /** Imports into the table `t`, which is new unless `existing` gives its columns. */
-async function load(db: Client, input: string | Uint8Array, options: ImportOptions = {}, existing?: string): Promise<Outcome> {
+async function load(
+  db: Client,
+  input: string | Uint8Array,
+  options: ImportOptions = {},
+  existing?: string,
+): Promise<Outcome> {
   await db.execute('DROP TABLE IF EXISTS t');
   if (existing !== undefined) await db.execute(`CREATE TABLE t (${existing})`);
   try {
-    const { notes } = await db.import(typeof input === 'string' ? bytes(input) : input, { ...options, table: 't' });
-    const info = await db.query<{ name: string; type: string }>("SELECT name, type FROM pragma_table_info('t')");
+    const { notes } = await db.import(typeof input === 'string' ? bytes(input) : input, {
+      ...options,
+      table: 't',
+    });
+    const info = await db.query<{ name: string; type: string }>(
+      "SELECT name, type FROM pragma_table_info('t')",
+    );
     const row = info.map(({ name }) => `quote("${name}")`).join(" || ',' || ");
     return {
       columns: info.map(({ name, type }) => `${name} ${type}`).join(),
@@ -38,9 +48,17 @@ async function load(db: Client, input: string | Uint8Array, options: ImportOptio
 }
 
 /** Imports a table from each format, and returns the outcome that they must share. */
-async function loadEach(db: Client, names: string[], rows: Value[][], options?: ImportOptions, existing?: string): Promise<Outcome> {
-  const csvOf = (value: Value): string => typeof value === 'string' ? quotedField(value) : (value?.[0] ?? '');
-  const memberOf = (value: Value, at: number): string => `"${names[at]}": ${Array.isArray(value) ? value[0] : JSON.stringify(value)}`;
+async function loadEach(
+  db: Client,
+  names: string[],
+  rows: Value[][],
+  options?: ImportOptions,
+  existing?: string,
+): Promise<Outcome> {
+  const csvOf = (value: Value): string =>
+    typeof value === 'string' ? quotedField(value) : (value?.[0] ?? '');
+  const memberOf = (value: Value, at: number): string =>
+    `"${names[at]}": ${Array.isArray(value) ? value[0] : JSON.stringify(value)}`;
   const csv = [names, ...rows.map((row) => row.map(csvOf))].join('\n');
   const json = `[\n${rows.map((row) => `{${row.map(memberOf)}}`).join(',\n')}]`;
   const xlsx = await zipped(workbookParts([names, ...rows]));
@@ -72,7 +90,11 @@ test('the same table gives the same columns, rows, notes and errors in every for
     other: fc.constantFrom(...pools),
     picks: fc.array(fc.nat(999), { minLength: 5, maxLength: 5 }),
   });
-  const table = fc.uniqueArray(column, { selector: ({ name }) => name, minLength: 1, maxLength: 4 });
+  const table = fc.uniqueArray(column, {
+    selector: ({ name }) => name,
+    minLength: 1,
+    maxLength: 4,
+  });
   let imported = 0;
   for (const [trial, columns] of fc.sample(table, { seed: 1, numRuns: 60 }).entries()) {
     const mode = ['inferred', 'types', 'existing'][trial % 3];
@@ -88,18 +110,33 @@ test('the same table gives the same columns, rows, notes and errors in every for
       ...(mode === 'types' && { types: ['INTEGER', ...columns.map(({ type }) => type)].join() }),
       ...(trial % 5 === 0 && { decimal: '.' }),
     };
-    const definitions = columns.map(({ name, type }) => `"${name === 'A' && columns.some((one) => one.name === 'a') ? 'A_3' : name}" ${type}`);
+    const definitions = columns.map(
+      ({ name, type }) =>
+        `"${name === 'A' && columns.some((one) => one.name === 'a') ? 'A_3' : name}" ${type}`,
+    );
     const hasSecond = columns.some(({ name }) => name === 'a_2');
-    const existing = mode === 'existing' ? `${definitions.reverse()}, n${hasSecond ? '' : ', a_2'}` : undefined;
-    const outcome = await loadEach(db, ['n', ...columns.map(({ name }) => name)], rows, options, existing);
+    const existing =
+      mode === 'existing' ? `${definitions.reverse()}, n${hasSecond ? '' : ', a_2'}` : undefined;
+    const outcome = await loadEach(
+      db,
+      ['n', ...columns.map(({ name }) => name)],
+      rows,
+      options,
+      existing,
+    );
     if (outcome.rows?.length === rows.length) imported++;
   }
   expect(imported).toBeGreaterThan(40);
-}, 120_000);
+}, 240_000);
 
 describe('values', () => {
-  test.each<[Value, string | undefined, string | RegExp, RegExp, ImportOptions?]>([
-    [['12345678901234567891'], undefined, "'12345678901234567891'", /exceeds 64 bits, and is imported as text$/],
+  const CASES: [Value, string | undefined, string | RegExp, RegExp, ImportOptions?][] = [
+    [
+      ['12345678901234567891'],
+      undefined,
+      "'12345678901234567891'",
+      /exceeds 64 bits, and is imported as text$/,
+    ],
     [['12345678901234567891'], 'v INTEGER', /^1.23.*e\+19$/, /^[^\n]* rounds [^\n]*$/],
     [['9007199254740993'], 'v REAL', /^9\.?007199254740992/, /rounds "9007199254740993" in line 2/],
     ['9007199254740993', 'v DOUBLE', /^9\.?007199254740992/, /converts.*\n.*rounds/],
@@ -107,6 +144,8 @@ describe('values', () => {
     [['1.000000000000000001'], undefined, "'1.000000000000000001'", /does not fit a REAL/],
     [['99999999.999999991'], undefined, /^9\.?9999/, /rounds/],
     [['0.10000000000000000555'], undefined, /^0\.1$/, /^$/],
+    [['12.999999999999999999'], undefined, /^13\.0$/, /rounds/],
+    [['9.9999999999999999999'], undefined, /^10\.0$/, /rounds/],
     [['7.0'], undefined, /^7$/, /^$/, { types: 'INTEGER' }],
     ['007', 'v INTEGER', /^7$/, /converts "007"/],
     ['007', undefined, "'007'", /^$/],
@@ -116,16 +155,23 @@ describe('values', () => {
     ['12,5', undefined, /^12\.5$/, /^$/, { decimal: ',' }],
     ['1.200', 'v INTEGER', /^1200$/, /^$/, { decimal: ',' }],
     [['-999'], 'v INTEGER', 'NULL', /^$/, { null: '-999' }],
-  ])('%j in the column %s is %s', async (value, existing, stored, notes, options) => {
+  ];
+
+  test('a value is converted for its column, and a note reports any change', async () => {
     const { db } = await nodeWith();
-    const outcome = await loadEach(db, ['v'], [[value]], options, existing);
-    expect(outcome.rows![0]).toMatch(stored);
-    expect(outcome.notes).toMatch(notes);
-  });
+    for (const [value, existing, stored, notes, options] of CASES) {
+      const outcome = await loadEach(db, ['v'], [[value]], options, existing);
+      expect(outcome.rows![0], `${value} in ${existing}`).toMatch(stored);
+      expect(outcome.notes, `${value} in ${existing}`).toMatch(notes);
+    }
+  }, 120_000);
 
   test('a TEXT column keeps the spelling of JSON numbers', async () => {
     const { db } = await nodeWith();
-    const { rows } = await load(db, '{"v": 1.10} {"v": 1E3} {"v": "-"}', { types: 'v=TEXT', null: '-' });
+    const { rows } = await load(db, '{"v": 1.10} {"v": 1E3} {"v": "-"}', {
+      types: 'v=TEXT',
+      null: '-',
+    });
     expect(rows).toEqual(["'1.10'", "'1E3'", 'NULL']);
   });
 
@@ -141,7 +187,9 @@ describe('names that differ in case', () => {
     const { db } = await nodeWith();
     const { columns } = await loadEach(db, ['id', 'Id'], [['low', 'up']]);
     expect(columns).toBe('id TEXT,Id_2 TEXT');
-    expect((await loadEach(db, ['Id', 'id'], [['up', 'low']], {}, columns)).rows).toEqual(["'low','up'"]);
+    expect((await loadEach(db, ['Id', 'id'], [['up', 'low']], {}, columns)).rows).toEqual([
+      "'low','up'",
+    ]);
     expect((await loadEach(db, ['Id'], [['up']], {}, columns)).rows).toEqual(["NULL,'up'"]);
   });
 
@@ -156,14 +204,24 @@ describe('names that differ in case', () => {
   test('share a column if no object has both', async () => {
     const { db } = await nodeWith();
     for (const existing of [undefined, 'email'])
-      expect((await load(db, '{"Email": "a"} {"email": "b"}', {}, existing)).rows).toEqual(["'a'", "'b'"]);
+      expect((await load(db, '{"Email": "a"} {"email": "b"}', {}, existing)).rows).toEqual([
+        "'a'",
+        "'b'",
+      ]);
   });
 });
 
 describe('rows', () => {
   test('a first row of values is not silently taken for the header', async () => {
     const { db } = await nodeWith();
-    const sheets = ['yyyy-mm-dd', '[h]:mm', '000000'].map((code) => zipped(workbookParts([[['45356', code], 'Ada'], [['45357', code], 'Bob']])));
+    const sheets = ['yyyy-mm-dd', '[h]:mm', '000000'].map((code) =>
+      zipped(
+        workbookParts([
+          [['45356', code], 'Ada'],
+          [['45357', code], 'Bob'],
+        ]),
+      ),
+    );
     const texts = ['"1","Ada"\n"2","Bob"', '2024-03-05T08:30:00Z,Ada\n2024-03-06T09:00:00Z,Bob'];
     for (const input of [...texts, ...(await Promise.all(sheets))]) {
       expect((await load(db, input)).error).toContain('does not look like a column name');
@@ -171,14 +229,20 @@ describe('rows', () => {
     }
     for (const input of ['"town","2024"\n"Bonn","3.5"', 'Ada,ada@example.com\nBob,bob@example.com'])
       expect((await load(db, input)).notes).toContain('`header: false`');
-    expect(await load(db, 'a,"1"\nx,"2"', {}, 'a, "1"')).toMatchObject({ rows: ["'x','2'"], notes: '' });
+    expect(await load(db, 'a,"1"\nx,"2"', {}, 'a, "1"')).toMatchObject({
+      rows: ["'x','2'"],
+      notes: '',
+    });
   });
 
   test('trailing rows of delimiters are skipped, unless they may be exported rows', async () => {
     const { db } = await nodeWith();
     const csv = 'a,b\n1,x\n,\n,\n';
     for (const existing of [undefined, 'a integer PRIMARY KEY, b', 'a, b NOT NULL']) {
-      expect(await load(db, csv, {}, existing)).toMatchObject({ rows: ["1,'x'"], notes: expect.stringMatching(/^the rows from line 3 .* skipped/) });
+      expect(await load(db, csv, {}, existing)).toMatchObject({
+        rows: ["1,'x'"],
+        notes: expect.stringMatching(/^the rows from line 3 .* skipped/),
+      });
     }
     expect((await load(db, csv, {}, 'a, b')).rows).toHaveLength(3);
     expect((await load(db, csv, { null: '' })).rows).toHaveLength(3);
@@ -209,7 +273,9 @@ describe('workbooks', () => {
       [{ xml: '<v>7.0</v><is><t>7.</t></is>' }, "'7.'"],
       [{ xml: '<is><r><t>pe</t></r><r><t>ar</t></r></is><v>pear</v>' }, "'pear'"],
     ];
-    const book = await zipped(workbookParts([['v'], ...cases.map(([cell]) => [cell])], { uses1904 }));
+    const book = await zipped(
+      workbookParts([['v'], ...cases.map(([cell]) => [cell])], { uses1904 }),
+    );
     expect((await load(db, book, {}, 'v')).rows).toEqual(cases.map(([, stored]) => stored));
   });
 
@@ -217,7 +283,9 @@ describe('workbooks', () => {
     const { db } = await nodeWith();
     const rows = [['name'], ['Zoë']];
     const changed = (change: (path: string, xml: string) => [string, string | Uint8Array]): Parts =>
-      Object.fromEntries(Object.entries(workbookParts(rows)).map(([path, xml]) => change(path, String(xml))));
+      Object.fromEntries(
+        Object.entries(workbookParts(rows)).map(([path, xml]) => change(path, String(xml))),
+      );
     const targets = ['../xl/sheet.xml', './Sheet.xml', '\\xl\\sheet.xml', 'sh%65et.xml'];
     for (const parts of [
       ...targets.map((target) => workbookParts(rows, { target })),

@@ -2,11 +2,18 @@
 import { Uint8ArrayReader, Uint8ArrayWriter, ZipWriter } from '@zip.js/zip.js';
 
 /** An empty cell, text, a stored number with its format code, or the XML inside an inline string cell. */
-export type Cell = null | string | readonly [stored: string, code?: string] | { readonly xml: string };
+export type Cell =
+  | null
+  | string
+  | readonly [stored: string, code?: string]
+  | { readonly xml: string };
 
 export type Parts = { [path: string]: string | Uint8Array };
 
-export function workbookParts(rows: readonly (readonly Cell[])[], { target = 'sheet.xml', uses1904 = false } = {}): Parts {
+export function workbookParts(
+  rows: readonly (readonly Cell[])[],
+  { target = 'sheet.xml', uses1904 = false } = {},
+): Parts {
   const codes: string[] = [];
   function cellXml(cell: Cell): string {
     if (cell === null) return '<c/>';
@@ -15,7 +22,9 @@ export function workbookParts(rows: readonly (readonly Cell[])[], { target = 'sh
     return `<c s="${codes.push(cell[1] ?? 'General') - 1}"><v>${cell[0]}</v></c>`;
   }
   const data = rows.map((row) => `<row>${row.map(cellXml).join('')}</row>`).join('');
-  const formats = codes.map((code, at) => `<numFmt numFmtId="${164 + at}" formatCode="${escaped(code)}"/>`);
+  const formats = codes.map(
+    (code, at) => `<numFmt numFmtId="${164 + at}" formatCode="${escaped(code)}"/>`,
+  );
   const styles = codes.map((_, at) => `<xf numFmtId="${164 + at}"/>`);
   return {
     '_rels/.rels': relationships({ officeDocument: 'xl/workbook.xml' }),
@@ -34,7 +43,9 @@ export async function zipped(parts: Parts): Promise<Uint8Array> {
 }
 
 function relationships(targets: { readonly [type: string]: string }): string {
-  const links = Object.entries(targets).map(([type, path]) => `<Relationship Id="${type}" Type="x/${type}" Target="${path}"/>`);
+  const links = Object.entries(targets).map(
+    ([type, path]) => `<Relationship Id="${type}" Type="x/${type}" Target="${path}"/>`,
+  );
   return `<Relationships>${links.join('')}</Relationships>`;
 }
 

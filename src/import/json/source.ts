@@ -44,7 +44,7 @@ export async function openJson(
 export class JsonGrid implements Grid {
   readonly fileName: string;
   readonly titles: Title[] = [];
-  readonly keys = { clashing: new Set<string>() };
+  readonly keys: { readonly clashing: Set<string> } = { clashing: new Set() };
   notes: readonly string[] = [];
   readonly #file: ImportFile;
   readonly #options: ImportOptions;

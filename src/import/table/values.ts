@@ -26,7 +26,7 @@ const REAL = /^-?(?:(?:0|[1-9]\d*)?\.\d+(?:e[-+]?\d{1,3})?|\de[-+]\d{1,3}|9e999)
 /** A number with thousands separators. */
 const GROUPED = /^-?[1-9]\d{0,2}(?:[,'\s]\d{3}){1,6}(?:\.\d+)?$/;
 /** Text that a column with numeric affinity converts to a number. */
-export const NUMERAL = /^\s*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?\s*$/i;
+export const NUMERAL: RegExp = /^\s*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?\s*$/i;
 /** A number with a currency, a percent sign or separators. */
 const FORMATTED = /^[-+(]?(?:\p{Sc}\s?)?-?\d+(?:[.,'\s]\d{3})*(?:[.,]\d+)?(?:\s?[\p{Sc}%])?\)?$/u;
 /** As versions of SQLite write it. */
@@ -135,12 +135,16 @@ function nearestReal(text: string): BoundValue {
   return digits.length <= DIGITS.unique || isPrintedReal(digits, real) ? { $real: real } : null;
 }
 
-/** Whether the surplus digits are those of the REAL itself, as in 0.10000000000000000555. Printers err in the last ones. */
+/**
+ * Whether the surplus digits are those of the REAL itself, as in 0.10000000000000000555. `sqlite3` errs by up to 5 in
+ * 10^19, and prints 13 as 12.999999999999999999.
+ */
 function isPrintedReal(digits: string, real: number): boolean {
-  const own = digitsOf(real.toPrecision(DIGITS.printed));
-  if (digits.length > DIGITS.printed || own === digitsOf(String(real))) return false;
-  const [given, exact] = [digits, own].map((one) => BigInt(one.padEnd(DIGITS.printed, '0')));
-  return Math.abs(Number(given! - exact!)) <= 100;
+  if (digits.length > DIGITS.printed) return false;
+  const given = BigInt(digits.padEnd(DIGITS.printed, '0'));
+  const own = BigInt(digitsOf(real.toPrecision(DIGITS.printed)).padEnd(DIGITS.printed, '0'));
+  // The second case is 9.99… for 10.
+  return [own, 10n * own].some((exact) => Math.abs(Number(given - exact) / Number(exact)) <= 5e-19);
 }
 
 /** The significant digits of a numeral. */

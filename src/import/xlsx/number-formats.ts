@@ -28,7 +28,10 @@ export type NumberFormat = 'number' | TimeFormat | { readonly padded: string };
 
 /** Classifies a format by its code, or by its id if it is built in. */
 export function numberFormatOf(id: number, given?: string): NumberFormat {
-  const code = (given ?? getFormatFromId(id <= BUILT_IN_ID_MAX ? id : 0)).slice(0, CODE_CHARACTERS_MAX);
+  const code = (given ?? getFormatFromId(id <= BUILT_IN_ID_MAX ? id : 0)).slice(
+    0,
+    CODE_CHARACTERS_MAX,
+  );
   // Tokens, because other programs write codes that Excel and the library's parser reject, such as ss.000000.
   const tokens = tokenize(code);
   const first = tokens.find(({ type }) =>
