@@ -8,8 +8,8 @@
 
 import type { Engine, EngineHost, ReadFunctions, Writer } from '../../wasm/engine.ts';
 import { OverlayPages } from '../../wasm/page-store/overlay.ts';
-import { type Access, accessOf } from '../../wasm/sqlite/access.ts';
 import type { NodeLimits } from '../config/limits.ts';
+import { type Access, accessIn } from '../state-machine/capture/access.ts';
 import { RowTrace, type TraceListener } from '../state-machine/capture/row-trace.ts';
 import type {
   DetachedRead,
@@ -19,7 +19,7 @@ import type {
   StateMachine,
 } from '../state-machine/contract.ts';
 import { Database } from '../state-machine/database/database.ts';
-import { CannotApply, isCrash } from '../state-machine/database/errors.ts';
+import { CannotApply } from '../state-machine/database/errors.ts';
 import type { CommandModules } from '../state-machine/database/executor.ts';
 import { TableMarks } from '../state-machine/database/table-marks.ts';
 import { loneEntry } from '../state-machine/database/trial.ts';
@@ -255,14 +255,7 @@ export class Overlay implements ReadableState {
   }
 
   accessOf(sql: string): Access {
-    const { pool } = this.#reads;
-    try {
-      return accessOf(pool.instant(), sql);
-    } catch (error) {
-      if (!isCrash(error)) throw error;
-      pool.crashed();
-      return { written: [], columns: null };
-    }
+    return accessIn(this.#reads, sql);
   }
 
   stats(): ReturnType<ReadableState['stats']> {

@@ -1,5 +1,5 @@
 /** Cached facts about one version of the device's schema, and about the INSERT statements that run on it. */
-import type { Access } from '../../wasm/sqlite/access.ts';
+import type { Access } from '../state-machine/capture/access.ts';
 import type { ReadableState } from '../state-machine/contract.ts';
 import { foldCase } from '../wire/sql-names.ts';
 import { splitStatements } from '../wire/sql-statements.ts';

@@ -51,6 +51,7 @@ const LAYERS: { readonly [beginning: string]: string } = {
   'wasm/sqlite/row-hook.ts': 'row-hook',
   'wasm/sqlite/record.ts': 'row-hook',
   'wasm/sqlite/inspector.ts': 'row-hook',
+  'wasm/sqlite/access.ts': 'row-hook',
   'wasm/sqlite/trusted.ts': 'row-hook',
   // The protocol between the owner of the pages and a thread that reads them.
   'wasm/reader-thread/protocol.ts': 'engine',
