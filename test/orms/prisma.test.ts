@@ -335,6 +335,31 @@ test('deferred foreign keys are checked at the commit', async () => {
   expect(await prisma.post.count()).toBe(1);
 });
 
+test('a failure in a function that is not awaited rolls back, unless it is caught', async () => {
+  const app = project.write(
+    'detached.ts',
+    `import { connect } from 'quorlite';
+    import { PrismaQuorlite } from 'quorlite/prisma';
+    import { PrismaClient } from './generated/client.ts';
+    process.on('unhandledRejection', () => {});
+    const adapter = new PrismaQuorlite(() => connect('${project.cluster.urls[0]}'));
+    const prisma = new PrismaClient({ adapter, transactionOptions: { maxWait: 25000, timeout: 25000 } });
+    const add = async (tx) => tx.user.create({ data: { email: 'same' } });
+    const raw = async (tx) => tx.$executeRawUnsafe('DELETE FROM missing');
+    for (const fail of [add, raw, (tx) => add(tx).catch(() => {})]) {
+      const done = prisma.$transaction(async (tx) => {
+        await add(tx);
+        await new Promise((failed) => fail(tx).finally(failed));
+      });
+      console.log(await done.then(() => 'committed', () => 'failed'), String(await prisma.user.count()));
+    }
+    await prisma.$disconnect();`,
+  );
+  const outfile = `${app}.js`;
+  await build({ entryPoints: [app], outfile, bundle: true, packages: 'external', format: 'esm' });
+  expect(await project.node(outfile)).toContain('failed 0\nfailed 0\ncommitted 1');
+});
+
 test('sixteen concurrent transactions lose no update', async () => {
   await together(16, () =>
     prisma.$transaction(async (tx: Generated) => add(tx, `${await tx.user.count()}`)),

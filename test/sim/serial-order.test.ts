@@ -151,8 +151,8 @@ describe.each(['concurrent', 'immediate'] as const)('a %s callback', (mode) => {
     ],
     ['follows another', 'SQL_CONSTRAINT', (tx) => void tx.query('SELECT 1').then(() => fail(tx))],
     [
-      'is in a detached function',
-      'SQL_CONSTRAINT',
+      'is caught in a detached function',
+      'OK',
       (tx) => void (async () => await fail(tx))().catch(ignore),
     ],
     ['precedes its own commit', 'SQL_CONSTRAINT', (tx) => [fail(tx), tx.commit()][1]],

@@ -40,7 +40,7 @@ export async function runTransaction<T>(
       await open.finish().catch(throwAsSqlite);
       return result;
     } finally {
-      await open.tx.rollback();
+      await open.rollback();
     }
   }
 
@@ -88,8 +88,8 @@ export class TransactionScope {
       return await body(new TransactionScope(open, depth + 1));
     } catch (error) {
       // If the savepoint cannot be rolled back in isolation, nothing may be committed.
-      if (this.#overlapped) await open.tx.rollback();
-      else await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
+      if (this.#overlapped) await open.rollback();
+      else await open.tx.rollbackTo(name).catch(() => open.rollback());
       throw error;
     } finally {
       this.#running--;

@@ -202,7 +202,7 @@ export class KyselyConnection implements DatabaseConnection {
 
   async release(): Promise<void> {
     this.#isReleased = true;
-    await this.#open?.tx.rollback();
+    await this.#open?.rollback();
     // Outside connection(), Kysely acquires a connection for each query.
     if (this.#state.keysOff && this.#queries === 1) throwAsSqlite(ineffectivePragma());
   }
@@ -294,7 +294,7 @@ export class KyselyConnection implements DatabaseConnection {
     // A failed commit leaves `#open` set, so that no later statement runs outside the transaction.
     if (sql === COMMIT) await this.#open?.finish();
     else {
-      await this.#open?.tx.rollback();
+      await this.#open?.rollback();
       // Older Kysely releases roll back while queries are still queued. Those fail within this
       // event-loop tick.
       await new Promise((resolve) => setTimeout(resolve));
@@ -313,7 +313,8 @@ export class KyselyConnection implements DatabaseConnection {
     this.#queries++;
     const isPlainRead = query.kind === 'SelectQueryNode' && !this.#state.readsCounters(sql);
     if (this.#open || !isPlainRead || client.stream === undefined) {
-      return lastWins(await this.#run(sql, parameters, signal));
+      const running = this.#run(sql, parameters, signal);
+      return lastWins(await (this.#open?.watch.add(running) ?? running));
     }
     const { consistency, timeoutMs } = options;
     return client.stream(sql, parameters as SqlInput[], {

@@ -141,7 +141,7 @@ async function transaction(
       // A statement that arrives afterwards must not begin the transaction.
       open ??= Promise.reject(transactionEnded('it was rolled back'));
       await open.then(
-        ({ tx }) => tx.rollback(),
+        (it) => it.rollback(),
         () => {},
       );
     },

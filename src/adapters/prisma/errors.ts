@@ -58,11 +58,13 @@ function failureOf(error: QuorliteError): Failure {
     originalCode: sqliteCode ?? code,
     originalMessage: sqliteCode ? message : messageWithDetails(error),
   };
-  return {
+  const failure = {
     ...original,
     ...(outcome !== 'not-applied' && { outcome }),
     ...(ofCluster(error) ?? ofSql(error)),
   };
+  // A transaction recognizes its statement's error by this. Prisma serializes the enumerable properties.
+  return Object.defineProperty(failure, 'cause', { value: error });
 }
 
 function ofCluster({ code, message, outcome, retryable }: QuorliteError): Failure | null {

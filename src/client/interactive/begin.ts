@@ -210,7 +210,11 @@ class OpenTransaction implements InteractiveTransaction {
 
   readonly rollback = (): Promise<void> => {
     this.#wasClosed = true;
-    return this.#closing?.then(() => this.#handle.rollback()) ?? this.#handle.rollback();
+    const rollBack = (): Promise<void> => {
+      this.#watch?.close();
+      return this.#handle.rollback();
+    };
+    return this.#closing?.then(rollBack) ?? rollBack();
   };
 
   /** Commits after the callback has returned, unless a statement has failed unhandled. */

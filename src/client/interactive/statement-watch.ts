@@ -1,8 +1,9 @@
 /**
  * Finds the failed statements that a transaction's callback has not handled, so that the rest is not committed without
- * them. A failure is unhandled if nothing consumes its promise. It is also unhandled if it goes to an `await` after the
- * callback has returned, because the callback did not wait for the function that contains that `await`.
+ * them. A failure is unhandled if nothing consumes its promise. If an `await` consumes it, only the runtime can tell,
+ * by reporting an unhandled rejection.
  */
+import { UnhandledRejections } from './unhandled-rejections.ts';
 
 type Handler<V, R> = ((value: V) => R | PromiseLike<R>) | null | undefined;
 
@@ -49,6 +50,7 @@ function isResolvingFunction(handler: unknown): boolean {
 interface Failure {
   readonly promise: WatchedPromise<unknown>;
   readonly error: unknown;
+  /** Whether the callback had returned, and so did not wait for the statement. */
   readonly isLate: boolean;
 }
 
@@ -58,7 +60,11 @@ export class StatementWatch {
   readonly #nextTick: () => Promise<unknown>;
   readonly #pending = new Map<Promise<unknown>, WatchedPromise<unknown>>();
   readonly #failures: Failure[] = [];
+  /** Observed from the first failure on. */
+  #rejections: UnhandledRejections | undefined;
+  #started = 0;
   #isFinished = false;
+  #isClosed = false;
 
   constructor(nextTick: () => Promise<unknown>) {
     this.#nextTick = nextTick;
@@ -72,6 +78,7 @@ export class StatementWatch {
   /** Returns the promise that the application gets for a statement. */
   add<T>(statement: Promise<T>): Promise<T> {
     if (this.#isFinished) return statement;
+    this.#started++;
     const done = (): boolean => this.#pending.delete(statement);
     statement.then(done, done);
     const watched = this.follow(statement);
@@ -85,6 +92,7 @@ export class StatementWatch {
       source.then(resolve, (error) => {
         if (!this.#isFinished) {
           this.#failures.push({ promise, error, isLate: this.hasReturned });
+          if (!this.#isClosed) this.#rejections ??= new UnhandledRejections();
           // The transaction reports it, instead of an unhandled rejection.
           Promise.prototype.then.call(promise, undefined, () => {});
         }
@@ -96,22 +104,42 @@ export class StatementWatch {
   }
 
   /** True for `await Promise.all([tx.execute(…), tx.commit()])`, whose commit stays pipelined. */
-  async #isAllAwaited(): Promise<boolean> {
-    // `Promise.all` subscribes in a microtask that it has yet to queue.
-    await Promise.resolve().then();
+  async #isAwaitedWithCommit(): Promise<boolean> {
     const running = [...this.#pending.values()];
+    // An earlier `await` has queued the microtask in which it subscribes. `Promise.all` has yet to.
+    await Promise.resolve();
+    if (running.some(({ isAwaited }) => isAwaited)) return false;
+    await Promise.resolve();
     return this.#failures.length === 0 && running.every(({ isAwaited }) => isAwaited);
   }
 
   /** Waits for the running statements and those that follow from them. Throws the first unhandled failure. */
   async finish(): Promise<void> {
-    const mustWait = !this.isClear && (this.hasReturned || !(await this.#isAllAwaited()));
-    for (let isBusy = mustWait; isBusy; isBusy = this.#pending.size > 0) {
+    let isBusy = !this.isClear && (this.hasReturned || !(await this.#isAwaitedWithCommit()));
+    while (isBusy) {
       await Promise.allSettled(this.#pending.keys());
+      const settled = this.#started - this.#pending.size;
       await this.#nextTick();
+      // A browser reports in a task that it queues after the first timer was set.
+      if (this.#failures.length > 0) await this.#nextTick();
+      isBusy = this.#failures.length > 0 ? this.#started > settled : this.#pending.size > 0;
     }
     this.#isFinished = true;
-    for (const { promise, error, isLate } of this.#failures.splice(0))
-      if (promise.isAwaited ? isLate : !promise.isChained) throw error;
+    this.close();
+    if (this.#rejections === undefined) return;
+    const { isAvailable, wasInterrupted, reasons } = this.#rejections;
+    const reported = this.#rejections.errors();
+    // A detached function may have thrown another error in place of the statement's.
+    const isInDoubt = !isAvailable || reasons.length > 0;
+    for (const { promise, error, isLate } of this.#failures.splice(0)) {
+      if (reported.has(error) || (wasInterrupted && promise.isAwaited)) throw error;
+      if (promise.isAwaited ? isInDoubt && isLate : !promise.isChained) throw error;
+    }
+  }
+
+  /** Stops observing the runtime. Call it when the transaction rolls back. */
+  close(): void {
+    this.#isClosed = true;
+    this.#rejections?.close();
   }
 }
