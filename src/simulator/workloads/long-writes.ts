@@ -49,6 +49,21 @@ function searches(count: number): string {
     SELECT value FROM b CROSS JOIN generate_series(1, ${count}) WHERE iif(value, v, 0) REGEXP 'z')`;
 }
 
+/** Uses all but about 450 steps of the fuel of a trial. */
+const NEARLY_ALL_FUEL = `SELECT ${searches(391)};`;
+
+/** Scripts that exceed the fuel of a trial: by their searches, by their errors, and by FTS5's work at the commit. */
+const OVER_FUEL = [
+  `SELECT ${searches(600)}`,
+  NEARLY_ALL_FUEL + 'x;'.repeat(500),
+  `${NEARLY_ALL_FUEL}
+  CREATE VIRTUAL TABLE long_text USING fts5 (a);
+  INSERT INTO long_text (long_text, rank) VALUES ('automerge', 0), ('crisismerge', 1999), ('secure-delete', 1);
+  INSERT INTO long_text (rowid, a) SELECT -value, 'm' FROM generate_series(1, 80);
+  INSERT INTO long_text (rowid, a) SELECT 1, group_concat('w' || value, ' ') FROM generate_series(1, 1500);
+  DELETE FROM long_text WHERE rowid = 1`,
+];
+
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const tokens = new Map<number, string>();
@@ -140,8 +155,10 @@ function create(context: WorkloadContext): WorkloadRun {
     const status = await actor.attempt('looks', actor.db.status());
     if (status.ending !== 'ok' || (status.value.features?.level ?? 0) < 4) return;
     const [id, fits] = [ledger.next(), actor.random.chance(0.5)];
-    const sql = insert(id, WEIGHT.short, searches(fits ? 150 : 600));
-    const call = actor.db.execute(sql, [], { slow: true }).then(tokenOf);
+    const script = `${insert(id, WEIGHT.short)}; ${OVER_FUEL[id % OVER_FUEL.length]}`;
+    const call = fits
+      ? actor.db.execute(insert(id, WEIGHT.short, searches(150)), [], { slow: true }).then(tokenOf)
+      : actor.db.batch(script, { atomic: false, slow: true }).then(() => null);
     const result = await record(actor, 'metered', id, call, fits);
     demand(fits || result.ending !== 'ok', () => `write ${id} exceeded its fuel, but succeeded`);
     ledger.note(id, result);

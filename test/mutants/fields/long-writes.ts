@@ -65,6 +65,20 @@ export const LONG_WRITES: readonly Mutant[] = [
     runs: CALM,
   },
   {
+    name: "FTS5's work at the commit uses no fuel",
+    file: 'src/state-machine/database/database.ts',
+    find: 'mayHaveWork) this.#flush();',
+    put: 'false) this.#flush();',
+    runs: CALM,
+  },
+  {
+    name: 'a failing statement of a batch uses no fuel',
+    file: 'src/state-machine/database/savepoint.ts',
+    find: 'writer.useFuel(HOST_FUEL.failure);',
+    put: '',
+    runs: CALM,
+  },
+  {
     name: 'a regular expression is charged for its worst case instead of its fuel',
     file: 'wasm/functions/patterns.ts',
     find: 'this.#linked.instance.meter.isRunning',
