@@ -278,6 +278,8 @@ export interface Writer extends Connection, Evictable {
   reloadSchema(): void;
   /** Lets `ANALYZE`, `PRAGMA optimize`, `VACUUM`, `REINDEX` pass the authorizer while `run` runs. */
   privileged<T>(run: () => T): T;
+  /** Makes a `VACUUM` in `run` keep all rowids. SQLite renumbers the rows of a table without any key or index. */
+  keepingRowids<T>(run: () => T): T;
   /** Applies changed limits. */
   setLimits(limits: EngineLimits): void;
   /**

@@ -2,6 +2,7 @@
  * The writer connection. It enforces each command's step and memory budget, identically on every
  * replica.
  */
+import { assert } from '../../src/wire/assert.ts';
 import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
@@ -13,6 +14,11 @@ import type { Pointer } from './exports.ts';
 import type { CounterOffsets } from './find-counters.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
 import { closeTempDatabase, dropTempObjects } from './temp-database.ts';
+
+/** The position of `mDbFlags` in `struct sqlite3`. It follows `nDb`, which counts `main` and `temp`. */
+const DB_FLAGS_WORD = 6;
+/** `DBFLAG_VacuumInto`, whose only effect is that rows are copied with their rowids. */
+const VACUUM_INTO = 0x8;
 
 const DBCONFIG_ENABLE_FKEY = 1002;
 const STMTSTATUS_VM_STEP = 4;
@@ -386,6 +392,18 @@ export class WriterConnection extends Connection implements Writer {
       return run();
     } finally {
       this.#privileged = before;
+    }
+  }
+
+  keepingRowids<T>(run: () => T): T {
+    const { instance } = this;
+    const at = (this.db >> 2) + DB_FLAGS_WORD;
+    assert(instance.i32[at - 1] === 2, 'the connection has an unknown layout');
+    instance.i32[at]! |= VACUUM_INTO;
+    try {
+      return run();
+    } finally {
+      instance.i32[at]! &= ~VACUUM_INTO;
     }
   }
 

@@ -199,10 +199,10 @@ describe('tables', () => {
     expect(opsOf(sql)).toEqual(['create next', 'insert next', 'drop u', 'alter next']);
   });
 
-  it('without a key are reset by VACUUM, which gives their rows other rowids', () => {
+  it('without a key are reset by VACUUM, which renumbers their rows below level 4', () => {
     changesOf('INSERT INTO u (rowid) VALUES (7); INSERT INTO t (id) VALUES (7)');
     expect(opsOf('VACUUM')).toEqual(['reset u']);
-    expect(rowsOf(machine, 'SELECT rowid FROM u')).toEqual([[1]]);
+    expect(rowsOf(machine, 'SELECT rowid FROM u')).toEqual([[7]]);
   });
 });
 

@@ -7,6 +7,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
+import type { OperationResult } from '../../wire/result.ts';
 import type { BackupEntry } from '../backup-contract.ts';
 import type { Callback, NodeService } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
@@ -20,6 +21,13 @@ const STEP_MS = 86_400_000;
 /** Timeout for a member to report its size, and to apply its next entry while it is not busy. */
 const RESPONSE_MS = 10_000;
 const POLL_MS = 50;
+/** Finds a table that VACUUM renumbers below feature level 4, if there is a virtual table that may store its rowids. */
+const RENUMBERED = `SELECT name FROM sqlite_schema AS t
+  WHERE type = 'table' AND rootpage > 0 AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quorlite_*'
+    AND EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0)
+    AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name))
+    AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)
+  LIMIT 1`;
 
 type CompactingNode = NodeInside & { readonly reclaimer: Reclaimer };
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -113,15 +121,35 @@ export class Compaction {
     };
     askAll('before', null, () => {
       if (!vacuum) return reclaim();
-      const operation = { op: 'execute', sql: 'VACUUM', slow: true } as const;
+      this.#vacuum((error) => {
+        if (error) note('VACUUM', error);
+        reclaim();
+      });
+    });
+  }
+
+  #vacuum(done: (error: Error | null) => void): void {
+    const execute = (sql: string, next: (result: OperationResult) => void): void => {
+      const operation = { op: 'execute', sql, slow: true } as const;
       this.#write(
         { operation: (out) => writeOperation(out, operation), timeoutMs: STEP_MS },
-        (outcome) => {
-          if (!outcome.ok) note('VACUUM', outcome.error);
-          // The outcome arrives while its entry is still being applied.
-          this.#node.options.platform.timers.soon(reclaim);
-        },
+        // The outcome arrives while its entry is still being applied.
+        (outcome) =>
+          this.#node.options.platform.timers.soon(() =>
+            outcome.ok ? next(outcome.result) : done(outcome.error),
+          ),
       );
+    };
+    const run = (): void => execute('VACUUM', () => done(null));
+    if (this.#node.replica.stateMachine.level > 3) {
+      run();
+      return;
+    }
+    execute(RENUMBERED, (found) => {
+      const table = found.type === 'statement' ? found.result.rows?.[0]?.[0] : undefined;
+      if (table === undefined) return run();
+      const message = `it was not run, because it would change the rowids of table ${table}, to which a full-text or R-Tree index may refer; raise the feature level to 4, or create any index on that table`;
+      done(new QuorliteError('NOT_SUPPORTED', message));
     });
   }
 

@@ -640,7 +640,8 @@ export class Database {
     const budget = { ...this.#budgetOf(0, canonical || isLong), fuel: undefined };
     writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
     try {
-      return runToCompletion(this.#run(0));
+      const run = (): OperationResult => runToCompletion(this.#run(0));
+      return this.context.level > 3 ? writer.keepingRowids(run) : run();
     } catch (error) {
       // The first attempt of a long command is already canonical.
       throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;
