@@ -79,6 +79,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async setup() {
       await context.connect().batch(`
         CREATE TABLE marks (write, which);
+        INSERT INTO marks (rowid, which) VALUES (7, 'gap');
         CREATE VIRTUAL TABLE random_texts USING fts5 (text);
         CREATE TABLE random_vectors (id INTEGER PRIMARY KEY, e F32_BLOB(4));
         ${RANDOM_TABLES.map((table) => randomTable(context.random, table)).join(';')}`);
@@ -95,6 +96,9 @@ function create(context: WorkloadContext): WorkloadRun {
       const last = await columnOf(context, "SELECT write FROM marks WHERE which = 'last'");
       demandEqual('last marks against first ones', last, first);
       ledger.check(first);
+      if (context.conditions.firstLevel < 4) return;
+      const kept = await columnOf(context, "SELECT rowid FROM marks WHERE which = 'gap'");
+      demandEqual('a rowid after VACUUM', kept, [7]);
     },
   };
 }

@@ -74,4 +74,11 @@ export const UPGRADES: readonly Mutant[] = [
     put: 'if (this.#index === 0) this.#database.setEngine(this.engine);',
     runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
   },
+  {
+    name: 'VACUUM renumbers rows at level 4',
+    file: 'src/state-machine/database/database.ts',
+    find: 'writer.keepingRowids(run)',
+    put: 'run()',
+    runs: nodes({ workloads: ['random-sql'], faults: [] }),
+  },
 ];
