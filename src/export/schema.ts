@@ -1,9 +1,10 @@
 /** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
 import { withoutColumnOption } from '../../wasm/vector/index-sql.ts';
+import { rowidName } from '../state-machine/staging/rowid-name.ts';
 import { didYouMean } from '../wire/did-you-mean.ts';
 import { QuorliteError } from '../wire/error.ts';
-import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
+import { hasImplicitRowid, usesRowidsOf } from '../wire/implicit-rowids.ts';
 import { foldCase, quotedName } from '../wire/sql-names.ts';
 import { UPLOADS_TABLE } from '../wire/upload.ts';
 import { definitionIn, isVectorIndex, placeholderOf } from '../wire/vector-index.ts';
@@ -88,7 +89,7 @@ export interface Columns {
   readonly shown: readonly string[];
   /** Excludes generated columns. */
   readonly stored: readonly string[];
-  /** `['rowid']` if an exported full-text index or trigger uses a rowid that no column aliases. */
+  /** A name for the rowid, if no column aliases it and other exported objects may depend on it. */
   readonly rowid: readonly string[];
 }
 
@@ -103,27 +104,30 @@ export function columnsOf(
   );
   const shown = columns.map(([name]) => name);
   const stored = columns.filter(([, hidden]) => hidden === 0).map(([name]) => name);
-  const keepsRowid =
-    objects.some((object) => usesRowid(object, table)) &&
-    // A WITHOUT ROWID table is its own index.
-    snapshot.all(`SELECT 1 FROM pragma_index_info(${quotedText(table)})`).length === 0;
-  if (!keepsRowid) return { shown, stored, rowid: [] };
-  // SQLite reports the rowid under the name of its alias column, if there is one.
-  for (const row of snapshot.scan(`SELECT rowid FROM ${quotedName(table)} LIMIT 1`)) {
-    return { shown, stored, rowid: row.columnNames().filter((name) => !shown.includes(name)) };
-  }
-  return { shown, stored, rowid: [] };
+  const rowid = rowidName(shown);
+  const isKept = rowid !== undefined && keepsRowids(snapshot, table, rowid, objects);
+  return { shown, stored, rowid: isKept ? [rowid] : [] };
 }
 
-/** Whether a trigger or an external-content virtual table uses the rowids of `table`. */
-function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
-  if (kind === 'trigger')
-    return (
-      foldCase(owner) === foldCase(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!)
-    );
-  if (kind !== 'virtual') return false;
-  const key = fullTextOption(sql!, 'content_rowid') ?? 'rowid';
-  return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === foldCase(table);
+/** Counting the rows of a larger table would block the node. */
+const COUNTED_ROWS_MAX = 10_000;
+
+function keepsRowids(
+  snapshot: Snapshot,
+  table: string,
+  rowid: string,
+  objects: readonly SchemaObject[],
+): boolean {
+  const definition = objects.find(({ kind, name }) => kind === 'table' && name === table);
+  if (definition === undefined || !hasImplicitRowid(definition.sql!)) return false;
+  if (objects.some(({ kind, sql }) => usesRowidsOf(table, kind, sql ?? ''))) return true;
+  // The application may store rowids in a virtual table, and a vector search returns them.
+  if (!objects.some(({ kind, sql }) => kind === 'virtual' || definitionIn(sql ?? '') !== null))
+    return false;
+  const of = (term: string): string => `(SELECT ${term} FROM ${quotedName(table)})`;
+  const [first, last] = [of(`min(${rowid})`), of(`max(${rowid})`)];
+  const mayHaveGaps = `${first} <> 1 OR ${last} > ${COUNTED_ROWS_MAX} OR ${last} <> ${of('count(*)')}`;
+  return snapshot.all(`SELECT 1 WHERE ${mayHaveGaps}`).length > 0;
 }
 
 /** Users can store any value in this table. SQLite converts it in the same way. */

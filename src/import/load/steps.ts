@@ -1,8 +1,9 @@
 /** The second pass over an input: converts each part to a staged or deferred step. */
 
 import { QuorliteError } from '../../wire/error.ts';
+import { isRowidName } from '../../wire/implicit-rowids.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
+import { foldCase } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
@@ -30,24 +31,35 @@ export async function* stepsOf(
   const layouts = new Map<string, TableLayout>();
   const generated = new Map<string, string[]>();
   const compared = new Set<string>();
+  const isDump = plan.survey.script === null && plan.survey.pragmas.get('foreign_keys') === 'OFF';
+  async function stagedLayout(table: string): Promise<TableLayout> {
+    const layout = layouts.get(foldCase(table)) ?? (await layoutOf(cluster, STAGED + table));
+    layouts.set(foldCase(table), layout);
+    return layout;
+  }
   async function columnsOf({
     table,
     columns,
+    conflict,
     width,
     hasGenerated,
   }: RowBlock): Promise<Pick<RowsStep, 'columns' | 'unused'>> {
-    if (hasGenerated && columns !== 'stored') {
-      const names = generated.get(table) ?? (await cluster.generatedOf(STAGED + table));
-      generated.set(table, names);
+    const isAppended = plan.withheld.has(objectKey('table', table));
+    if (columns !== 'stored' && (columns.length > 0 || hasGenerated || !isAppended)) {
+      if (hasGenerated && !generated.has(table))
+        generated.set(table, await cluster.generatedOf(STAGED + table));
+      const names = hasGenerated ? [...generated.get(table)!] : [];
+      // The appended rows of a dump get new rowids, like those of a file.
+      if (isAppended && isDump && conflict === 0 && columns.some(isRowidName)) {
+        const { slots, columns: declared } = await stagedLayout(table);
+        if (!declared.includes(slots[0]!)) names.push(slots[0]!);
+      }
       return {
         columns: columns.filter((name) => !names.includes(name)),
         unused: columns.flatMap((name, at) => (names.includes(name) ? [at] : [])),
       };
     }
-    const isAppended = plan.withheld.has(objectKey('table', table));
-    if (columns !== 'stored' && (columns.length > 0 || !isAppended)) return { columns, unused: [] };
-    const layout = layouts.get(foldCase(table)) ?? (await layoutOf(cluster, STAGED + table));
-    layouts.set(foldCase(table), layout);
+    const layout = await stagedLayout(table);
     if (columns === 'stored' && isAppended && !compared.has(`${width} ${table}`)) {
       await refuseOtherDefaults(cluster, table, layout.slots.slice(width));
       compared.add(`${width} ${table}`);
@@ -85,8 +97,7 @@ export async function* stepsOf(
       step: { type: 'rows', table, conflict, width, count, bytes, ...(await columnsOf(part)) },
     };
   }
-  for (const index of plan.rebuilt.map(quotedName))
-    yield deferred(`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, 0);
+  for (const sql of plan.rebuilds) yield deferred(sql, 0);
 }
 
 /** Appended records that lack columns would get the database's defaults, not their file's. */

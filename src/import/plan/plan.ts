@@ -13,6 +13,7 @@ import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
 import { hasKeyAction } from './foreign-keys.ts';
+import { checkCopiedIndexes, rebuildOf } from './search-indexes.ts';
 import {
   type Definition,
   dependsOnTimeZone,
@@ -33,8 +34,8 @@ export class Plan {
   /** The staged schema in creation order, and the shadow tables that receive rows. */
   readonly schema: Definition[] = [];
   readonly emptied: string[] = [];
-  /** Full-text indexes that are rebuilt at the end. */
-  readonly rebuilt: string[] = [];
+  /** The statements that rebuild full-text indexes at the end. */
+  readonly rebuilds: string[] = [];
   /** By `objectKey`. */
   readonly replaced: Set<string> = new Set();
   readonly withheld: Set<string> = new Set();
@@ -66,6 +67,7 @@ export class Plan {
     this.#resolveNameConflicts();
     this.#refuseRowsWithoutTable();
     this.#chooseRebuilt();
+    this.#checkCopied();
     this.#noteTimeZone();
     this.#notePlaceholders();
     this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
@@ -321,11 +323,21 @@ export class Plan {
       if (content === null) continue;
       const contentKey = objectKey('table', content);
       if (!after.has(contentKey) || stays(key) === stays(contentKey)) continue;
-      this.rebuilt.push(name);
+      this.rebuilds.push(rebuildOf(name));
       this.notes.push(
         `the full-text index ${name} is rebuilt from ${content} at the end, and other writes wait for it`,
       );
     }
+  }
+
+  #checkCopied(): void {
+    const created = this.schema.filter(({ type, name }) => {
+      const key = objectKey(type, name);
+      return !this.withheld.has(key) && !this.survey.droppedLater.has(key);
+    });
+    const { rebuilds, notes } = checkCopiedIndexes(this.survey, created, this.#copied);
+    this.rebuilds.push(...rebuilds);
+    this.notes.push(...notes);
   }
 
   #refuseRowsWithoutTable(): void {

@@ -8,6 +8,7 @@
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { isRowidName } from '../../wire/implicit-rowids.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
 import { foldCase } from '../../wire/sql-names.ts';
@@ -46,6 +47,8 @@ export interface Tally {
   largest: Largest;
   /** Rows before the script begins. */
   plainRows: number;
+  /** Whether some of those come without the name of a rowid. */
+  omitsRowids: boolean;
   /** Whether some rows have a conflict clause, such as OR IGNORE or OR REPLACE. */
   mayMerge: boolean;
   /** Some rows can delete others while the input has foreign keys off. */
@@ -155,12 +158,15 @@ export class Survey {
       bytes: 0,
       largest,
       plainRows: 0,
+      omitsRowids: false,
       mayMerge: false,
       deletesWithKeysOff: false,
     };
     this.tallies.set(name, tally);
     tally.rows += count;
     tally.bytes += bytes.length;
+    tally.omitsRowids ||=
+      this.script === null && columns !== 'stored' && !columns.some(isRowidName);
     tally.mayMerge ||= conflict > 0;
     tally.deletesWithKeysOff ||=
       (replaces && !this.#keys.value) ||
