@@ -347,3 +347,21 @@ test('without extensions, as below feature level 3, nothing of this exists', () 
   );
   expect(all(writer, 'CREATE INDEX IF NOT EXISTS i ON t (libsql_vector_idx(1, 2))')).toEqual([]);
 });
+
+test("zero vectors and a query's own `distance` behave as the reference says", () => {
+  const db = database(
+    'CREATE TABLE t (id INTEGER PRIMARY KEY, distance, e F32_BLOB(2))',
+    'CREATE INDEX i ON t (libsql_vector_idx(e))',
+    `INSERT INTO t VALUES (1, 0, vector('[0, 0]')), (2, 5, vector('[1, 0]')), (3, 42, vector('[9, 1]'))`,
+  );
+  const top = `vector_top_k('i', '[1, 0]', 3)`;
+  for (const [sql, rows] of [
+    [`SELECT id FROM ${top} ORDER BY distance NULLS LAST`, [2, 3, 1]],
+    [`SELECT id FROM t ORDER BY vector_distance_cos(e, '[1, 0]') NULLS LAST`, [2, 3, 1]],
+    [`SELECT -id AS distance FROM ${top} WHERE distance >= 0 ORDER BY distance`, [-3, -2]],
+    [`SELECT id FROM t WHERE id IN (SELECT id FROM ${top} WHERE distance > 10)`, []],
+    [`SELECT id FROM t WHERE id IN (SELECT id FROM ${top} WHERE t.distance > 10)`, [3]],
+  ] as const)
+    expect(db.read(sql).flat(), sql).toEqual(rows);
+  expect(() => db.read(`SELECT distance FROM ${top} JOIN t USING (id)`)).toThrow(/ambiguous/);
+});
