@@ -1,5 +1,6 @@
 /** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
+import { COLUMNS_MAX } from '../../wasm/limits.ts';
 import { withoutColumnOption } from '../../wasm/vector/index-sql.ts';
 import { rowidName } from '../state-machine/staging/rowid-name.ts';
 import { didYouMean } from '../wire/did-you-mean.ts';
@@ -104,7 +105,7 @@ export function columnsOf(
   );
   const shown = columns.map(([name]) => name);
   const stored = columns.filter(([, hidden]) => hidden === 0).map(([name]) => name);
-  const rowid = rowidName(shown);
+  const rowid = shown.length < COLUMNS_MAX ? rowidName(shown) : undefined;
   const isKept = rowid !== undefined && keepsRowids(snapshot, table, rowid, objects);
   return { shown, stored, rowid: isKept ? [rowid] : [] };
 }

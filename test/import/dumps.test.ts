@@ -45,9 +45,15 @@ describe.skipIf(NO_SQLITE)('an import matches sqlite3', () => {
         command,
       );
       const { db } = await nodeWith();
-      expect((await db.import(bytes(dump))).notes).toEqual([]);
-      await expectEqual(db, fileWith(`.dbconfig defensive off\n${dump}`));
-      expect(await values(db, "SELECT rowid FROM search('pears')")).toEqual([9]);
+      const keepsRowids = command.includes('--preserve-rowids');
+      const { notes } = await db.import(bytes(dump));
+      expect(notes).toEqual(keepsRowids ? [] : [expect.stringContaining('search is rebuilt')]);
+      const expected = fileWith(`.dbconfig defensive off\n${dump}`);
+      // sqlite3 leaves the index with rowids that no longer exist.
+      if (!keepsRowids) sqlite3(expected, "INSERT INTO search (search) VALUES ('rebuild')");
+      await expectEqual(db, expected);
+      const found = await values(db, "SELECT rowid, text FROM search('pears')");
+      expect(found).toEqual([keepsRowids ? 9 : 2, 'nine pears']);
     },
   );
 
