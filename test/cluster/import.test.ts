@@ -97,7 +97,10 @@ test.skipIf(NO_SQLITE)('quorlite sql imports a piped dump with virtual tables', 
   const input = sqlite3(fileWith(AWKWARD), '.dump');
   const { db, url } = await nodeWith();
   expect(await run(['sql', url], { input })).toMatchObject({ code: 0 });
-  await expectEqual(db, fileWith(`.dbconfig defensive off\n${input}`));
+  const expected = fileWith(`.dbconfig defensive off\n${input}`);
+  // sqlite3 leaves the index with rowids that no longer exist.
+  sqlite3(expected, "INSERT INTO search (search) VALUES ('rebuild')");
+  await expectEqual(db, expected);
 });
 
 test('quorlite sql imports a dump that is larger than a log entry', async () => {
