@@ -14,7 +14,8 @@
  * `sqlite_sequence`, larger values on servers, demotions, long writes, `cpuMs`, engine switches,
  * vectors and the added SQL functions, offline uploads, the `edit` right |
  * | 4 | 0.4 | fuel, transcripts with the entry's time and final row ids, a random series for each
- * statement of an offline write, the cluster id in webhook messages |
+ * statement of an offline write, dependent offline writes, the cluster id in webhook messages,
+ * a VACUUM that keeps rowids |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
