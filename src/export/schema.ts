@@ -90,11 +90,11 @@ export interface Columns {
   readonly shown: readonly string[];
   /** Excludes generated columns. */
   readonly stored: readonly string[];
-  /** A name for the rowid, if no column aliases it and other exported objects may depend on it. */
+  /** A name for the rowid, if no column aliases it and other objects may depend on it. */
   readonly rowid: readonly string[];
 }
 
-/** `objects` are those exported along with `table`. */
+/** `objects` are all those of the database, because an exported table may return to indexes that were not exported. */
 export function columnsOf(
   snapshot: Snapshot,
   table: string,
@@ -123,7 +123,7 @@ function keepsRowids(
   if (definition === undefined || !hasImplicitRowid(definition.sql!)) return false;
   if (objects.some(({ kind, sql }) => usesRowidsOf(table, kind, sql ?? ''))) return true;
   // The application may store rowids in a virtual table, and a vector search returns them.
-  if (!objects.some(({ kind, sql }) => kind === 'virtual' || definitionIn(sql ?? '') !== null))
+  if (!objects.some(({ kind, sql }) => kind === 'virtual' || isVectorIndex(sql ?? '')))
     return false;
   const of = (term: string): string => `(SELECT ${term} FROM ${quotedName(table)})`;
   const [first, last] = [of(`min(${rowid})`), of(`max(${rowid})`)];

@@ -296,3 +296,21 @@ describe('workbooks', () => {
       expect(await load(db, await zipped(parts))).toMatchObject({ rows: ["'Zoë'"] });
   });
 });
+
+test.each([
+  [['a', 'b'], {}, 'a, b AS (a * 9)', { notes: expect.stringContaining('"b" is generated') }],
+  [
+    ['a', 'b'],
+    {},
+    'a UNIQUE ON CONFLICT REPLACE, b',
+    { notes: expect.stringContaining('may replace') },
+  ],
+  [['a ', 'b'], {}, 'a, "a ", b', { rows: ['NULL,1,2'] }],
+  [['id', 'Id'], { types: { Id: 'TEXT' } }, undefined, { columns: 'id INTEGER,Id_2 TEXT' }],
+])(
+  'the values of %j reach their columns or get a note (%#)',
+  async (names, options, existing, expected) => {
+    const { db } = await nodeWith();
+    expect(await loadEach(db, names, [numbers('1 2')], options, existing)).toMatchObject(expected);
+  },
+);

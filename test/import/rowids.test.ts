@@ -42,3 +42,15 @@ test('a dump with rowids can be appended to a table that has the same ones', asy
   await db.import(await buffer(db.export({ format: 'sql' })), { existing: 'append' });
   expect(await values(db, 'SELECT rowid, line FROM log')).toEqual([7, 'a', 8, 'a']);
 });
+
+test('a table that is exported alone returns with the rowids that an index stores', async () => {
+  const { db } = await nodeWith();
+  await db.batch(`CREATE VIRTUAL TABLE words USING fts5 (line);
+    CREATE TABLE log (line); INSERT INTO log (rowid, line) VALUES (2, 'a'), (3, 'b');
+    INSERT INTO words (rowid, line) SELECT rowid, line FROM log`);
+  await db.import(await buffer(db.export({ format: 'sql', tables: ['log'] })), {
+    existing: 'replace',
+  });
+  const found = "SELECT log.line FROM words('a') JOIN log ON log.rowid = words.rowid";
+  expect(await values(db, found)).toEqual(['a']);
+});

@@ -4,7 +4,13 @@
  */
 import { quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { type Columns, columnsOf, counterStatements, type SchemaObject } from '../schema.ts';
+import {
+  type Columns,
+  columnsOf,
+  readSchema,
+  counterStatements,
+  type SchemaObject,
+} from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { dumpLiteral, quotedText, rawTextLiteral } from './literals.ts';
 import { type LineFormat, lineOf, selectFrom } from './rows.ts';
@@ -18,13 +24,13 @@ export function* dumpLines(
   const hasVirtual = objects.some(({ kind }) => kind === 'virtual');
   yield 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n';
   if (hasVirtual) yield 'PRAGMA writable_schema=ON;\n';
+  const schema = readSchema(snapshot);
   for (const object of objects) {
     const { kind, name, sql } = object;
     if (kind === 'virtual') yield virtualTable(object);
     if (kind !== 'table' && kind !== 'shadow') continue;
     yield terminated(sql!);
-    if (!withoutRows.has(object))
-      yield* inserts(snapshot, name, columnsOf(snapshot, name, objects));
+    if (!withoutRows.has(object)) yield* inserts(snapshot, name, columnsOf(snapshot, name, schema));
   }
   for (const statement of counterStatements(snapshot, objects)) yield `${statement};\n`;
   for (const { kind, sql } of objects) {

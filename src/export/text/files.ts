@@ -1,7 +1,7 @@
 /** Produces the chunks of a text export: a dump, one table, or a directory of files. */
 import { QuorliteError } from '../../wire/error.ts';
 import { type ExportForm, FILE_MARK, fileNameOf, SCHEMA_FILE } from '../../wire/export-format.ts';
-import { columnsOf, type SchemaObject } from '../schema.ts';
+import { columnsOf, readSchema, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { dumpLines } from './dump.ts';
 import { tableLines } from './rows.ts';
@@ -37,8 +37,9 @@ function* folderChunks(
   const isReimportable = form.format !== 'jsonl' && !form.spreadsheet;
   yield marked(SCHEMA_FILE);
   yield* inChunks(dumpLines(snapshot, objects, new Set(tables)));
+  const schema = readSchema(snapshot);
   for (const table of tables) {
-    const { rowid, shown, stored } = columnsOf(snapshot, table.name, objects);
+    const { rowid, shown, stored } = columnsOf(snapshot, table.name, schema);
     yield marked(`${fileNameOf(table.name)}.${form.format}`);
     yield* inChunks(
       tableLines(snapshot, table, [...rowid, ...(isReimportable ? stored : shown)], form),

@@ -58,7 +58,11 @@ export async function readLayout(file: ImportFile, options: ImportOptions): Prom
   // Quotes protect the spaces around a name.
   const titles =
     header &&
-    trimmed(header).fields.map((field) => ({ name: textOf(field) || null, line: header.line }));
+    trimmed(header).fields.map((field, at) => ({
+      name: textOf(field) || null,
+      untrimmed: textOf(header.fields[at]!),
+      line: header.line,
+    }));
   return {
     fileName: file.name,
     delimiter,

@@ -12,7 +12,7 @@ import { definitionIn } from '../../wire/vector-index.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
-import { hasKeyAction } from './foreign-keys.ts';
+import { hasKeyAction, replacesOnConflict } from './foreign-keys.ts';
 import { checkCopiedIndexes, rebuildOf } from './search-indexes.ts';
 import {
   type Definition,
@@ -70,6 +70,7 @@ export class Plan {
     this.#checkCopied();
     this.#noteTimeZone();
     this.#notePlaceholders();
+    this.#noteReplacing();
     this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
     if (survey.script === null) return;
     this.notes.push(
@@ -152,6 +153,16 @@ export class Plan {
     this.notes.push(
       `the time zone of every node is UTC, so the modifiers 'localtime' and 'utc' have no effect in ${places.join(', ')}; use a fixed offset such as '+9 hours', or convert times in the application`,
     );
+  }
+
+  #noteReplacing(): void {
+    for (const { name, action, rows } of this.tables) {
+      const { sql } = this.live.get(objectKey('table', name)) ?? {};
+      if (action !== 'append' || rows === 0 || !replacesOnConflict(sql)) continue;
+      this.notes.push(
+        `table ${name} has ON CONFLICT REPLACE, so an imported row may replace an existing or earlier one`,
+      );
+    }
   }
 
   #notePlaceholders(): void {

@@ -46,14 +46,19 @@ export function mapColumns(
 ): MappedColumn[] {
   const { existing, generated } = destination;
   const byColumn = fieldsByColumn(grid, examples, destination, notes);
-  for (const name of generated) byColumn.delete(name);
+  for (const name of generated) {
+    if (byColumn.delete(name))
+      notes.push(
+        `column ${JSON.stringify(name)} is generated, so its values in the file are ignored`,
+      );
+  }
   if (byColumn.size === 0 && examples.length > 0)
     throw badRequest(`${grid.fileName} has no column that can be written`);
   if (byColumn.size === 0 && existing === null)
     throw badRequest(`${grid.fileName} has no keys to create the columns of a new table from`);
   const types = existing
     ? new Map(existing.map(({ name, type }) => [foldCase(name), type]))
-    : givenTypes(options.types, [...byColumn.keys()]);
+    : givenTypes(options.types, [...byColumn.keys()], (name) => columnTitled(grid, byColumn, name));
   // With `decimal`, the types in a JSON file are not the intended ones.
   const infer = grid.keys && options.decimal === undefined ? preservingType : commonType;
   return [...byColumn].map(([name, fields]) => {
@@ -71,6 +76,12 @@ export function mapColumns(
   });
 }
 
+/** The column of the field with exactly this title. It has another name if the title is repeated in another case. */
+function columnTitled({ titles }: Grid, byColumn: Map<string, number[]>, title: string): string {
+  const field = titles?.findIndex(({ name }) => name === title) ?? -1;
+  return [...byColumn].find(([, fields]) => fields.includes(field))?.[0] ?? title;
+}
+
 /** Matches an existing table by name, or by position without a header. */
 function fieldsByColumn(
   grid: Grid,
@@ -84,7 +95,7 @@ function fieldsByColumn(
     const what = `rows have ${examples.length} fields, but the table has ${existing.length} columns`;
     throw errorAt(grid.fileName, 1, what, 'add a header line with the column names');
   }
-  const named = namedFields(grid, examples);
+  const named = namedFields(grid, examples, new Set(existing?.map(({ name }) => foldCase(name))));
   const names = existing
     ? matchedNames(grid, named, [...existing.map(({ name }) => name), ...generated])
     : newNames(grid, named);
@@ -106,10 +117,16 @@ function fieldsByColumn(
 }
 
 /** Omits columns that have neither a name nor a value, which spreadsheets often save. */
-function namedFields({ titles }: Grid, examples: readonly KindExamples[]): NamedField[] {
+function namedFields(
+  { titles }: Grid,
+  examples: readonly KindExamples[],
+  existing: ReadonlySet<string>,
+): NamedField[] {
   return examples.flatMap((seen, field) => {
     const { name, line } = titles?.[field] ?? { name: null, line: titles?.[0]?.line ?? 1 };
     if (titles !== null && name === null && Object.keys(seen).length === 0) return [];
+    const untrimmed = titles?.[field]?.untrimmed;
+    if (untrimmed && existing.has(foldCase(untrimmed))) return { name: untrimmed, line, field };
     return { name: name ?? `c${field + 1}`, line, field };
   });
 }
@@ -141,7 +158,11 @@ function checkGivenType({ fileName }: Grid, { name, type, seen }: MappedColumn):
 }
 
 /** The option `types`, by folded column name. Throws `BAD_REQUEST`. */
-function givenTypes(types: CsvOptions['types'], names: readonly string[]): Map<string, string> {
+function givenTypes(
+  types: CsvOptions['types'],
+  names: readonly string[],
+  columnOf: (name: string) => string,
+): Map<string, string> {
   const pairs = typeof types === 'string' ? pairsOf(types, names) : Object.entries(types ?? {});
   const given = new Map<string, string>();
   for (const [name, written] of pairs) {
@@ -155,7 +176,7 @@ function givenTypes(types: CsvOptions['types'], names: readonly string[]): Map<s
         `types: the file has no column ${JSON.stringify(name)}${didYouMean(name, names)}`,
       );
     }
-    given.set(foldCase(name), type);
+    given.set(foldCase(columnOf(name)), type);
   }
   return given;
 }

@@ -26,6 +26,8 @@ export interface Row {
 export interface Title {
   /** Null for an empty field of a header. */
   readonly name: string | null;
+  /** The name with its surrounding spaces, which an existing column may have too. */
+  readonly untrimmed?: string;
   readonly line: number;
 }
 

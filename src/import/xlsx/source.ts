@@ -34,8 +34,11 @@ export async function openXlsx(
     fileName: file.name,
     sample,
     titles:
-      header?.fields.map((field) => ({ name: textOf(field).trim() || null, line: header.line })) ??
-      null,
+      header?.fields.map((field) => ({
+        name: textOf(field).trim() || null,
+        untrimmed: textOf(field),
+        line: header.line,
+      })) ?? null,
     rows: () => rowsAfter(header?.line ?? skipLines, options.null),
     get notes() {
       return formulaNotes(workbook, formulas);
