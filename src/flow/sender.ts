@@ -25,8 +25,10 @@ const MIN_DEFLATE_BYTES = 4 * 1024;
 const MAX_DEFLATE_RATE = 10_000;
 /** A link with a shorter round trip is assumed to be fast until a queue forms on it. */
 const LOCAL_RTT_MS = 5;
-/** After a block that was not worth its time, compression pauses for this multiple of that time. */
+/** When compression stops gaining time, it pauses for this multiple of the last block's time. */
 const DEFLATE_PAUSE = 20;
+/** Earlier gains outweigh a block that waited this long for a busy process. */
+const MAX_GAINED_MS = 500;
 
 interface Outgoing {
   readonly id: number;
@@ -66,6 +68,8 @@ export class FlowSender {
   #turn = 0;
   #lastId = 0;
   #deflateAfter = -Infinity;
+  /** The transmission time that recent blocks saved, less the time that they took. */
+  #gainedMs = 0;
 
   constructor(link: Pick<Link, 'send'>, runtime: FlowRuntime, rttMs: number) {
     this.#link = link;
@@ -242,7 +246,9 @@ export class FlowSender {
       const now = this.#runtime.monotonicMs();
       const spentMs = now - startedAt;
       const saved = plain.length - (deflated ?? plain).length;
-      if (saved / this.window.rate < spentMs) this.#deflateAfter = now + DEFLATE_PAUSE * spentMs;
+      const gainedMs = this.#gainedMs + saved / this.window.rate - spentMs;
+      if (saved <= 0 || gainedMs < 0) this.#deflateAfter = now + DEFLATE_PAUSE * spentMs;
+      this.#gainedMs = Math.min(Math.max(gainedMs, 0), MAX_GAINED_MS);
       if (saved > 0) message.block = { rest: deflated!, end };
       else message.plainUntil = end;
       message.isDeflating = false;
