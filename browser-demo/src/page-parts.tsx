@@ -37,8 +37,8 @@ export function DocsLink(): JSX.Element {
 export function InstallLine(): JSX.Element {
   return (
     <p class="install">
-      <span class="soft">Not on npm yet. In a clone, run</span>{' '}
-      <code class="mono">npm ci && npm start</code>{' '}
+      <span class="soft">Not on npm yet. In a clone, run</span> <code class="mono">npm ci</code>{' '}
+      <span class="soft">and</span> <code class="mono">npm start</code>{' '}
       <a href="./docs/installation.html" target="_blank" rel="noopener">
         Installation guide
       </a>

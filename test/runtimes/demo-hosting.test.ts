@@ -80,8 +80,10 @@ describe.skipIf(!INSTALLED)('hosting the demo (needs the packages of test/runtim
     await page.locator('.answer table').waitFor();
     // Without a source URL, nothing names a source file.
     expect(await page.locator('main').textContent()).not.toMatch(/\w\.ts\b/);
-    const command = await page.locator('.install code').first().textContent();
-    expect(readFileSync(join(ROOT, 'README.md'), 'utf8')).toContain(`\n${command} `);
+    const commands = await page.evaluate<string[]>(
+      `[...document.querySelector('.install').querySelectorAll('code')].map((code) => code.textContent)`,
+    );
+    expect(readFileSync(join(ROOT, 'README.md'), 'utf8')).toContain(`sh\n${commands.join('\n')}\n`);
     const links = await page.evaluate<string[]>(
       `[...document.querySelectorAll('a[target]')].map((a) => a.href)`,
     );
