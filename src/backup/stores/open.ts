@@ -20,8 +20,8 @@ export interface StoreOptions
 /** What a runtime provides for S3. */
 export interface S3Host extends Pick<S3Options, 'md5'> {
   readonly variables: Variables;
-  /** Implements `credentials=aws`. */
-  readonly awsProviders?: (() => S3CredentialsProvider) | undefined;
+  /** Implements `credentials=aws` for a bucket in this region. */
+  readonly awsProviders?: ((region: string) => S3CredentialsProvider) | undefined;
 }
 
 /** Sends no request. Returns null if `to` is not a URL. Throws `CONFIG_INVALID`. */
@@ -52,7 +52,7 @@ function credentialsFor(
 ): S3Options['credentials'] {
   if (!address.usesAwsProviders)
     return options.credentials ?? findCredentials(options, host.variables);
-  if (host.awsProviders !== undefined) return host.awsProviders();
+  if (host.awsProviders !== undefined) return host.awsProviders(address.region);
   throw new QuorliteError('CONFIG_INVALID', 'credentials=aws is supported only on servers', {
     hint: 'set backup.credentials to a function, or use an access key',
   });
