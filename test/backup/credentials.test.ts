@@ -36,7 +36,8 @@ function issue(s3: FaultyS3): S3Credentials & { expiration: Date } {
 /** Serves IMDSv2, the container endpoint and STS, and selects one. Returns the requested paths. */
 async function mockAws(
   s3: FaultyS3,
-  source: 'instance' | 'container' | 'web identity',
+  source: 'instance' | 'container' | 'web identity' | 'profile',
+  stsRegion: string = 'us-east-1',
 ): Promise<string[]> {
   const paths: string[] = [];
   function answer({ method, url, headers }: IncomingMessage, body: string): string | null {
@@ -53,11 +54,13 @@ async function mockAws(
     const isContainer = url === '/container' && headers.authorization === 'identity';
     if (isContainer || (isInstance && url === `${ROLES}node`))
       return JSON.stringify({ Code: 'Success', ...keys, Token: sessionToken });
-    if (new URLSearchParams(body).get('WebIdentityToken') !== 'identity') return null;
+    const form = new URLSearchParams(body);
+    const isSigned = headers.authorization?.includes(`/${stsRegion}/sts/`);
+    if (!isSigned && form.get('WebIdentityToken') !== 'identity') return null;
     const fields = Object.entries({ ...keys, SessionToken: sessionToken }).map(
       ([name, value]) => `<${name}>${value}</${name}>`,
     );
-    const action = 'AssumeRoleWithWebIdentity';
+    const action = form.get('Action');
     return `<${action}Response><${action}Result><Credentials>${fields.join('')}</Credentials></${action}Result></${action}Response>`;
   }
   const server = createServer(async (request, response) => {
@@ -74,7 +77,7 @@ async function mockAws(
   for (const name in process.env) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
   const variables = {
     AWS_CONFIG_FILE: join(folder, 'none'),
-    AWS_SHARED_CREDENTIALS_FILE: join(folder, 'none'),
+    AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'),
     AWS_EC2_METADATA_SERVICE_ENDPOINT: url,
     AWS_ENDPOINT_URL: url,
     AWS_ENDPOINT_URL_STS: url,
@@ -121,6 +124,52 @@ describe.each([
     const wrong = openServerStore(s3.to('p'), { ...s3.keys, accessKeyId: 'other' });
     await expect(wrong.get('k')).rejects.toMatchObject({ code: 'STORAGE_FAILED' });
     expect(paths).toEqual([]);
+  });
+});
+
+describe('a profile', () => {
+  function writeProfiles(...lines: string[]): void {
+    writeFileSync(process.env['AWS_SHARED_CREDENTIALS_FILE']!, lines.join('\n'));
+  }
+
+  test('is read again after its keys are rotated', async () => {
+    const s3 = await FaultyS3.start();
+    const paths = await mockAws(s3, 'profile');
+    const store = openServerStore(`${s3.to('p')}&credentials=aws`);
+    for (let rotation = 0; rotation < 3; rotation++) {
+      s3.sessions.clear();
+      const { accessKeyId, secretAccessKey, sessionToken } = issue(s3);
+      writeProfiles(
+        '[default]',
+        `aws_access_key_id=${accessKeyId}`,
+        `aws_secret_access_key=${secretAccessKey}`,
+        `aws_session_token=${sessionToken}`,
+      );
+      expect(await store.get('k')).toBeNull();
+    }
+    expect(paths).toEqual([]);
+  });
+
+  test.each([
+    ['the bucket', 'test-1', undefined, ''],
+    ['AWS_REGION', 'cn-northwest-1', 'cn-northwest-1', ''],
+    ['the profile', 'cn-northwest-1', undefined, 'region=cn-northwest-1'],
+  ])('assumes its role in the region of %s', async (_, expected, variable, line) => {
+    const s3 = await FaultyS3.start();
+    const paths = await mockAws(s3, 'profile', expected);
+    vi.stubEnv('AWS_REGION', variable);
+    writeProfiles(
+      '[default]',
+      'role_arn=arn:aws-cn:iam::111122223333:role/node',
+      'source_profile=user',
+      line,
+      '[user]',
+      'aws_access_key_id=id',
+      'aws_secret_access_key=secret',
+    );
+    const to = `${s3.to('p')}&credentials=aws`;
+    expect(await openServerStore(to, { patienceMs: 0 }).get('k')).toBeNull();
+    expect(paths).toEqual(['/']);
   });
 });
 

@@ -21,14 +21,27 @@ const AWS_PROVIDERS: string = '@aws-sdk/credential-providers';
 const HOST: S3Host = {
   variables: (name) => process.env[name],
   md5: nativeMd5(),
-  awsProviders() {
+  awsProviders(region) {
     let chain: S3CredentialsProvider | undefined;
     return async (options) => {
-      chain ??= (await loadAwsProviders()).fromNodeProviderChain();
+      chain ??= (await loadAwsProviders()).fromNodeProviderChain(chainOptions(region));
       return chain(options);
     };
   },
 };
+
+interface ChainOptions {
+  /** Otherwise the SDK reads each profile file only once per process. */
+  readonly ignoreCache: true;
+  /** The region of STS. `clientConfig` would also override the region of single sign-on. */
+  readonly parentClientConfig?: { readonly region: string };
+}
+
+/** By itself, the SDK takes the region of STS from `AWS_REGION` or the profile, or uses us-east-1. */
+function chainOptions(region: string): ChainOptions {
+  if (process.env['AWS_REGION'] || region === 'us-east-1') return { ignoreCache: true };
+  return { ignoreCache: true, parentClientConfig: { region } };
+}
 
 /** Opens the store for a directory path or an `s3://` URL. Throws `CONFIG_INVALID`. */
 export function openServerStore(to: string, options: StoreOptions = {}): BackupStore {
@@ -37,7 +50,7 @@ export function openServerStore(to: string, options: StoreOptions = {}): BackupS
 
 /** Contacts no service. Throws `CONFIG_INVALID` if the package is not installed. */
 export async function loadAwsProviders(): Promise<{
-  fromNodeProviderChain(): S3CredentialsProvider;
+  fromNodeProviderChain(options: ChainOptions): S3CredentialsProvider;
 }> {
   try {
     return await import(/* @vite-ignore */ /* webpackIgnore: true */ AWS_PROVIDERS);
