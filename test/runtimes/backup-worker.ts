@@ -7,11 +7,16 @@ import {
   type WorkerHandler,
 } from '../../src/exports/worker.ts';
 
-/** `/nodes/1/alarm` returns the object's alarm time without starting its node. */
+/**
+ * `/nodes/1/alarm` returns the object's alarm time without starting its node. A POST to it makes a
+ * pending alarm due now, and with the body `fail` every start throws.
+ */
 export class BackedUp extends QuorliteNode {
-  protected override readonly sleepMs = 200;
+  protected override readonly sleepMs: number = Number(this.env['SLEEP_MS'] ?? 200);
+  #fails = false;
 
   override configure(id: number): NodeConfig {
+    if (this.#fails) throw new Error('the configuration is unavailable');
     const options = JSON.parse(this.env['OPTIONS'] as string);
     const bucket = this.env['BACKUPS'] as BackupBucket;
     return { ...super.configure(id), backup: backups({ bucket, to: 'shop', ...options }) };
@@ -20,7 +25,12 @@ export class BackedUp extends QuorliteNode {
   override async fetch(request: Request): Promise<Response> {
     if (!request.url.endsWith('/alarm')) return super.fetch(request);
     const storage = this.ctx.storage as unknown as { getAlarm(): Promise<number | null> };
-    return Response.json(await storage.getAlarm());
+    const alarm = await storage.getAlarm();
+    if (request.method === 'POST' && alarm !== null) {
+      this.#fails = (await request.text()) === 'fail';
+      await this.ctx.storage.setAlarm(Date.now());
+    }
+    return Response.json(alarm);
   }
 }
 

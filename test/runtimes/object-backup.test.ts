@@ -8,12 +8,12 @@ import { expectStore } from '../backup/store-contract.ts';
 import { eventually, patientClient } from '../kit/process-cluster.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
-async function started(options: object) {
+async function started(options: object, sleepMs = 200) {
   const worker = await MiniflareWorker.create({
     entry: 'test/runtimes/backup-worker.ts',
     className: 'BackedUp',
     buckets: ['BACKUPS'],
-    variables: () => ({ OPTIONS: JSON.stringify(options) }),
+    variables: () => ({ OPTIONS: JSON.stringify(options), SLEEP_MS: String(sleepMs) }),
   });
   const db = patientClient(`${worker.url}/nodes/1`);
   onTestFinished(() => db.close().finally(() => worker.destroy()));
@@ -21,7 +21,9 @@ async function started(options: object) {
   await db.execute(CREATE);
   const storeAt = async (path: string) =>
     new R2Store((await worker.bucket('BACKUPS')) as BackupBucket, path);
-  return { worker, db, storeAt };
+  const alarm = async (init?: RequestInit) =>
+    (await (await fetch(`${worker.url}/nodes/1/alarm`, init)).json()) as number | null;
+  return { worker, db, storeAt, alarm };
 }
 
 describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
@@ -49,12 +51,36 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
   }, 90_000);
 
   test('on a cron schedule wake a hibernating object that has new writes', async () => {
-    const { worker, db } = await started({ continuous: false, cron: '0 0 29 2 *' });
+    const { db, alarm } = await started({ continuous: false, cron: '0 0 29 2 *' });
     await db.backups.create();
     await db.execute(INSERT, [1]);
-    const { backup } = await db.status();
+    const nextCopyAt = await eventually(async () => (await db.status()).backup!.nextCopyAt);
     await db.close();
-    const alarm = await eventually(async () => (await fetch(`${worker.url}/nodes/1/alarm`)).json());
-    expect(alarm).toBe(Date.parse(backup!.nextCopyAt!));
+    await expect.poll(alarm).toBe(Date.parse(nextCopyAt));
+  }, 60_000);
+
+  test('complete without a request after a stop without notice and a failed start', async () => {
+    const { worker, db, storeAt, alarm } = await started(
+      { interval: '1h', cron: 'off' },
+      3_600_000,
+    );
+    await db.backups.create();
+    const { index } = await db.execute(INSERT, [1]);
+    await db.close();
+    await worker.kill();
+    await worker.start();
+    const first = await alarm({ method: 'POST', body: 'fail' });
+    expect(first).not.toBeNull();
+    await expect.poll(async () => (await alarm()) ?? 0).toBeGreaterThan(first!);
+    await alarm({ method: 'POST' });
+    const store = await storeAt('shop');
+    await eventually(async () => (await listChains(store))[0]!.end.index >= index);
+  }, 90_000);
+
+  test('leave no alarm once everything is backed up', async () => {
+    const { db, alarm } = await started({ cron: 'off' });
+    await db.backups.flush();
+    await db.close();
+    await expect.poll(alarm).toBeNull();
   }, 60_000);
 });

@@ -23,7 +23,7 @@ import { migrateAtStart } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
 
-/** Interval of the alarm that restarts an evicted cluster member. */
+/** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
 const WATCHDOG_MS = 30_000;
 /** The minimum interval between idle checks. */
 const IDLE_CHECK_MS = 1000;
@@ -66,6 +66,7 @@ export class QuorliteNode {
   #closing: Promise<void> | null = null;
   #sleep: ReturnType<typeof setTimeout> | null = null;
   #startedAt = 0;
+  #hasAutomaticBackups = false;
 
   /** Called by the platform with the object's state and the Worker's variables and bindings. */
   constructor(ctx: ObjectContext, env: object) {
@@ -131,8 +132,17 @@ export class QuorliteNode {
 
   /** The platform's alarm handler. Restarts a node that was evicted or has a backup due. */
   async alarm(): Promise<void> {
-    if (this.#storedId() !== null) await this.#running(null);
-    if (this.#node !== null && !this.#maySleep(this.#node)) await this.#armWatchdog();
+    // A deletion may be in progress.
+    if (this.#closing !== null) await this.#closing;
+    if (this.#storedId() === null) return;
+    try {
+      await this.#running(null);
+    } finally {
+      // Also after a failed start, because the platform retries an alarm only six times.
+      const node = this.#node;
+      if (node === null || !this.#maySleep(node) || this.#writesBackups(node))
+        await this.#armWatchdog();
+    }
   }
 
   /** Returns the node, starting it if necessary. `named` is the id in the request path. */
@@ -182,8 +192,10 @@ export class QuorliteNode {
     const node = this.openNode(id);
     this.#node = node;
     this.#startedAt = Date.now();
-    if (node.configuredMembers > 1 && !node.mayHibernate) void this.#armWatchdog();
-    else this.#sleepLater(node);
+    const isVoter = node.configuredMembers > 1 && !node.mayHibernate;
+    // The platform may stop the object without notice, so the alarm must precede the first write.
+    if (isVoter || this.#writesBackups(node)) void this.#armWatchdog();
+    if (!isVoter) this.#sleepLater(node);
     if (id === STANDALONE && !node.mayHibernate && this.migrations.length > 0) this.#migrate(node);
     // After a failure, which may have happened already, the next request restarts the node.
     node.service.whenFailed?.(() => {
@@ -202,6 +214,8 @@ export class QuorliteNode {
   /** Opens this object's node. `QuorliteObserver` overrides it. */
   protected openNode(id: number): ObjectNode {
     const resolved = resolveObjectConfig(this.configure(id), id);
+    const { backup } = resolved;
+    this.#hasAutomaticBackups = backup !== null && (backup.continuous || backup.cron !== 'off');
     const own = id === STANDALONE ? this.ctx.id : undefined;
     const database = own && { objectId: String(own), incarnation: incarnationOf(this.ctx.storage) };
     return openObjectNode({
@@ -210,6 +224,10 @@ export class QuorliteNode {
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
       ownsAlarm: true,
     });
+  }
+
+  #writesBackups(node: ObjectNode): boolean {
+    return this.#hasAutomaticBackups && !node.mayHibernate;
   }
 
   #armWatchdog(): Promise<void> {
@@ -245,15 +263,19 @@ export class QuorliteNode {
   }
 
   /**
-   * Sets an alarm for the next backup if the database hibernates with writes that are not backed
-   * up.
+   * Replaces the watchdog of a hibernating database: with an alarm for the next backup if some writes
+   * are not backed up, and otherwise with none.
    */
   async #wakeForBackup(node: ObjectNode): Promise<void> {
     const { service } = node;
     const backup = service.backups?.status();
-    if (backup === undefined || node.mayHibernate || backup.index >= service.status().index) return;
-    const dueAt = backup.continuous || backup.problem ? 0 : Date.parse(backup.nextCopyAt ?? '');
-    if (dueAt >= 0) await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
+    if (backup === undefined || !this.#writesBackups(node)) return;
+    // The schedule is unknown until the newest backup has been found in the store.
+    const isDue = backup.continuous || backup.problem !== '' || backup.name === null;
+    const dueAt = isDue ? 0 : Date.parse(backup.nextCopyAt ?? '');
+    if (backup.index < service.status().index && dueAt >= 0) {
+      await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
+    } else await this.ctx.storage.deleteAlarm();
   }
 
   /** Stops the node, then runs `next`. A new node can start only after both. */
