@@ -43,7 +43,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
   let node: RunningNode | null = null;
   async function close(): Promise<void> {
     await node?.shutdown();
-    for (const child of children) child.stop('SIGTERM');
+    for (const child of children) child.stop();
     await Promise.all(children.map((child) => child.ended));
     await rm(folder, { recursive: true, force: true });
   }

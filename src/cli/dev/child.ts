@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Output, Tone } from '../output.ts';
+import { quoted } from '../usage.ts';
 
 /** The fields of a node's ready line. */
 export interface ReadyNode {
@@ -18,7 +19,9 @@ export interface ChildNode {
   readonly ended: Promise<string>;
   /** The command that restarts the node manually. */
   readonly commandLine: string;
-  stop(signal: 'SIGTERM' | 'SIGKILL'): void;
+  /** Requests a graceful shutdown. */
+  stop(): void;
+  kill(): void;
 }
 
 const TONES: readonly Tone[] = ['accent', 'good', 'warn', 'strong', 'dim'];
@@ -37,6 +40,7 @@ export function startChild(args: readonly string[], id: number, output: Output):
       // from Ctrl-C.
       stdio: ['pipe', 'pipe', 'pipe'],
       detached: true,
+      windowsHide: true,
       env: childEnvironment(process.env),
     },
   );
@@ -60,8 +64,10 @@ export function startChild(args: readonly string[], id: number, output: Output):
     ready,
     ended,
     commandLine: ['npx', 'quorlite', ...args].map(quote).join(' '),
-    stop: (signal) => {
-      if (child.exitCode === null && child.signalCode === null) child.kill(signal);
+    // On Windows, every signal kills abruptly.
+    stop: () => void child.stdin.end(),
+    kill: () => {
+      if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL');
     },
   };
 }
@@ -73,5 +79,6 @@ function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 }
 
 function quote(word: string): string {
+  if (process.platform === 'win32') return quoted(word);
   return /^[\w./:=,@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -142,8 +142,11 @@ async function supervise(
   let running = children.length;
   let failed = 0;
   function stop(signal: 'SIGINT' | 'SIGTERM'): void {
-    // The children are in process groups of their own, so each gets exactly the signals sent here.
-    for (const child of children) child.stop(stopping ? 'SIGKILL' : 'SIGTERM');
+    // The children are in process groups of their own, so Ctrl-C does not reach them.
+    for (const child of children) {
+      if (stopping) child.kill();
+      else child.stop();
+    }
     if (!stopping)
       output.note(output.paintNote('dim', `${signal}: ${stoppingMessage(running, plan.count)}`));
     stopping = true;
@@ -151,7 +154,7 @@ async function supervise(
   process.on('SIGINT', () => stop('SIGINT'));
   process.on('SIGTERM', () => stop('SIGTERM'));
   process.on('exit', () => {
-    for (const child of children) child.stop('SIGKILL');
+    for (const child of children) child.kill();
   });
   const ends = children.map(async (child) => {
     const end = await child.ended;
@@ -223,7 +226,9 @@ async function printWelcome(
   output.line(`  ${pad('data', 8)} ${dataDir}`);
   if (tls) output.line(`  ${pad('tls', 8)} ${fingerprint}`);
   output.line();
-  output.line(`  ${curlLine(url)}${tls ? ` --cacert ${quoted(tls.caFile)}` : ''}`);
+  // No quoting of JSON works in both cmd.exe and PowerShell.
+  if (process.platform !== 'win32')
+    output.line(`  ${curlLine(url)}${tls ? ` --cacert ${quoted(tls.caFile)}` : ''}`);
   output.line(`  npx quorlite sql ${url}${tls ? ` --tls ${fingerprint}` : ''}`);
   output.line();
   output.line(
