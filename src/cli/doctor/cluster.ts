@@ -107,7 +107,7 @@ function checkReleases({ best, members }: Survey): Finding {
       'releases',
       'warn',
       detail,
-      `upgrade and restart the older nodes one at a time: npm install quorlite@${newest}`,
+      `upgrade the older nodes to Quorlite ${newest}, and restart them one at a time`,
     );
   }
   const { level = 1, newest, waiting } = best.status.features ?? {};
