@@ -9,10 +9,10 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  rmSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,7 +29,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const dist = join(root, 'dist');
 const check = !process.argv.includes('--no-check');
 
-if (check) rmSync(dist, { recursive: true, force: true });
+if (check) await rm(dist, { recursive: true, force: true });
 let copied = 0;
 for (const entry of readdirSync(join(root, 'wasm'), { recursive: true, withFileTypes: true })) {
   if (!entry.isFile() || !entry.name.endsWith('.wasm')) continue;

@@ -3,8 +3,8 @@
  * content-hashed file per script and style sheet. `index.js` embeds all of it for runtimes without
  * a file system (`quorlite/console`).
  */
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -67,7 +67,7 @@ export async function buildConsoleFiles() {
 
 export async function bundleConsole(folder) {
   const { page, files } = await buildConsoleFiles();
-  rmSync(folder, { recursive: true, force: true });
+  await rm(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const types = {};
   const texts = {};

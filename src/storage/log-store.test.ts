@@ -1,8 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { type LogStoreHome, testLogStore } from '../../test/conformance/log-store.ts';
-import { openNodeFolder } from '../runtime/servers/files.ts';
+import { diskFolder } from '../../test/kit/disk-folder.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
 import type { LogStore, SyncMode } from './contract.ts';
 import { createFileLogStore } from './file-log/file-log.ts';
@@ -31,17 +28,12 @@ function memoryFolderHome(sync: SyncMode): LogStoreHome {
 }
 
 function nodeHome(sync: SyncMode): LogStoreHome {
-  const path = mkdtempSync(join(tmpdir(), 'quorlite-log-'));
-  const folder = openNodeFolder(path);
-  folder.lock();
+  const { folder, destroy } = diskFolder();
   return {
     store: () =>
       createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes: SEGMENT_BYTES }),
     slackBytes: 2 * SEGMENT_BYTES,
-    destroy() {
-      folder.unlock();
-      rmSync(path, { recursive: true });
-    },
+    destroy,
   };
 }
 

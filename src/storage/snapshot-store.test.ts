@@ -1,11 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import {
   type SnapshotStoreHome,
   testSnapshotStore,
 } from '../../test/conformance/snapshot-store.ts';
-import { openNodeFolder } from '../runtime/servers/files.ts';
+import { diskFolder } from '../../test/kit/disk-folder.ts';
 import { createSnapshotStore } from './checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from './memory-folder.ts';
 
@@ -15,11 +12,10 @@ function memoryHome(): SnapshotStoreHome {
 }
 
 function nodeHome(): SnapshotStoreHome {
-  const path = mkdtempSync(join(tmpdir(), 'quorlite-snapshots-'));
-  const folder = openNodeFolder(path);
+  const { folder, destroy } = diskFolder();
   return {
     store: () => createSnapshotStore({ folder }),
-    destroy: () => rmSync(path, { recursive: true }),
+    destroy,
   };
 }
 

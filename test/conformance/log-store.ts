@@ -16,7 +16,7 @@ export interface LogStoreHome {
    * Simulates a power loss, which drops unsynced data. Absent if the storage cannot simulate it.
    */
   crash?(): void;
-  destroy(): void;
+  destroy(): void | Promise<void>;
 }
 
 /** Entries `from`..`to` of `term`, each with `size` bytes of payload that depend on both. */
@@ -54,8 +54,8 @@ export function wait(start: (done: (error: Error | null) => void) => void): Prom
 export function testLogStore(name: string, create: () => LogStoreHome): void {
   describe(`log store: ${name}`, () => {
     const homes: LogStoreHome[] = [];
-    afterEach(() => {
-      for (const home of homes.splice(0)) home.destroy();
+    afterEach(async () => {
+      for (const home of homes.splice(0)) await home.destroy();
     });
 
     function home(): LogStoreHome {

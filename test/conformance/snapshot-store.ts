@@ -17,7 +17,7 @@ import { wait } from './log-store.ts';
 /** Storage that holds checkpoints across restarts. */
 export interface SnapshotStoreHome {
   store(): SnapshotStore;
-  destroy(): void;
+  destroy(): void | Promise<void>;
 }
 
 /**
@@ -221,8 +221,8 @@ export function testSnapshotStore(
 ): void {
   describe(`snapshot store: ${name}`, () => {
     const homes: SnapshotStoreHome[] = [];
-    afterEach(() => {
-      for (const home of homes.splice(0)) home.destroy();
+    afterEach(async () => {
+      for (const home of homes.splice(0)) await home.destroy();
     });
 
     function home(): SnapshotStoreHome {
@@ -275,14 +275,14 @@ export function testSnapshotStore(
               await wait((done) => receiver.finish(done));
               reader.close();
               if (!behind) expectHolds(target, world);
-              other.destroy();
+              await other.destroy();
             }
             behind = step.do === 'checkpoint' ? false : behind || /page|resize|set/.test(step.do);
           }
           await checkpoint(store, world);
           expectHolds(store, world);
           expectHolds(at.store(), world);
-          at.destroy();
+          await at.destroy();
         }),
         { numRuns: runs },
       );

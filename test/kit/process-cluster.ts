@@ -190,7 +190,9 @@ export class NodeProcess {
   /** Sends a signal and waits for the process to exit. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<Ending | null> {
     if (!this.#child) return null;
-    this.#child.kill(signal);
+    // On Windows, every signal kills abruptly.
+    if (signal === 'SIGTERM' && process.platform === 'win32') this.#child.stdin!.end();
+    else this.#child.kill(signal);
     return this.#ended;
   }
 

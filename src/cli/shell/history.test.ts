@@ -20,11 +20,13 @@ test('history is saved with mode 600, bounded, and loaded newest first', () => {
   const file = join(folder, 'history');
   writeFileSync(file, 'SELECT 0;\n', { mode: 0o644 });
   const lines = Array.from({ length: HISTORY_LINES + 5 }, (_, i) => `SELECT ${i};`);
+  // Windows has no permission bits, and reports this mode for every writable file.
+  const mode = process.platform === 'win32' ? 0o666 : 0o600;
   saveHistory(file, lines);
-  expect(statSync(file).mode & 0o777).toBe(0o600);
+  expect(statSync(file).mode & 0o777).toBe(mode);
   expect(loadHistory(file)).toEqual(lines.slice(0, HISTORY_LINES));
   saveHistory(join(folder, 'new'), lines);
-  expect(statSync(join(folder, 'new')).mode & 0o777).toBe(0o600);
+  expect(statSync(join(folder, 'new')).mode & 0o777).toBe(mode);
 });
 
 test.each([

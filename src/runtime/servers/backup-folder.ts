@@ -4,10 +4,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Dirent } from 'node:fs';
-import { link, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { link, mkdir, open, readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { DIRECTORY_SYNC_MODE, isDiskFailure, renameEntryAsync } from './directory-entries.ts';
 
 /** The directory is created with the first object. */
 export class FolderStore implements BackupStore {
@@ -20,7 +21,7 @@ export class FolderStore implements BackupStore {
   }
 
   async put(key: string, bytes: Bytes): Promise<void> {
-    await this.#write(key, bytes, rename);
+    await this.#write(key, bytes, renameEntryAsync);
   }
 
   create(key: string, bytes: Bytes): Promise<boolean> {
@@ -30,7 +31,7 @@ export class FolderStore implements BackupStore {
       } catch {
         if ((await this.get(key, 1)) !== null) return false;
         // The file system has no hard links.
-        await rename(temporary, path);
+        await renameEntryAsync(temporary, path);
       }
       return true;
     });
@@ -128,12 +129,11 @@ export function plainBytes({ buffer, byteOffset, length }: Uint8Array): Bytes {
 /** Syncs `folder` and its ancestors up to `top`. */
 async function syncFolders(folder: string, top: string): Promise<void> {
   try {
-    const handle = await open(folder);
+    const handle = await open(folder, DIRECTORY_SYNC_MODE);
     await handle.sync().finally(() => handle.close());
   } catch (error) {
-    // Windows and some network file systems cannot sync directories, and an ancestor may be
-    // inaccessible.
-    if (/^(EIO|ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    // Some file systems cannot sync directories, and an ancestor may be inaccessible.
+    if (isDiskFailure(error)) throw error;
   }
   if (folder.length > top.length) await syncFolders(dirname(folder), top);
 }

@@ -70,7 +70,8 @@ describe('a directory on disk', () => {
     expect(kindOf(() => folder.open('none', { create: false }))).toBe('not-found');
     expect(kindOf(() => folder.remove('none'))).toBe('not-found');
     expect(kindOf(() => folder.rename('none', 'other'))).toBe('not-found');
-    expect(kindOf(() => openNodeFolder('/dev/null/x'))).toBe('io');
+    const invalid = process.platform === 'win32' ? join(path, 'a\0b') : '/dev/null/x';
+    expect(kindOf(() => openNodeFolder(invalid))).toBe('io');
   });
 
   it.skipIf(process.platform !== 'linux')(

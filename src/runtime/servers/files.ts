@@ -6,16 +6,14 @@ import {
   fdatasync,
   fdatasyncSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
   readSync,
-  renameSync,
-  rmSync,
   statfsSync,
+  unlinkSync,
   writeSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -25,6 +23,7 @@ import {
   type FileFolder,
   type FileHandle,
 } from '../../platform/files.ts';
+import { codeOf, removeEntry, renameEntry, syncDirectory } from './directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
 
 /**
@@ -63,20 +62,39 @@ const LARGE_FILE_BYTES = 1024 * 1024;
 function removeFile(path: string): void {
   const fd = holdIfLarge(path);
   try {
-    rmSync(path);
+    unlinkSync(path);
   } finally {
     if (fd !== null) close(fd, ignore);
   }
 }
 
 function holdIfLarge(path: string): number | null {
-  // On Windows the name of an open file may persist.
-  if (process.platform === 'win32') return null;
   try {
     return lstatSync(path).size > LARGE_FILE_BYTES ? openSync(path, 'r') : null;
   } catch {
     // A file that cannot be opened may still be removable.
     return null;
+  }
+}
+
+/** Name prefix of files whose removal has begun on Windows. They are not listed. */
+const REMOVED = '.removed-';
+
+/**
+ * On Windows, a removed file may keep its name until its last handle closes. It would be listed, and
+ * could be neither removed again nor recreated. So the file gives up its name first.
+ */
+function removeFileOnWindows(path: string): void {
+  const removed = join(dirname(path), `${REMOVED}${crypto.randomUUID()}`);
+  renameEntry(path, removed);
+  finishRemoval(removed);
+}
+
+function finishRemoval(path: string): void {
+  try {
+    removeEntry(path);
+  } catch {
+    // Another program holds the file. The next `lock` tries again.
   }
 }
 
@@ -101,7 +119,9 @@ class NodeFolder implements FileFolder {
     return guard(this.label, () => {
       const files = readdirSync(this.label, { withFileTypes: true });
       return files
-        .filter((file) => file.isFile() && file.name !== LOCK_FILE)
+        .filter(
+          (file) => file.isFile() && file.name !== LOCK_FILE && !file.name.startsWith(REMOVED),
+        )
         .map((file) => file.name)
         .sort();
     });
@@ -112,11 +132,12 @@ class NodeFolder implements FileFolder {
   }
 
   rename(from: string, to: string): void {
-    guard(this.#path(from), () => renameSync(this.#path(from), this.#path(to)));
+    guard(this.#path(from), () => renameEntry(this.#path(from), this.#path(to)));
   }
 
   remove(name: string): void {
-    guard(this.#path(name), () => removeFile(this.#path(name)));
+    const remove = process.platform === 'win32' ? removeFileOnWindows : removeFile;
+    guard(this.#path(name), () => remove(this.#path(name)));
   }
 
   freeBytes(): number | null {
@@ -138,6 +159,9 @@ class NodeFolder implements FileFolder {
       throw new FileError('locked', `${this.label} is in use by another node of this process`);
     }
     this.#lock = guard(this.label, () => lockFolder(this.label));
+    for (const name of guard(this.label, () => readdirSync(this.label))) {
+      if (name.startsWith(REMOVED)) finishRemoval(this.#path(name));
+    }
   }
 
   unlock(): void {
@@ -227,27 +251,12 @@ function openExisting(path: string): number | null {
   }
 }
 
-/** Windows cannot sync a directory, and orders its metadata writes itself. */
-function syncDirectory(path: string): void {
-  if (process.platform === 'win32') return;
-  const fd = openSync(path, 'r');
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
-}
-
 function guard<T>(path: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
     throw fileError(path, error);
   }
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
 
 const KINDS: Readonly<Record<string, FileErrorKind>> = {

@@ -11,15 +11,13 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { replaceFile } from '../../storage/file-io.ts';
+import { removeEntry, renameEntry } from './directory-entries.ts';
 import { isScratchFile } from './thread-scratch.ts';
 
 /** Prefix of the directories that hold corrupt data. */
@@ -41,13 +39,13 @@ export function finishMoving(folder: FileFolder): void {
 function moveIn(folder: FileFolder): void {
   const from = join(folder.label, RESTORED);
   if (existsSync(join(from, NOTE))) {
-    renameSync(join(from, NOTE), join(folder.label, NOTE));
+    renameEntry(join(from, NOTE), join(folder.label, NOTE));
     folder.syncFolder();
     moveOut(folder);
   }
-  for (const name of readdirSync(from)) renameSync(join(from, name), join(folder.label, name));
+  for (const name of readdirSync(from)) renameEntry(join(from, name), join(folder.label, name));
   folder.syncFolder();
-  rmdirSync(from);
+  removeEntry(from);
 }
 
 function moveOut(folder: FileFolder): void {
@@ -55,7 +53,7 @@ function moveOut(folder: FileFolder): void {
   for (const name of folder.list()) {
     if (name === NOTE) continue;
     if (isScratchFile(name)) folder.remove(name);
-    else renameSync(join(folder.label, name), join(folder.label, target, name));
+    else renameEntry(join(folder.label, name), join(folder.label, target, name));
   }
   folder.syncFolder();
   folder.remove(NOTE);
@@ -87,7 +85,7 @@ const RECOVERED = 'before-recover-';
  * If the disk lacks space for a second copy of the data, only the reason is retained.
  */
 export function moveAside(folder: FileFolder, reason: string): string {
-  for (const name of asides(folder, DAMAGED)) rmSync(join(folder.label, name), { recursive: true });
+  for (const name of asides(folder, DAMAGED)) removeEntry(join(folder.label, name));
   const target = newFolder(folder, DAMAGED, reason);
   replaceFile(folder, NOTE, new TextEncoder().encode(target));
   finishMoving(folder);
@@ -95,7 +93,7 @@ export function moveAside(folder: FileFolder, reason: string): string {
   const free = folder.freeBytes?.() ?? null;
   const files = readdirSync(path).filter((name) => name !== REASON);
   const bytes = files.reduce((sum, name) => sum + statSync(join(path, name)).size, 0);
-  if (free !== null && free < bytes) for (const name of files) rmSync(join(path, name));
+  if (free !== null && free < bytes) for (const name of files) removeEntry(join(path, name));
   return path;
 }
 

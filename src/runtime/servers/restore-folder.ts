@@ -2,7 +2,6 @@
  * Restores a backup into a data directory, by command or with `restoreIfEmpty`. The restore is
  * built in a subdirectory, so a failure or crash changes nothing.
  */
-import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
 import { bootstrapFromReplay, validTokens } from '../../backup/restore/new-cluster.ts';
@@ -17,6 +16,7 @@ import { createFileLogStore } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { removeEntry, renameEntry } from './directory-entries.ts';
 import { openNodeFolder } from './files.ts';
 import { finishMoving, markRestoreAside, RESTORED } from './move-aside.ts';
 import type { OpenStorage } from './storage.ts';
@@ -82,18 +82,18 @@ export async function restoreFolder(
 ): Promise<RestoredFolder> {
   const { folder } = options;
   const work = join(folder.label, WORK);
-  rmSync(work, { recursive: true, force: true });
+  removeEntry(work);
   try {
     const inner = openNodeFolder(work);
     const built = await build({ ...options, folder: inner }, point);
     const reason = `replaced by index ${built.index} of cluster ${built.cluster}`;
     const movedTo = folder.list().length === 0 ? null : markRestoreAside(folder, inner, reason);
-    renameSync(work, join(folder.label, RESTORED));
+    renameEntry(work, join(folder.label, RESTORED));
     folder.syncFolder();
     finishMoving(folder);
     return { ...built, movedTo };
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    removeEntry(work);
   }
 }
 

@@ -65,7 +65,7 @@ test("a reference's locks, listeners and live queries end with it", async () => 
 });
 
 test('all paths of a directory share its node, and other directories do not', async () => {
-  symlinkSync(folder, join(folder, 'link'));
+  symlinkSync(folder, join(folder, 'link'), 'junction');
   const [linked, direct, other] = await Promise.all([
     start({ dataDir: join(folder, 'link', 'data') }),
     start({ dataDir: `${dataDir}/` }),

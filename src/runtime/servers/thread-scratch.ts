@@ -2,7 +2,7 @@
  * Scratch files of worker threads, in the node's data directory. A thread can be terminated at any
  * point, so its owner chooses the file names and removes what the thread leaves.
  */
-import { readdirSync, rmSync, truncateSync } from 'node:fs';
+import { readdirSync, truncateSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { workerData } from 'node:worker_threads';
 import type { Engine } from '../../../wasm/engine.ts';
@@ -10,6 +10,7 @@ import { openScratchSpace } from '../../../wasm/page-store/cached/store.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { SCRATCH_FILE } from '../../storage/limits.ts';
 import { openFileBacking } from '../../storage/page-backing/file.ts';
+import { removeEntry } from './directory-entries.ts';
 import { openNodeFolder } from './files.ts';
 
 /** Cache of each scratch space. Smaller temporary files are never written to disk. */
@@ -41,7 +42,7 @@ export function removeScratch({ directory, prefix }: ScratchPlace): void {
       if (!name.startsWith(prefix) || !isScratchFile(name)) continue;
       // Frees the space even if the runtime leaves a terminated thread's descriptors open.
       truncateSync(join(directory, name));
-      rmSync(join(directory, name));
+      removeEntry(join(directory, name));
     }
   } catch {
     // The directory may be gone. Otherwise the next start removes the files.

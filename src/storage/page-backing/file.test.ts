@@ -1,12 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { testEngineCommands } from '../../../test/conformance/engine-commands.ts';
 import { testEngineFaults } from '../../../test/conformance/engine-faults.ts';
 import { testEngineReaders } from '../../../test/conformance/engine-readers.ts';
 import type { EngineFactory } from '../../../test/conformance/engine-support.ts';
 import { suitePageHash, testPageStore } from '../../../test/conformance/page-store.ts';
+import { diskFolder } from '../../../test/kit/disk-folder.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import {
   type CachedPageStoreOptions,
@@ -14,16 +12,14 @@ import {
   createCachedPageStore,
 } from '../../../wasm/page-store/cached/store.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { openNodeFolder } from '../../runtime/servers/files.ts';
 import { createFaultyFolder, type Fault, type FileOperation } from '../faulty-folder.ts';
 import { createMemoryFolder } from '../memory-folder.ts';
 import { openFileBacking, removeFileBacking } from './file.ts';
 
 const CACHE = 6 * PAGE_SIZE;
-const path = mkdtempSync(join(tmpdir(), 'quorlite-pages-'));
-const folder = openNodeFolder(path);
+const { folder, destroy } = diskFolder();
 let files = 0;
-afterAll(() => rmSync(path, { recursive: true }));
+afterAll(destroy);
 
 function options(maxBytes: number): CachedPageStoreOptions {
   const backing = openFileBacking(folder, `scratch-${++files}`);

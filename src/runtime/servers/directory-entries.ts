@@ -1,0 +1,93 @@
+/** Renames, removes and syncs directory entries, with the precautions that Windows needs. */
+import {
+  closeSync,
+  fsyncSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  unlinkSync,
+} from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+
+/** Pauses between attempts, about two seconds in total. */
+const RETRY_MS = [1, 5, 20, 50, 100, 200, 400, 600, 600];
+
+/** The system's error code, or ''. */
+export function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : '';
+}
+
+/**
+ * The pause before the next attempt. Rethrows `error` if there is to be none. On Windows, virus
+ * scanners and indexers briefly open new files, which makes renames and removals fail.
+ */
+function retryDelay(error: unknown, attempt: number): number {
+  const ms = RETRY_MS[attempt];
+  const isBusy =
+    process.platform === 'win32' && /^(EPERM|EACCES|EBUSY|ENOTEMPTY)$/.test(codeOf(error));
+  if (!isBusy || ms === undefined) throw error;
+  return ms;
+}
+
+function retryWhileBusy(work: () => void): void {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      work();
+      return;
+    } catch (error) {
+      const ms = retryDelay(error, attempt);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+    }
+  }
+}
+
+export function renameEntry(from: string, to: string): void {
+  retryWhileBusy(() => renameSync(from, to));
+}
+
+export async function renameEntryAsync(from: string, to: string): Promise<void> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await rename(from, to);
+    } catch (error) {
+      await setTimeout(retryDelay(error, attempt));
+    }
+  }
+}
+
+/**
+ * Removes a file, a link or a directory tree, if it exists. It replaces `rmSync`, which silently
+ * skips non-ASCII paths in some versions of Node.js 24 on Windows.
+ */
+export function removeEntry(path: string): void {
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) return;
+  if (stats.isDirectory()) for (const name of readdirSync(path)) removeEntry(join(path, name));
+  retryWhileBusy(() => (stats.isDirectory() ? rmdirSync(path) : unlinkSync(path)));
+}
+
+/** Windows syncs only a directory that is open for writing, and not on every file system or runtime. */
+export const DIRECTORY_SYNC_MODE: string = process.platform === 'win32' ? 'r+' : 'r';
+
+/** Whether a sync failed because of the disk, and not because it is unsupported. */
+export function isDiskFailure(error: unknown): boolean {
+  return /^(EIO|ENOSPC|EDQUOT)$/.test(codeOf(error));
+}
+
+/** Makes creations, renames and removals in a directory durable. */
+export function syncDirectory(path: string): void {
+  try {
+    const fd = openSync(path, DIRECTORY_SYNC_MODE);
+    try {
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
+  } catch (error) {
+    if (process.platform !== 'win32' || isDiskFailure(error)) throw error;
+  }
+}
