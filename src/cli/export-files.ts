@@ -3,9 +3,14 @@
  * renamed, so the final name is always complete. Only the owner can read them.
  */
 import { randomBytes } from 'node:crypto';
-import { lstatSync, readdirSync, rmSync } from 'node:fs';
-import { type FileHandle, mkdir, open, rename } from 'node:fs/promises';
+import { lstatSync, readdirSync } from 'node:fs';
+import { type FileHandle, mkdir, open } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import {
+  DIRECTORY_SYNC_MODE,
+  removeEntry,
+  renameEntryAsync,
+} from '../runtime/servers/directory-entries.ts';
 import { amendError, QuorliteError } from '../wire/error.ts';
 import { FILE_MARK } from '../wire/export-format.ts';
 import type { Output } from './output.ts';
@@ -32,7 +37,7 @@ export async function saveExport(chunks: Chunks, to: Destination, output: Output
   const path = resolve(to.path);
   const partial = `${path}.${randomBytes(4).toString('hex')}.partial`;
   const files = new Files();
-  const discard = (): void => rmSync(partial, { recursive: true, force: true });
+  const discard = (): void => removeEntry(partial);
   function interrupted(signal: NodeJS.Signals): void {
     discard();
     process.kill(process.pid, signal);
@@ -42,7 +47,7 @@ export async function saveExport(chunks: Chunks, to: Destination, output: Output
   try {
     await (to.folder ? writeFolder : writeFile)(chunks, partial, files);
     checkFree(to);
-    await rename(partial, path);
+    await renameEntryAsync(partial, path);
     await syncFolder(dirname(path));
   } catch (error) {
     await files.end().catch(() => {});
@@ -132,7 +137,7 @@ class Files {
 
 /** Best effort: Windows cannot sync a directory. */
 async function syncFolder(path: string): Promise<void> {
-  await open(path, 'r')
+  await open(path, DIRECTORY_SYNC_MODE)
     .then((folder) => folder.sync().finally(() => folder.close()))
     .catch(() => {});
 }

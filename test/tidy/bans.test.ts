@@ -116,6 +116,12 @@ describe('shared code is web-standard', () => {
   });
 });
 
+test('files are renamed and removed through the functions that work on Windows', () => {
+  const bans = [{ what: 'rmSync or renameSync', pattern: /\b(?:rm|rename)Sync\b/g }];
+  const all = sources(['src']).filter(({ path }) => !path.endsWith('/directory-entries.ts'));
+  expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
+});
+
 describe('the ban patterns', () => {
   function hits(bans: readonly Ban[], code: string): number {
     const source: Source = { path: 'x.ts', text: code, code, comments: '' };

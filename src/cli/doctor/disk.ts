@@ -7,13 +7,13 @@ import {
   fdatasyncSync,
   mkdtempSync,
   openSync,
-  rmSync,
   statfsSync,
   statSync,
   writeSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { formatBytes } from '../../config/units.ts';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { lockFolder } from '../../runtime/servers/lock.ts';
 import { type Finding, finding, reasonOf } from './finding.ts';
 
@@ -113,7 +113,7 @@ function checkSync(existing: string, sync: string): Finding {
       'put the data directory on a disk that can be written and synced',
     );
   } finally {
-    if (folder !== null) rmSync(folder, { recursive: true, force: true });
+    if (folder !== null) removeEntry(folder);
   }
 }
 

@@ -1,11 +1,12 @@
 /** `quorlite migrate`: creates, checks and applies schema migrations from a directory. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { requireMigrationLevel } from '../../client/migration-level.ts';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
@@ -283,7 +284,7 @@ async function dryRun(
 /** The directory holds a copy of all data, so it is removed on exit, including on a signal. */
 function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-migrate-'));
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  process.once('exit', () => removeEntry(folder));
   process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143));
   return folder;
 }

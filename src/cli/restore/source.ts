@@ -1,5 +1,5 @@
 /** Selects the backup for `restore` and `backup verify`, from a store or through a cluster. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseIdentities } from '../../backup/format/encryption-keys.ts';
@@ -10,6 +10,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { RestorePoint, VerifyRequest } from '../../node/restore-contract.ts';
 import { createServerCodec, openServerStore } from '../../runtime/servers/backup-store.ts';
 import { readSecret } from '../../runtime/servers/config.ts';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { loadEngines } from '../../runtime/servers/engine.ts';
 import { openNodeFolder } from '../../runtime/servers/files.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
@@ -130,7 +131,7 @@ export async function inTemporaryFolder<T>(
   work: (options: ReplayOptions) => Promise<T>,
 ): Promise<T> {
   const path = mkdtempSync(join(tmpdir(), 'quorlite-verify-'));
-  const remove = (): void => rmSync(path, { recursive: true, force: true });
+  const remove = (): void => removeEntry(path);
   function interrupted(signal: NodeJS.Signals): void {
     remove();
     process.kill(process.pid, signal);
