@@ -1,4 +1,4 @@
-/** Follows the README of each project in `examples/`, with the packed package. Only the port numbers are replaced. */
+/** Follows the README of each project in `examples/`, with the packed package. Only the ports and the tarball's path are replaced. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,12 +29,14 @@ const env = {
 };
 
 let scratch = '';
+let tarball = '';
 const started: App[] = [];
 
 beforeAll(async () => {
   ensureBuilt();
   scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
   await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
+  tarball = join(scratch, readdirSync(scratch)[0]!);
 });
 afterEach(() => Promise.all(started.splice(0).map((app) => app.stop('SIGKILL'))));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -70,7 +72,7 @@ class App {
 }
 
 async function copyExample(name: string) {
-  const cwd = join(scratch, 'examples', name);
+  const cwd = join(scratch, name);
   cpSync(join(ROOT, 'examples', name), cwd, { recursive: true });
   const free = await freePorts(8);
   const withPorts = (text: string) =>
@@ -80,7 +82,9 @@ async function copyExample(name: string) {
   }
   const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
   return {
-    blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) => withPorts(code)),
+    blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) =>
+      withPorts(code).replace('/path/to/quorlite.tgz', tarball),
+    ),
     start: (command: string) => new App(command, cwd),
     url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
     shell,

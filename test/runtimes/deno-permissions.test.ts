@@ -56,7 +56,7 @@ describe.skipIf(runtime.missing !== '')(`Deno ${runtime.missing}`, () => {
   test('a server locks its folder against every runtime, and they against it', async () => {
     const [, flags] = lines;
     const allowed = flags!
-      .slice(0, flags!.indexOf('npm:quorlite'))
+      .slice(0, flags!.indexOf('node_modules/quorlite/dist/node/quorlite.js'))
       .map((flag) => flag.replace(/^-W=.*/, '-W').replace(/^(-N=.*):\d+$/, '$1'));
     const restricted = [...deno, '--no-prompt', ...allowed, MAIN];
     const node = [process.execPath, MAIN];

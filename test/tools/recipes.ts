@@ -51,7 +51,7 @@ function withoutInstalls(commands: string): string {
   const installed = [
     ...Object.entries(dependencies).map(([name, version]) => `${name}@${version}`),
     ...readFileSync(join(HERE, 'requirements.txt'), 'utf8').split('\n'),
-    'quorlite',
+    '/path/to/quorlite.tgz',
     'kysely',
   ];
   return commands.replace(INSTALL, (_, packages: string) => {
