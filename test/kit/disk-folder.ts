@@ -1,10 +1,9 @@
 /** A temporary directory on disk, for tests that abandon open files as a crash does. */
-import { mkdtempSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { FileFolder, FileHandle } from '../../src/platform/files.ts';
-import { openNodeFolder } from '../../src/runtime/servers/files.ts';
+import { filesClosed, openNodeFolder } from '../../src/runtime/servers/files.ts';
 
 export function diskFolder(): { folder: FileFolder; destroy(): Promise<void> } {
   const folder = openNodeFolder(mkdtempSync(join(tmpdir(), 'quorlite-folder-')));
@@ -17,12 +16,12 @@ export function diskFolder(): { folder: FileFolder; destroy(): Promise<void> } {
   folder.lock();
   return {
     folder,
-    destroy() {
+    async destroy() {
       // Windows cannot remove a directory with open files.
       for (const handle of handles) handle.close();
       folder.unlock();
-      // A file closes only after its running sync.
-      return rm(folder.label, { recursive: true, maxRetries: 20 });
+      await filesClosed(folder);
+      rmSync(folder.label, { recursive: true });
     },
   };
 }

@@ -68,6 +68,12 @@ test('a file that is removed while it is open stays readable, and frees its name
   expect(removed.read(new Uint8Array(9), 0)).toBe(3);
 });
 
+test('the directory can be deleted after a file is closed during its sync', async () => {
+  const other = diskFolder();
+  other.folder.open('file', { create: true }).syncAsync(() => {});
+  await expect(other.destroy()).resolves.toBeUndefined();
+});
+
 test('the next start completes an interrupted removal', () => {
   folder.rename('old', '.removed-1');
   folder.unlock();

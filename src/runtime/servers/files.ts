@@ -17,6 +17,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import {
   FileError,
   type FileErrorKind,
@@ -34,6 +35,15 @@ export function openNodeFolder(path: string): FileFolder {
   const absolute = resolve(path);
   guard(absolute, () => createFolder(absolute));
   return new NodeFolder(absolute);
+}
+
+/**
+ * Waits for background syncs, which keep their files open. Until then, Windows can neither move nor
+ * delete the directory. Call it after the folder's stores are closed.
+ */
+export async function filesClosed(folder: FileFolder | undefined): Promise<void> {
+  if (process.platform !== 'win32' || !(folder instanceof NodeFolder)) return;
+  while (folder.backgroundCalls > 0) await setTimeout(1);
 }
 
 /** Creates a directory and its missing parents, and syncs each new name (rule D7). */
@@ -100,6 +110,8 @@ function finishRemoval(path: string): void {
 
 class NodeFolder implements FileFolder {
   readonly label: string;
+  /** Syncs and closes of its files that are running on the thread pool. */
+  backgroundCalls = 0;
   #lock: FolderLock | null = null;
 
   constructor(path: string) {
@@ -111,7 +123,7 @@ class NodeFolder implements FileFolder {
     return guard(path, () => {
       const fd = openExisting(path) ?? (options.create ? openSync(path, 'wx+', 0o600) : null);
       if (fd === null) throw new FileError('not-found', `${path} does not exist`);
-      return new NodeFile(fd, path);
+      return new NodeFile(fd, path, this);
     });
   }
 
@@ -177,13 +189,15 @@ class NodeFolder implements FileFolder {
 class NodeFile implements FileHandle {
   readonly #fd: number;
   readonly #path: string;
+  readonly #folder: NodeFolder;
   #closed = false;
   /** Syncs running on the thread pool. The descriptor must stay open until they finish. */
   #syncs = 0;
 
-  constructor(fd: number, path: string) {
+  constructor(fd: number, path: string, folder: NodeFolder) {
     this.#fd = fd;
     this.#path = path;
+    this.#folder = folder;
   }
 
   size(): number {
@@ -221,9 +235,11 @@ class NodeFile implements FileHandle {
   syncAsync(done: (error: FileError | null) => void): void {
     const fd = this.#open();
     this.#syncs++;
+    this.#folder.backgroundCalls++;
     fdatasync(fd, (error) => {
       this.#syncs--;
-      if (this.#closed && this.#syncs === 0) close(fd, ignore);
+      if (this.#closed && this.#syncs === 0) close(fd, () => this.#folder.backgroundCalls--);
+      else this.#folder.backgroundCalls--;
       done(error === null ? null : fileError(this.#path, error));
     });
   }

@@ -31,6 +31,7 @@ import { heal } from './auto-heal.ts';
 import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
+import { filesClosed } from './files.ts';
 import { provideFileImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
@@ -157,6 +158,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
     async release() {
       mount.terminate();
       await closing;
+      await filesClosed(storage.folder);
       storage.close();
     },
   });
