@@ -63,6 +63,7 @@ const TIERS = {
       'bundle sizes': ['scripts/sizes.mjs'],
     },
   },
+  platforms: { packages: ['test/platforms'] },
   campaigns: {
     packages: ['test/runtimes', 'test/frameworks'],
     campaigns: {
@@ -122,8 +123,9 @@ async function install(directory) {
   if (changedAt('node_modules/.package-lock.json') > changedAt('package-lock.json')) return;
   // Only the runtimes need their install scripts, which put the binaries in place.
   const scripts = directory === 'test/runtimes' ? [] : ['--ignore-scripts'];
+  const cpu = directory === 'test/platforms' ? ['--cpu=arm64'] : [];
   const npm = { command: 'npm', shell: process.platform === 'win32' };
-  await step(`install ${directory}`, ['ci', ...scripts, '--prefix', directory], npm);
+  await step(`install ${directory}`, ['ci', ...scripts, ...cpu, '--prefix', directory], npm);
 }
 
 /** Returns Vitest's JSON report, or null if Vitest wrote none. */

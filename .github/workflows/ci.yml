@@ -38,7 +38,9 @@ jobs:
           - tier: integration
             tools: sqlite3 prometheus
           - tier: runtimes
-            tools: sqlite3 webkit2gtk-driver xvfb
+            tools: sqlite3
+          - tier: platforms
+            tools: webkit2gtk-driver xvfb qemu-user libstdc++6-arm64-cross
           - tier: compat
             tools: sqlite3
     name: ${{ matrix.tier }}

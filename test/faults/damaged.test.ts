@@ -20,6 +20,7 @@ import {
   type NodeProcess,
   ProcessCluster,
   patientClient,
+  SLOWDOWN,
 } from '../kit/process-cluster.ts';
 
 const FAILED = 1;
@@ -94,7 +95,9 @@ async function untilVoter(node: NodeProcess): Promise<void> {
   });
 }
 
-test('a single node whose log is missing exits, names the missing files, and does not suggest peers', async () => {
+test('a single node whose log is missing exits, names the missing files, and does not suggest peers', {
+  timeout: 120_000 * SLOWDOWN,
+}, async () => {
   await startCluster(1);
   const [node] = cluster.nodes;
   await client.snapshot();
@@ -109,9 +112,11 @@ test('a single node whose log is missing exits, names the missing files, and doe
     );
     expect(node!.output).not.toMatch(/peers|waiting/);
   }
-}, 120_000);
+});
 
-test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing log, and a missing identity', async () => {
+test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing log, and a missing identity', {
+  timeout: 240_000 * SLOWDOWN,
+}, async () => {
   await startCluster(3);
   const [node] = await cluster.followers();
   const damages: readonly ((node: NodeProcess) => void)[] = [
@@ -147,9 +152,11 @@ test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing lo
     expect(kept).toHaveLength(1);
     expect(readdirSync(join(node!.dataDir, kept[0]!))).toContain('reason.txt');
   }
-}, 240_000);
+});
 
-test('without autoHeal a damaged node stops and reports the remedy', async () => {
+test('without autoHeal a damaged node stops and reports the remedy', {
+  timeout: 120_000 * SLOWDOWN,
+}, async () => {
   await startCluster(3, ['--no-auto-heal']);
   const [node] = await cluster.followers();
   await node!.stop();
@@ -158,9 +165,11 @@ test('without autoHeal a damaged node stops and reports the remedy', async () =>
   expect(await node!.ended).toBe(FAILED);
   expect(node!.output).toContain(`error CORRUPT: ${file} at offset`);
   expect(node!.output).toMatch(/it rejoins as a new replica/);
-}, 120_000);
+});
 
-test('when two of three nodes are damaged, both stop and leave their files untouched', async () => {
+test('when two of three nodes are damaged, both stop and leave their files untouched', {
+  timeout: 120_000 * SLOWDOWN,
+}, async () => {
   await startCluster(3);
   const two = await cluster.followers();
   await Promise.all(two.map((node) => node.stop()));
@@ -175,4 +184,4 @@ test('when two of three nodes are damaged, both stop and leave their files untou
     expect(node.output).toMatch(/the other nodes have no quorum without this one/);
   }
   expect(two.map((node) => filesOf(node, /^(log|checkpoint|identity)/).sort())).toEqual(before);
-}, 120_000);
+});

@@ -8,7 +8,7 @@ import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
-import { ProcessCluster } from '../kit/process-cluster.ts';
+import { ProcessCluster, SLOWDOWN } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 
 const CLIENTS = 4;
@@ -70,7 +70,7 @@ async function exportHash(url: string, index: number): Promise<{ index: number; 
 }
 
 test('no acknowledged write is lost or duplicated when leaders and then all nodes are killed', {
-  timeout: 90_000,
+  timeout: 90_000 * SLOWDOWN,
   ...proves(['Acknowledged writes survive a crash', 'Leader failover'], 'Node 20'),
 }, async () => {
   cluster = await ProcessCluster.create(3);

@@ -14,6 +14,8 @@ import { engineUnderTest } from './engine.ts';
 
 /** The built command. */
 export const MAIN: string = join(import.meta.dirname, '../../dist/node/quorlite.js');
+/** Multiplies the timeouts of tests that also run under Wine, where processes start slowly. */
+export const SLOWDOWN: number = process.env['WINEPREFIX'] && process.platform === 'win32' ? 8 : 1;
 const POLL_MS = 20;
 /** Call timeout of `patientClient`. */
 const PATIENCE_MS = 60_000;

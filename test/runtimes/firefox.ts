@@ -25,7 +25,13 @@ interface Answer {
 /** Starts it without a window; `isPrivate`: all its windows are private ones. */
 export async function launchFirefox({ isPrivate }: { isPrivate: boolean }): Promise<DrivenBrowser> {
   const profile = mkdtempSync(join(tmpdir(), 'quorlite-firefox-'));
-  const preferences = { 'browser.privatebrowsing.autostart': isPrivate };
+  const preferences = {
+    'browser.privatebrowsing.autostart': isPrivate,
+    // Keeps Firefox from contacting its online services.
+    'network.dns.disabled': true,
+    'network.connectivity-service.enabled': false,
+    'network.proxy.type': 0,
+  };
   const lines = Object.entries(preferences).map(
     ([name, value]) => `user_pref("${name}", ${value});`,
   );

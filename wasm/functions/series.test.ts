@@ -101,7 +101,7 @@ test.skipIf(spawnSync('sqlite3', ['-version']).status !== 0)(
       input: queries.join(';\n'),
       encoding: 'utf8',
     });
-    expect(queries.map((sql) => all(writer, sql)[0]![0])).toEqual(output.trim().split('\n'));
+    expect(queries.map((sql) => all(writer, sql)[0]![0])).toEqual(output.trim().split(/\r?\n/));
   },
 );
 

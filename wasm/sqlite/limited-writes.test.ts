@@ -99,7 +99,7 @@ test.skipIf(!HAS_REFERENCE).each([...'twrsvf'])(
       input: input.join('\n'),
       encoding: 'utf8',
     });
-    const expected = output.split('#\n');
+    const expected = output.replaceAll('\r\n', '\n').split('#\n');
     for (const [i, sql] of statements.entries()) {
       writer.exec('BEGIN');
       const lines = [...run(sql), ...run(content)].map((row) => row.join('|'));

@@ -56,6 +56,8 @@ describe('the data directory', () => {
     ['M\ufffdnchen', /dataDir .* could not be decoded/],
   ])('the garbled name %j is rejected unless it exists', (name, message) => {
     expect(() => dataDir(name)).toThrow(message);
+    // Windows allows no control characters in names.
+    if (process.platform === 'win32' && /\p{Cc}/u.test(name)) return;
     mkdirSync(join(folder, name));
     expect(dataDir(name)).toBe(join(folder, name));
     rmSync(join(folder, name), { recursive: true });

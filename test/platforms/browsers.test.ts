@@ -1,13 +1,16 @@
 /** Nodes in Firefox and in WebKit, where they are installed: what is most likely to differ from Chromium. */
-import { beforeAll, describe, expect, test } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import { eventually } from '../kit/process-cluster.ts';
+import { eventually, freePorts } from '../kit/process-cluster.ts';
+import type { DrivenBrowser, DrivenPage } from '../runtimes/browser-driver.ts';
+import { type FileServer, ISOLATED, serveFiles } from '../runtimes/chromium.ts';
+import { FIREFOX, launchFirefox } from '../runtimes/firefox.ts';
+import { passStorageSuites } from '../runtimes/storage-suites.ts';
+import { launchWebKit, WEBKIT } from '../runtimes/webkit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import type { DrivenBrowser, DrivenPage } from './browser-driver.ts';
-import { type FileServer, ISOLATED, serveFiles } from './chromium.ts';
-import { FIREFOX, launchFirefox } from './firefox.ts';
-import { passStorageSuites } from './storage-suites.ts';
-import { launchWebKit, WEBKIT } from './webkit.ts';
 
 const BROWSERS = [
   { name: 'Firefox', program: FIREFOX, launch: () => launchFirefox({ isPrivate: false }) },
@@ -131,6 +134,51 @@ for (const { name, program, launch } of BROWSERS) {
       await page.close();
       await server.shutdown();
     }, 60_000);
+
+    test('offline writes survive a reload and a takeover, and are applied once or rejected', async () => {
+      const token = 'the API secret of this suite';
+      const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-offline-'));
+      const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+      const serve = () =>
+        startNode({ dataDir, listen, secretApi: token, origins: [files.url], log: 'silent' });
+      let server = await serve();
+      onTestFinished(() => server.shutdown().finally(() => rmSync(dataDir, { recursive: true })));
+      await server.client.batch('CREATE TABLE t (x); CREATE TABLE names (name TEXT PRIMARY KEY)');
+      const config = JSON.stringify({ observe: [server.url], token, offline: true });
+      const first = await openTab();
+      await start(first, config);
+      await first.evaluate('node.client.ready({ timeoutMs: 50000 })');
+      await first.evaluate(
+        "node.client.execute('INSERT INTO t VALUES (1)').then((result) => result.confirmed)",
+      );
+      await server.shutdown();
+      await write(first, 'INSERT INTO t VALUES (2)');
+      await write(first, "INSERT INTO names VALUES ('ada')");
+
+      await first.reload();
+      await load(first);
+      await start(first, config);
+      const second = await openTab();
+      expect(await start(second, config)).toBe(false);
+      await write(second, 'INSERT INTO t VALUES (3)');
+      await first.close();
+      await write(second, 'INSERT INTO t VALUES (4)');
+      const rows = [1, 2, 3, 4].map((x) => ({ x }));
+      expect(await second.evaluate("node.client.query('SELECT x FROM t')")).toEqual(rows);
+      const status = () =>
+        expect.poll(() => second.evaluate('node.sync.status()'), { timeout: 60_000 });
+      await status().toMatchObject({ online: false, pending: 4 });
+
+      // Without a listener, so that this write comes before the device's.
+      server = await startNode({ dataDir, log: 'silent' });
+      await server.client.execute("INSERT INTO names VALUES ('ada')");
+      await server.shutdown();
+      server = await serve();
+      await status().toMatchObject({ online: true, pending: 0, rejected: 1 });
+      expect(await server.client.query('SELECT x FROM t')).toEqual(rows);
+      await second.evaluate('node.shutdown()');
+      await second.close();
+    }, 240_000);
 
     test('the log, checkpoint, identity and page stores pass their suites', async () => {
       expect(await passStorageSuites((url) => browser.open(url))).not.toEqual([]);
