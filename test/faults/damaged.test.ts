@@ -11,7 +11,7 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { forgetLog } from '../kit/compact-log.ts';
@@ -163,7 +163,7 @@ test('without autoHeal a damaged node stops and reports the remedy', {
   const file = spoil(node!, MARK);
   node!.launch();
   expect(await node!.ended).toBe(FAILED);
-  expect(node!.output).toContain(`error CORRUPT: ${file} at offset`);
+  expect(node!.output).toContain(`error CORRUPT: ${node!.dataDir}/${basename(file)} at offset`);
   expect(node!.output).toMatch(/it rejoins as a new replica/);
 });
 
