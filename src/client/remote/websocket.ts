@@ -7,7 +7,8 @@ import type { ClientLinkEvents } from './runtime.ts';
  */
 export interface WebSocketLike {
   binaryType: string;
-  readonly bufferedAmount: number;
+  /** Missing in Workers. */
+  readonly bufferedAmount?: number;
   send(data: Uint8Array): void;
   close(code?: number, reason?: string): void;
   onopen: ((event: never) => void) | null;
@@ -87,7 +88,7 @@ export function dialWebSocket(
       if (isOpen && !over) socket.send(bytes);
     },
     get bufferedBytes() {
-      return socket.bufferedAmount;
+      return socket.bufferedAmount ?? 0;
     },
     close,
   };
