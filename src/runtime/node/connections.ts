@@ -10,11 +10,12 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ReadClient } from '../../node/contract.ts';
+import { SLOWEST_BYTES_PER_MS } from '../../wire/slow-transfer.ts';
 
 export interface ConnectionOptions {
   /** Timeout for receiving the headers, counted in ticks of `TICK_MS`. */
   readonly headersMs: number;
-  /** Timeout for receiving the whole request. */
+  /** How far a request body may fall behind the slowest supported rate. */
   readonly requestMs: number;
   /** Limit on unread response bytes, across all connections. */
   readonly maxUnreadBytes: number;
@@ -46,6 +47,8 @@ interface ConnectionState extends ReadClient {
   idleFrom: number;
   /** Ticks counted towards the current timeout. */
   ticks: number;
+  /** Bytes read at the previous tick. */
+  bytesRead: number;
 }
 
 /** Call it before `server` listens. */
@@ -59,6 +62,10 @@ export function watchConnections(server: Server, options: ConnectionOptions): Co
   function tick(): void {
     for (const [socket, state] of connections) {
       const limit = currentTimeout(socket, state);
+      const earned = (socket.bytesRead - state.bytesRead) / SLOWEST_BYTES_PER_MS / TICK_MS;
+      state.bytesRead = socket.bytesRead;
+      // A fast start earns no time for a later stall.
+      if (state.requests > 0) state.ticks = Math.max(0, state.ticks - earned);
       if (limit === 0) state.ticks = 0;
       else if (++state.ticks * TICK_MS > limit) options.expired(socket);
     }
@@ -135,6 +142,7 @@ function newState(): ConnectionState {
     request: null,
     idleFrom: -1,
     ticks: 0,
+    bytesRead: 0,
     get bufferedBytes() {
       let bytes = 0;
       for (const { writableLength } of responses) bytes += writableLength;

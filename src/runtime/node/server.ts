@@ -26,7 +26,7 @@ import {
   type UpgradeHandler,
 } from './upgrade.ts';
 
-/** Timeout for receiving a whole request, including its body. */
+/** Timeout of a request body that stalls or trickles. */
 const REQUEST_MS = 120_000;
 /**
  * Slightly longer than the usual idle timeout of proxies, so that they never reuse a closed
@@ -147,7 +147,9 @@ function bind(server: Listener, host: string, port: number): Promise<void> {
 }
 
 function refuseTimedOut(socket: Duplex): void {
-  refuseSocket(socket, new QuorliteError('BAD_REQUEST', 'the request did not arrive in time'), 408);
+  const hint = 'the link stalled or is too slow: send the request again';
+  const error = new QuorliteError('BAD_REQUEST', 'the request did not arrive in time', { hint });
+  refuseSocket(socket, error, 408);
 }
 
 /** Handles errors of Node's HTTP parser: malformed requests and oversized headers. */

@@ -3,6 +3,7 @@
  * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
  */
 
+import { UnreadBytes } from '../../../wire/slow-transfer.ts';
 import type { Call, OpenResource } from '../../context.ts';
 import { responseHeaders } from '../../responses.ts';
 import { runInSlices } from '../../time-slice.ts';
@@ -57,6 +58,7 @@ function rest(
   let timer: ReturnType<typeof setTimeout> | undefined;
   let release: (() => void) | null = null;
   let isOver = false;
+  const unread = new UnreadBytes();
   const resource: OpenResource = { isBusy: true, drain: end };
   api.resources.add(resource);
   if (entries.needsStream) open.cursor = new Promise((resolve) => (release = resolve));
@@ -79,8 +81,9 @@ function rest(
   }
 
   function send(controller: ReadableStreamDefaultController<Uint8Array>, chunk: Uint8Array): void {
+    unread.sent(chunk.length);
     controller.enqueue(chunk);
-    timer = setTimeout(end, STREAM_IDLE_MS);
+    timer = setTimeout(end, unread.stretch(STREAM_IDLE_MS));
   }
 
   return new ReadableStream({
