@@ -41,8 +41,10 @@ export const LIMIT_HELP: { readonly [N in LimitName]: string } = {
   transactionIdleMs: 'Idle time between two calls of an interactive transaction',
   transactionMs: 'Total duration of an interactive transaction',
   maxTransactions: 'Interactive transactions that are open or waiting for the write lock',
-  pinIdleMs: 'How long an idle reader may hold its read snapshot',
-  pinMs: 'How long any reader may hold its read snapshot',
+  pinIdleMs:
+    'How long an idle reader may hold its read snapshot. A stream gets as long again per MiB that may be in transit',
+  pinMs:
+    'How long any reader may hold its read snapshot, not counting the transfer of rows at 32 kbit/s or more',
   maxPinBytes:
     'Old page versions retained for readers and transactions; above it, the oldest fails with SNAPSHOT_TOO_OLD or TRANSACTION_ENDED',
   requestTimeoutMs: 'Timeout of a request that does not specify one',

@@ -350,9 +350,9 @@ test('the same seed gives the same run', () => {
 });
 
 describe('streams', () => {
-  function openStream(cluster: VirtualCluster, id: number): QueryStream {
+  function openStream(cluster: VirtualCluster, id: number, sql = 'SELECT id FROM t'): QueryStream {
     let stream: QueryStream | null = null;
-    const request = { sql: 'SELECT id FROM t', consistency: 'stale', timeoutMs: 1000 } as const;
+    const request = { sql, consistency: 'stale', timeoutMs: 1000 } as const;
     cluster.opened(id).service.stream(request, (error, opened) => {
       if (error) throw error;
       stream = opened;
@@ -379,6 +379,25 @@ describe('streams', () => {
     expect(next(cluster, stream, 4)).toEqual({ rows: 4, done: false });
     cluster.world.run(6000);
     expect(next(cluster, stream, 4)).toMatchObject({ code: 'SNAPSHOT_TOO_OLD' });
+  });
+
+  test('a stream outlasts the pin limits while its rows are in transit, unless it trickles', () => {
+    const cluster = founded(62, { limits: { pinIdleMs: 5000, pinMs: 8000 } });
+    for (let i = 0; i < 10; i++)
+      cluster.execute(1, 'INSERT INTO t VALUES (?, ?)', [i, 'x'.repeat(i < 5 ? 1 : 400_000)]);
+    const trickling = openStream(cluster, 1, 'SELECT v FROM t');
+    for (let i = 0; i < 3; i++) {
+      expect(next(cluster, trickling, 1)).toEqual({ rows: 1, done: false });
+      cluster.world.run(3000);
+    }
+    expect(next(cluster, trickling, 1)).toMatchObject({ code: 'SNAPSHOT_TOO_OLD' });
+    const slow = openStream(cluster, 1, 'SELECT v FROM t WHERE id >= 5');
+    for (let i = 0; i < 3; i++) {
+      expect(next(cluster, slow, 1)).toEqual({ rows: 1, done: false });
+      cluster.world.run(6000);
+    }
+    cluster.world.run(6000);
+    expect(next(cluster, slow, 1)).toMatchObject({ code: 'SNAPSHOT_TOO_OLD' });
   });
 
   test('the oldest stream expires when readers pin too many old pages', () => {

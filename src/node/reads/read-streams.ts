@@ -1,7 +1,7 @@
 /**
  * Row streams, and the limits on the snapshots that they pin: idle time (`pinIdleMs`), age
  * (`pinMs`) and the total size of old pages (`maxPinBytes`). A stream over a limit, or the oldest
- * for `maxPinBytes`, fails with `SNAPSHOT_TOO_OLD`.
+ * for `maxPinBytes`, fails with `SNAPSHOT_TOO_OLD`. Both times allow for rows on a slow link.
  * A stream runs in slices. If its first batch takes more than one slice, it moves to a thread. No
  * row has been returned yet, so it can restart there on the same snapshot.
  */
@@ -9,6 +9,8 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { DetachedRead, ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
 import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { memoryOf } from '../../wire/live.ts';
+import { SLOWEST_BYTES_PER_MS, UnreadBytes } from '../../wire/slow-transfer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryStream } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
@@ -27,6 +29,9 @@ interface Held {
   waiting: boolean;
   /** No row has been returned yet. */
   readonly silent: boolean;
+  readonly unread?: UnreadBytes;
+  /** The part of its age in which the consumer was receiving rows. */
+  transferMs?(now: number): number;
   end(error: QuorliteError): void;
 }
 
@@ -101,8 +106,9 @@ export class ReadStreams {
     const { pinIdleMs, pinMs, maxPinBytes } = this.#deps.limits;
     for (const held of this.#held) {
       if (held.waiting) held.usedAt = now;
-      if (now - held.usedAt > pinIdleMs) this.#end(held, `was idle for ${pinIdleMs} ms`);
-      else if (now - held.openedAt <= pinMs) continue;
+      const idleMs = held.unread?.stretch(pinIdleMs) ?? pinIdleMs;
+      if (now - held.usedAt > idleMs) this.#end(held, `was idle for ${idleMs} ms`);
+      else if (now - held.openedAt - (held.transferMs?.(now) ?? 0) <= pinMs) continue;
       else if (held.waiting && held.silent) this.#endWith(held, endless(pinMs));
       else this.#end(held, `is older than ${pinMs} ms`);
     }
@@ -147,6 +153,10 @@ class RowStream implements QueryStream, Held, RunningRead {
   usedAt: number;
   waiting = false;
   silent = true;
+  readonly unread = new UnreadBytes();
+  #sentBytes = 0;
+  /** Total time between a batch and the request for the next. */
+  #pausedMs = 0;
   readonly #deps: LongReadDeps;
   /** Null if the stream has been in a thread from its start. */
   readonly #cursor: ReadCursor | null;
@@ -216,11 +226,19 @@ class RowStream implements QueryStream, Held, RunningRead {
     };
   }
 
+  transferMs(now: number): number {
+    return Math.min(this.#pausedMs + now - this.usedAt, this.#sentBytes / SLOWEST_BYTES_PER_MS);
+  }
+
   next(maxRows: number, callback: PortionCallback): void {
+    this.#pausedMs += this.#deps.now() - this.usedAt;
     this.waiting = true;
     this.#portion(maxRows, [], (error, rows, done) => {
       this.waiting = false;
       this.silent = false;
+      const bytes = memoryOf(rows);
+      this.#sentBytes += bytes;
+      this.unread.sent(bytes);
       this.usedAt = this.#deps.now();
       callback(error, rows, done);
     });
