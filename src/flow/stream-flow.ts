@@ -93,7 +93,10 @@ export function offersFlow(message: Uint8Array): boolean {
   return isOffered;
 }
 
-function laneOf(message: Uint8Array, { type, request, from, body, end }: FrameBounds): number {
+export function laneOf(
+  message: Uint8Array,
+  { type, request, from, body, end }: FrameBounds,
+): number {
   switch (type) {
     case StreamFrame.write:
       return laneOfWrite(new ByteReader(message, body, end));

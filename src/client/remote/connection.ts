@@ -202,7 +202,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   get link(): LinkStatus {
     const rttMs = this.#rttMs === Infinity ? 0 : this.#rttMs;
-    return this.#flow?.status ?? plainLinkStatus(rttMs, this.#progressAt);
+    const progressAt = this.#link.isUploading
+      ? this.#options.runtime.monotonicMs()
+      : this.#progressAt;
+    return this.#flow?.status ?? plainLinkStatus(rttMs, progressAt);
   }
 
   /** Whether it has continued a transfer of an earlier connection. */
@@ -236,6 +239,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       this.threw(error);
     }
     this.#flush();
+  }
+
+  fellBack(): void {
+    if (this.#state === 'connecting') this.#startHandshakeTimer();
   }
 
   receiving(): void {
@@ -419,7 +426,12 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       // A round trip for the ping, one for the queue on the link, and one for a retransmission.
       const linkMs = this.#rttMs > LOCAL_RTT_MS ? 3 * Math.min(this.#rttMs, limits.connectMs) : 0;
       const overdueMs = this.#pingAgeMs - limits.pongMs - linkMs;
-      if (overdueMs < 0 || (overdueMs < limits.graceMs && isUrgent && !this.#canMove()))
+      // An HTTP upload has no window, so it fills the queue of a slow link.
+      const isQueued = linkMs > 0 && this.#link.isUploading;
+      if (
+        overdueMs < 0 ||
+        (overdueMs < limits.graceMs && (isQueued || (isUrgent && !this.#canMove())))
+      )
         this.#watchSilence();
       else this.#fail(unreachable(this.url, 'the node stopped responding'));
     });

@@ -10,6 +10,8 @@ export interface ClientLink extends Link {
    * authenticates the node.
    */
   readonly carriesToken?: boolean | undefined;
+  /** Whether it is sending a large message whose progress it cannot see. */
+  readonly isUploading?: boolean | undefined;
 }
 
 /** The reason why a server rejects a client, in the error format of the HTTP API. */
@@ -26,6 +28,8 @@ export interface ClientLinkEvents extends LinkEvents {
   refused?(problem: NodeProblem): void;
   /** The runtime threw an exception that is not a network error. If present, it is called instead of `closed`. */
   threw?(error: unknown): void;
+  /** The WebSocket upgrade was refused, and the handshake starts over with HTTP requests. */
+  fellBack?(): void;
 }
 
 export interface ClientClock {

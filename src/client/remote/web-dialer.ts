@@ -84,6 +84,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
           hasResponded = true;
           events.message(bytes);
         },
+        receiving: (bytes) => events.receiving?.(bytes),
         refused: refuse,
         threw,
         closed: (problem) => fail(hasResponded ? problem : reason || problem),
@@ -107,7 +108,11 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
       // A runtime may define `WebSocket` without supporting it.
       threw: (error) => (maySendToken(token, url) ? overHttp('') : threw(error)),
-      closed: (reason) => (isOpen ? events.closed(reason) : overHttp(reason)),
+      closed(reason) {
+        if (isOpen) return events.closed(reason);
+        events.fellBack?.();
+        overHttp(reason);
+      },
     });
     link = socket;
     return {
@@ -117,6 +122,9 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
       get carriesToken() {
         return link.carriesToken;
+      },
+      get isUploading() {
+        return link.isUploading;
       },
       close(reason) {
         isOver = true;

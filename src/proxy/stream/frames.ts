@@ -72,7 +72,9 @@ export function preferenceOf(message: Uint8Array, { type, body, end }: FrameBoun
 /** The strictest preference among the frames of a message. */
 export function preferenceOfMessage(message: Uint8Array): Preference {
   try {
-    const all = framesOf(message).map((frame) => preferenceOf(message, frame));
+    const all = framesOf(message)
+      .filter(({ type }) => type !== StreamFrame.ping)
+      .map((frame) => preferenceOf(message, frame));
     if (all.length === 0 || all.includes('leader')) return 'leader';
     return all.includes('follower') ? 'follower' : 'copy';
   } catch {
