@@ -1,20 +1,25 @@
 /** HTTP requests with a timeout, for the command line. */
 
 /**
- * The timeout includes reading the body. Unlike with `AbortSignal.timeout`, the timer keeps the
+ * The timeout includes reading the body, unless `read` restarts it. Unlike with `AbortSignal.timeout`, the timer keeps the
  * process alive, so a hung connection produces an error and not a silent exit.
  */
 export async function fetchWithTimeout<T>(
   url: string,
   ms: number,
-  read: (response: Response) => Promise<T>,
+  read: (response: Response, restart: () => void) => Promise<T>,
   init: RequestInit = {},
   send: typeof fetch = fetch,
 ): Promise<T> {
   const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(new Error(`no response within ${ms} ms`)), ms);
+  const expire = (): void => controller.abort(new Error(`no response within ${ms} ms`));
+  let timer = setTimeout(expire, ms);
+  function restart(): void {
+    clearTimeout(timer);
+    timer = setTimeout(expire, ms);
+  }
   try {
-    return await read(await send(url, { ...init, signal: controller.signal }));
+    return await read(await send(url, { ...init, signal: controller.signal }), restart);
   } finally {
     clearTimeout(timer);
   }

@@ -3,7 +3,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export const PROBE_MS = 200;
-/** Probe timeout. A node that exceeds it gets no new requests. */
+/** Probe timeout, in addition to the round trips. A node that exceeds it gets no new requests. */
 export const PROBE_TIMEOUT_MS = 1_500;
 export const MEMBERS_MS = 10_000;
 /** The proxy closes idle connections before a node would. */

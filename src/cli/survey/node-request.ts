@@ -1,5 +1,6 @@
 /** HTTP requests to one specific node, without failover. */
 
+import { responseText } from '../../client/response-text.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { bearerHeader } from '../../wire/token-format.ts';
 import { fetchOf, type Target } from '../connection.ts';
@@ -13,7 +14,14 @@ export type NodeRequest = (
   json?: object,
 ) => Promise<string>;
 
-export async function createNodeRequest({ token, tls, timeoutMs }: Target): Promise<NodeRequest> {
+/** A default timeout lasts for at least this many round trips, which covers TCP and TLS handshakes. */
+const ROUND_TRIPS = 6;
+const LONGEST_RTT_MS = 800;
+
+export async function createNodeRequest(target: Target): Promise<NodeRequest> {
+  const { token, tls, timeoutMs, waitForLongWrites: isDefault } = target;
+  /** The fastest response of any node. */
+  let rttMs = LONGEST_RTT_MS;
   const send = await fetchOf(tls);
   const headers: Record<string, string> =
     token === undefined ? {} : { authorization: bearerHeader(token) };
@@ -24,7 +32,16 @@ export async function createNodeRequest({ token, tls, timeoutMs }: Target): Prom
         headers: { ...headers, 'content-type': 'application/json' },
       };
       const init = { method, headers, redirect: 'manual', ...content } as const;
-      return await fetchWithTimeout(url + path, timeoutMs, bodyOf, init, send);
+      const sentAt = performance.now();
+      async function read(response: Response, restart: () => void): Promise<string> {
+        rttMs = Math.min(rttMs, Math.ceil(performance.now() - sentAt));
+        return checked(
+          response,
+          await (isDefault ? responseText(response, restart) : response.text()),
+        );
+      }
+      const ms = Math.max(timeoutMs, isDefault ? ROUND_TRIPS * rttMs : 0);
+      return await fetchWithTimeout(url + path, ms, read, init, send);
     } catch (error) {
       if (error instanceof QuorliteError) throw error;
       const { message } = ((error as Error).cause ?? error) as Error;
@@ -33,8 +50,7 @@ export async function createNodeRequest({ token, tls, timeoutMs }: Target): Prom
   };
 }
 
-async function bodyOf(response: Response): Promise<string> {
-  const body = await response.text();
+function checked(response: Response, body: string): string {
   if (!response.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
     throw new Error(`the server is not a Quorlite node (HTTP ${response.status})`);
   }

@@ -2,9 +2,14 @@
  * The client protocol over HTTP requests, for networks that block WebSockets. Each request carries
  * the token and frames to `POST /v1/stream`, and returns their responses. The frames are those of
  * the WebSocket, so sessions and exactly-once writes survive a switch between the two.
+ *
+ * `fetch` does not report the progress of an upload. A large request therefore starts with a ping,
+ * whose pong marks its arrival. Until then, any response of the node counts as progress.
  */
 
-import type { Timers } from '../../platform/contract.ts';
+import { URGENT_LANE } from '../../flow/messages.ts';
+import { laneOf } from '../../flow/stream-flow.ts';
+import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import {
   concatBytes,
   type FrameBounds,
@@ -12,6 +17,7 @@ import {
   framesOf,
   readUint,
 } from '../../wire/frame-splitter.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
 import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import { bearerHeader } from '../../wire/token-format.ts';
@@ -30,6 +36,10 @@ export interface HttpLinkOptions {
  * an HTTP/1.1 server.
  */
 const MAX_UNBATCHED_POSTS = 4;
+/** Further uploads wait, which leaves connections for small calls and pings. */
+const MAX_UPLOADS = 3;
+/** The time that an upload may take in addition to its bytes at the slowest rate. */
+const UPLOAD_EXTRA_MS = 30_000;
 /** Maximum batching delay, so that a slow response does not hold up other calls for long. */
 const BATCH_DELAY_MS = 20;
 /** Size at which a batch is split. */
@@ -37,7 +47,11 @@ const POST_BYTES = 256 * 1024;
 /** Bytes of a stream that are read before its consumer has taken any. */
 const FIRST_CREDIT_BYTES = 64 * 1024;
 
+const PING = Uint8Array.of(StreamFrame.ping, 0, 0, 0, 0, 0);
+
 interface Outgoing {
+  /** It may overtake other frames. */
+  readonly isUrgent: boolean;
   readonly request: number;
   readonly bytes: Uint8Array;
 }
@@ -67,12 +81,16 @@ export function dialHttp(
 
 class HttpLink implements ClientLink {
   readonly carriesToken = true;
-  bufferedBytes = 0;
+  /** Uploads do not count, because small calls overtake them. `limits.callBytes` bounds them. */
+  readonly bufferedBytes = 0;
   readonly #url: string;
   readonly #options: HttpLinkOptions;
   readonly #events: ClientLinkEvents;
   readonly #posts: Set<Post> = new Set();
   readonly #byRequest: Map<number, Post> = new Map();
+  /** Running uploads, with the timer that ends a stalled one. */
+  readonly #uploads: Map<Post, TimerHandle> = new Map();
+  readonly #queuedUploads: Map<Post, readonly Uint8Array[]> = new Map();
   #batch: Outgoing[] = [];
   #isBatching = false;
   #closed = false;
@@ -83,6 +101,10 @@ class HttpLink implements ClientLink {
     this.#events = events;
   }
 
+  get isUploading(): boolean {
+    return this.#uploads.size > 0;
+  }
+
   opened(): void {
     if (!this.#closed) this.#events.opened();
   }
@@ -90,7 +112,8 @@ class HttpLink implements ClientLink {
   send(message: Uint8Array): void {
     for (const bounds of framesOf(message)) {
       const { type, request, from, body, end } = bounds;
-      const frame = { request, bytes: message.subarray(from, end) };
+      const isUrgent = laneOf(message, bounds) === URGENT_LANE;
+      const frame = { request, isUrgent, bytes: message.subarray(from, end) };
       if (type === StreamFrame.credit) this.#grant(request, readUint(message, body).value);
       else if (type === StreamFrame.cancel) this.#cancel(request);
       else if (request === 0) this.#post([frame]);
@@ -116,6 +139,15 @@ class HttpLink implements ClientLink {
   #postBatch(): void {
     const frames = this.#batch;
     this.#batch = [];
+    if (lengthOf(frames.map(({ bytes }) => bytes)) <= UPLOAD_BYTES) {
+      this.#postInParts(frames);
+      return;
+    }
+    this.#postInParts(frames.filter(({ isUrgent }) => isUrgent));
+    this.#postInParts(frames.filter(({ isUrgent }) => !isUrgent));
+  }
+
+  #postInParts(frames: readonly Outgoing[]): void {
     let first = 0;
     let bytes = 0;
     for (let i = 0; i < frames.length; i++) {
@@ -138,16 +170,40 @@ class HttpLink implements ClientLink {
       credit,
       granted() {},
     };
-    let length = 0;
-    for (const { request, bytes } of frames) {
-      length += bytes.length;
+    for (const { request } of frames) {
       if (request === 0) continue;
       post.waiting.add(request);
       this.#byRequest.set(request, post);
     }
     this.#posts.add(post);
     const pieces = frames.map(({ bytes }) => bytes);
-    this.#exchange(post, concatBytes(pieces, length)).then(
+    if (lengthOf(pieces) <= UPLOAD_BYTES) this.#start(post, pieces);
+    else this.#queuedUploads.set(post, [PING, ...pieces]);
+    this.#startUploads();
+  }
+
+  #startUploads(): void {
+    for (const [post, pieces] of this.#queuedUploads) {
+      if (this.#closed || this.#uploads.size >= MAX_UPLOADS) return;
+      this.#queuedUploads.delete(post);
+      const stalled = (): void => this.#ended(post, 'an upload stalled, or the link is too slow');
+      const ms = UPLOAD_EXTRA_MS + lengthOf(pieces) / SLOWEST_BYTES_PER_MS;
+      this.#uploads.set(post, this.#options.timers.after(ms, stalled));
+      this.#start(post, pieces);
+    }
+  }
+
+  #endUpload(post: Post): void {
+    this.#queuedUploads.delete(post);
+    const timer = this.#uploads.get(post);
+    if (timer === undefined) return;
+    this.#options.timers.cancel(timer);
+    this.#uploads.delete(post);
+    this.#startUploads();
+  }
+
+  #start(post: Post, pieces: readonly Uint8Array[]): void {
+    this.#exchange(post, concatBytes(pieces, lengthOf(pieces))).then(
       () => this.#ended(post, 'the response was truncated'),
       (error) => this.#failed(post, error, error instanceof LocalError),
     );
@@ -172,7 +228,6 @@ class HttpLink implements ClientLink {
       return;
     }
     const { signal } = post.controller;
-    this.bufferedBytes += body.length;
     let response: Response;
     try {
       const init = { method: 'POST', headers, body: body as Uint8Array<ArrayBuffer>, signal };
@@ -185,8 +240,6 @@ class HttpLink implements ClientLink {
       if (problem === null) throw error;
       this.#refuse(problem);
       return;
-    } finally {
-      this.bufferedBytes -= body.length;
     }
     if (
       !response.ok ||
@@ -207,6 +260,8 @@ class HttpLink implements ClientLink {
       const { done, value } = await reader.read();
       if (done) return;
       const message = splitter.push(value);
+      const isTransfer = this.isUploading || message?.length !== value.length;
+      if (isTransfer && !this.#closed) this.#events.receiving?.(value.length);
       if (message === null) continue;
       // Only whole frames count: the consumer cannot take part of one, so a part would never be
       // credited back.
@@ -222,7 +277,10 @@ class HttpLink implements ClientLink {
     else this.#events.closed(problem.detail);
   }
 
-  #received(post: Post, message: Uint8Array): void {
+  #received(post: Post, frames: Uint8Array): void {
+    const hasOwnPong = this.#uploads.has(post) && frames[0] === StreamFrame.pong;
+    const message = hasOwnPong ? frames.subarray(PING.length) : frames;
+    this.#endUpload(post);
     for (const frame of framesOf(message)) {
       if (isLast(message, frame)) this.#forget(post, frame.request);
       if (frame.type === StreamFrame.waiting) post.isHeld = true;
@@ -257,6 +315,7 @@ class HttpLink implements ClientLink {
 
   #abort(post: Post): void {
     this.#posts.delete(post);
+    this.#endUpload(post);
     post.controller.abort();
     post.granted();
   }
@@ -265,8 +324,8 @@ class HttpLink implements ClientLink {
   #ended(post: Post, reason: string): void {
     if (!this.#posts.delete(post) || this.#closed) return;
     if (post.waiting.size > 0 || reason !== 'the response was truncated') {
-      post.controller.abort();
       this.close();
+      this.#abort(post);
       this.#events.closed(reason);
     } else if (this.#batch.length > 0 && this.#posts.size < MAX_UNBATCHED_POSTS) {
       this.#postBatch();
@@ -277,6 +336,10 @@ class HttpLink implements ClientLink {
     this.#closed = true;
     for (const post of this.#posts) this.#abort(post);
   }
+}
+
+function lengthOf(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {

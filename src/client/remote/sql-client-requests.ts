@@ -4,10 +4,12 @@
  */
 
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
 import { bearerHeader } from '../../wire/token-format.ts';
 import { aborted, clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { asClientError, callFetch } from '../local-error.ts';
+import { responseText } from '../response-text.ts';
 import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import type { HttpOptions } from './http-driver.ts';
 import { errorFromProblem, jsonText } from './http-json.ts';
@@ -44,8 +46,19 @@ export interface ResponseBody {
 const DECIDED =
   /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
 
-/** Status requests per timeout, while a write that waits for long writes has no response. */
+/** Status requests per default timeout, while a write or an upload has no response. */
 const POLLS = 8;
+/** A transfer that has started over this often would never finish. */
+const MAX_SETBACKS = 3;
+
+/** The timeout of a call, across its attempts. */
+interface CallTime {
+  deadline: number;
+  /** Attempts that failed after their transfer had progressed. */
+  setbacks: number;
+  /** The latest attempt lost its connection during a transfer. */
+  isCut?: boolean;
+}
 
 export class HttpExchange {
   /** The highest log index in any response, and the history that it belongs to. */
@@ -88,7 +101,7 @@ export class HttpExchange {
     const { signal, timeoutMs } = call.limits;
     if (this.closed) throw clientClosed('not-applied');
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const time = { deadline: performance.now() + timeoutMs };
+    const time: CallTime = { deadline: performance.now() + timeoutMs, setbacks: 0 };
     const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
     const source = this.#token;
     let holder: string | undefined;
@@ -116,7 +129,7 @@ export class HttpExchange {
       if (this.#first === urlIndex) this.#first = (urlIndex + 1) % this.#options.urls.length;
       const pause = backoff(DEFAULT_REMOTE_LIMITS.retryMs, attempt, Math.random());
       if (!hasTimeToRetry(time.deadline - performance.now(), pause))
-        throw notServed(error, outcome);
+        throw time.isCut ? slowTransfer(outcome, error) : notServed(error, outcome);
       await new Promise((resolve) => setTimeout(resolve, pause));
     }
   }
@@ -125,7 +138,7 @@ export class HttpExchange {
     { path, body, limits, key }: HttpCall,
     token: string | undefined,
     urlIndex: number,
-    time: { deadline: number },
+    time: CallTime,
   ): Promise<ResponseBody> {
     const { fetch: send = globalThis.fetch } = this.#options;
     const left = Math.max(1, time.deadline - performance.now());
@@ -138,8 +151,25 @@ export class HttpExchange {
     const sent = body && jsonText({ ...body, timeoutMs });
     const outcome = key ? 'unknown' : 'not-applied';
     const finished = new AbortController();
-    const timer = mayWaitLong
-      ? this.#restartingTimer(time, limits.timeoutMs, finished.signal)
+    const bytes = sent?.length ?? 0;
+    // `fetch` does not report the progress of an upload. It is presumed while its node responds.
+    let uploadsUntil = bytes > UPLOAD_BYTES ? performance.now() + bytes / SLOWEST_BYTES_PER_MS : 0;
+    let hasProgressed = false;
+    function progressed(): void {
+      hasProgressed = true;
+      if (limits.waitForLongWrites && time.setbacks < MAX_SETBACKS)
+        time.deadline = performance.now() + limits.timeoutMs;
+    }
+    const poll = async (): Promise<void> => {
+      if (!key && !uploadsUntil) return;
+      const own = { signal: finished.signal, timeoutMs: limits.timeoutMs };
+      const status = await this.#send({ path: '/v1/cluster', body: null, limits: own, key: null });
+      if (status['longWrite']) time.deadline = performance.now() + limits.timeoutMs;
+      else if (status['leader'] && performance.now() < uploadsUntil && this.#first === urlIndex)
+        progressed();
+    };
+    const timer = limits.waitForLongWrites
+      ? restartingTimer(time, limits.timeoutMs, finished.signal, poll)
       : AbortSignal.timeout(Math.ceil(left));
     const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
     const url = this.#options.urls[urlIndex]!;
@@ -153,10 +183,16 @@ export class HttpExchange {
         { method, headers, signal, body: sent },
         outcome,
       );
-      text = await response.text();
+      uploadsUntil = 0;
+      // After a refusal, only the next attempt's upload may restart the timeout again.
+      if (!response.ok && hasProgressed) time.setbacks += MAX_SETBACKS - 1;
+      text = await (response.ok ? responseText(response, progressed) : response.text());
     } catch (cause) {
       if (cause instanceof QuorliteError) throw cause;
-      if (timer.aborted) throw timedOut(outcome, cause);
+      if (timer.aborted)
+        throw (hasProgressed || uploadsUntil ? slowTransfer : timedOut)(outcome, cause);
+      time.isCut = hasProgressed;
+      if (hasProgressed) time.setbacks++;
       throw (
         (await corsError(url, send)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
@@ -164,6 +200,7 @@ export class HttpExchange {
     } finally {
       finished.abort();
     }
+    time.isCut = false;
     const parsed = parse(text);
     if (response.ok && parsed && response.headers.has('quorlite-served-by'))
       return parsed as ResponseBody;
@@ -173,31 +210,31 @@ export class HttpExchange {
     const { code, detail, hint } = await explainResponse(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
+}
 
-  /**
-   * A signal that aborts after the deadline. An HTTP response cannot report progress, so the status is polled, and
-   * the deadline restarts whenever it shows a long write.
-   */
-  #restartingTimer(
-    time: { deadline: number },
-    timeoutMs: number,
-    finished: AbortSignal,
-  ): AbortSignal {
-    const expired = new AbortController();
-    const poll = setInterval(() => {
-      // The delay lets the node's more precise error arrive first.
-      if (performance.now() > time.deadline + timeoutMs / POLLS / 2) return expired.abort();
-      const limits = { signal: finished, timeoutMs };
-      this.#send({ path: '/v1/cluster', body: null, limits, key: null }).then(
-        (status) => {
-          if (status['longWrite']) time.deadline = performance.now() + timeoutMs;
-        },
-        () => {},
-      );
-    }, timeoutMs / POLLS);
-    finished.addEventListener('abort', () => clearInterval(poll));
-    return expired.signal;
-  }
+/** A signal that aborts after the deadline, which `poll` and others may postpone. */
+function restartingTimer(
+  time: CallTime,
+  timeoutMs: number,
+  finished: AbortSignal,
+  poll: () => Promise<void>,
+): AbortSignal {
+  const expired = new AbortController();
+  const timer = setInterval(() => {
+    // The delay lets the node's more precise error arrive first.
+    if (performance.now() > time.deadline + timeoutMs / POLLS / 2) expired.abort();
+    else poll().catch(() => {});
+  }, timeoutMs / POLLS);
+  finished.addEventListener('abort', () => clearInterval(timer));
+  return expired.signal;
+}
+
+function slowTransfer(outcome: Outcome, cause: unknown): QuorliteError {
+  return new QuorliteError('TIMEOUT', 'timed out during a transfer, possibly on a slow link', {
+    outcome,
+    cause,
+    hint: 'transfer less per call, or raise or omit timeoutMs',
+  });
 }
 
 /** Any other exception comes from a response with an unexpected shape. */

@@ -10,6 +10,7 @@ import type { CallLimits } from '../driver.ts';
 import { callFetch, LocalError } from '../local-error.ts';
 import { TokenSource } from '../remote/token-source.ts';
 import { webClock } from '../remote/web-clock.ts';
+import { responseText } from '../response-text.ts';
 import { requestError, unexpectedResponse, unsettled } from './errors.ts';
 import { parseResponse, type RqliteResponse } from './json.ts';
 import { Nodes } from './nodes.ts';
@@ -30,9 +31,17 @@ const MAX_PAUSE_MS = 500;
 const MAX_REDIRECTS = 3;
 /** After an unusable redirect, the client lets nodes forward its requests for this long. */
 const FORWARD_MS = 30_000;
+/** `fetch` does not report the progress of an upload, so a default timeout allows for this rate. */
+const UPLOAD_BYTES_PER_MS = 32;
+/** Responses that may restart a call's timeout. A transfer that keeps starting over would never finish. */
+const MAX_TRANSFERS = 3;
 /** The errors of Node.js, Deno and Bun for a connection that was never established. */
 const NOT_CONNECTED =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|Connection ?refused/i;
+
+interface RunningRequest extends RqliteRequest {
+  read(response: Response): Promise<string>;
+}
 
 export class Exchange {
   readonly #nodes: Nodes;
@@ -56,8 +65,19 @@ export class Exchange {
   }
 
   /** Throws the error of the last attempt. */
-  send(request: RqliteRequest, { signal, timeoutMs }: CallLimits): Promise<RqliteResponse> {
-    return this.#within(timeoutMs, signal, async (stop) => {
+  send(given: RqliteRequest, limits: CallLimits): Promise<RqliteResponse> {
+    const { signal, timeoutMs, waitForLongWrites: isDefault } = limits;
+    const uploadMs = isDefault ? (given.body?.length ?? 0) / UPLOAD_BYTES_PER_MS : 0;
+    const totalMs = Math.min(timeoutMs + uploadMs, 2 ** 31 - 1);
+    return this.#within(totalMs, signal, async (stop, restart) => {
+      let transfers = 0;
+      const request: RunningRequest = {
+        ...given,
+        read: (response) =>
+          isDefault && response.ok && transfers++ < MAX_TRANSFERS
+            ? responseText(response, restart)
+            : response.text(),
+      };
       let failure: QuorliteError | undefined;
       for (
         let pauseMs = FIRST_PAUSE_MS;
@@ -70,7 +90,7 @@ export class Exchange {
           if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
           if (!stop.aborted || error.outcome === 'unknown') failure = error;
         }
-        await this.#within(pauseMs * (0.5 + Math.random()), stop, untilAborted);
+        await this.#within(pauseMs * (0.5 + Math.random()), stop, (pause) => untilAborted(pause));
       }
       const outcome = failure?.outcome ?? 'not-applied';
       if (signal?.aborted) throw aborted(signal, outcome);
@@ -88,7 +108,7 @@ export class Exchange {
   }
 
   async #authenticated(
-    request: RqliteRequest,
+    request: RunningRequest,
     stop: AbortSignal,
     timeoutMs: number,
   ): Promise<RqliteResponse> {
@@ -101,7 +121,7 @@ export class Exchange {
   }
 
   async #attempt(
-    { path, body, writes }: RqliteRequest,
+    { path, body, writes, read }: RunningRequest,
     login: string | undefined,
     stop: AbortSignal,
   ): Promise<RqliteResponse> {
@@ -117,6 +137,7 @@ export class Exchange {
         login,
         stop,
         inDoubt,
+        read,
       );
       if (!isRedirect(response))
         return this.#parseResponse(
@@ -194,6 +215,7 @@ export class Exchange {
     login: string | undefined,
     signal: AbortSignal,
     inDoubt: Outcome,
+    read: RunningRequest['read'] = (response) => response.text(),
   ): Promise<{ readonly response: Response; readonly text: string }> {
     try {
       const method = body === null ? 'GET' : 'POST';
@@ -205,7 +227,7 @@ export class Exchange {
         redirect: 'manual',
       } as const;
       const response = await callFetch(this.#request, url + path, init, inDoubt);
-      const text = await response.text();
+      const text = await read(response);
       // On a response delimited by closing the connection, `fetch` cannot detect truncation.
       if (text.startsWith('{') && !text.trimEnd().endsWith('}'))
         throw new Error('the response was truncated');
@@ -229,16 +251,19 @@ export class Exchange {
   async #within<T>(
     ms: number,
     outer: AbortSignal | undefined,
-    work: (stop: AbortSignal) => Promise<T>,
+    work: (stop: AbortSignal, restart: () => void) => Promise<T>,
   ): Promise<T> {
     const controller = new AbortController();
     const stop = (): void => controller.abort();
-    const timer = setTimeout(stop, ms);
+    let timer = setTimeout(stop, ms);
     const forget = outer && onAbort(outer, stop);
     if (this.#isClosed || outer?.aborted) stop();
     this.#running.add(controller);
     try {
-      return await work(controller.signal);
+      return await work(controller.signal, () => {
+        clearTimeout(timer);
+        timer = setTimeout(stop, ms);
+      });
     } finally {
       clearTimeout(timer);
       forget?.();

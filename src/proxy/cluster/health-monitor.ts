@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseNodeUrl } from '../../config/address.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
-import { MEMBERS_MS, PROBE_MS } from '../limits.ts';
+import { MEMBERS_MS, PROBE_MS, PROBE_TIMEOUT_MS } from '../limits.ts';
 import type { Health, Upstream } from '../upstream/upstream.ts';
 import type { Pool } from './pool.ts';
 import { type Prober, ProbeTimeout } from './probe.ts';
@@ -108,6 +108,12 @@ export class HealthMonitor {
         await this.#probe(node);
         heardAt = performance.now();
       } catch (error) {
+        // The probe is queued behind a transfer that progresses.
+        const isSending = performance.now() - node.receivedAt < PROBE_TIMEOUT_MS / 2;
+        if (error instanceof ProbeTimeout && isSending) {
+          heardAt = node.receivedAt;
+          continue;
+        }
         const { message, code } = error as NodeJS.ErrnoException;
         this.#setHealth(node, 'down', message || String(code));
         // A node that refuses connections may still be finishing its last requests.

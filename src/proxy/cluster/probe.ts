@@ -17,6 +17,10 @@ export interface Readiness extends Health {
   readonly history: string;
 }
 
+/** For TCP, TLS, a WebSocket upgrade and the request. */
+const ROUND_TRIPS = 4;
+const LONGEST_RTT_MS = 800;
+
 export class ProbeTimeout extends Error {}
 
 /** Every probe rejects with `ProbeTimeout` if it takes too long. */
@@ -28,8 +32,10 @@ export class Prober {
   }
 
   async readiness(node: Upstream): Promise<Readiness> {
-    await this.#withTimeout(node.refresh());
+    await this.#withTimeout(node, node.refresh());
+    const sentAt = performance.now();
     const { status, headers, body } = await this.get<Health>(node, '/readyz', {});
+    node.rttMs = performance.now() - sentAt;
     if (typeof body?.ok !== 'boolean' || !Array.isArray(body.reasons)) {
       throw new Error(`not a Quorlite node: unexpected response from /readyz (status ${status})`);
     }
@@ -53,7 +59,7 @@ export class Prober {
     socket.on('error', () => {});
     socket.once('open', () => socket.send(helloOf()));
     try {
-      const [challenge] = await this.#withTimeout(once(socket, 'message'));
+      const [challenge] = await this.#withTimeout(node, once(socket, 'message'));
       return asksForProof(challenge);
     } finally {
       socket.terminate();
@@ -68,23 +74,27 @@ export class Prober {
     const headers = { host: new URL(node.url).host, ...given };
     const sending = node.send({ method: 'GET', target, headers });
     try {
-      const response = await this.#withTimeout(sending.response);
+      const response = await this.#withTimeout(node, sending.response);
       return {
         ...response,
-        body: (await this.#withTimeout(jsonOf(response).catch(() => null))) as T | null,
+        body: (await this.#withTimeout(
+          node,
+          jsonOf(response).catch(() => null),
+        )) as T | null,
       };
     } finally {
       sending.abort();
     }
   }
 
-  #withTimeout<T>(response: Promise<T>): Promise<T> {
+  #withTimeout<T>(node: Upstream, response: Promise<T>): Promise<T> {
+    // No request waits for the verdict on an unused node, and its link may have become slower.
+    const isUnused = node.health === 'down' && node.inFlight.size <= 1;
+    const rttMs = Math.min(isUnused ? Infinity : node.rttMs, LONGEST_RTT_MS);
+    const timeoutMs = PROBE_TIMEOUT_MS + Math.round(ROUND_TRIPS * rttMs);
     return new Promise((resolve, reject) => {
-      const onTimeout = (): void =>
-        reject(new ProbeTimeout(`no response within ${PROBE_TIMEOUT_MS} ms`));
-      response
-        .then(resolve, reject)
-        .finally(setLenientTimeout(this.#timers, PROBE_TIMEOUT_MS, onTimeout));
+      const onTimeout = (): void => reject(new ProbeTimeout(`no response within ${timeoutMs} ms`));
+      response.then(resolve, reject).finally(setLenientTimeout(this.#timers, timeoutMs, onTimeout));
     });
   }
 }

@@ -7,8 +7,9 @@ import { finished, Readable, Transform } from 'node:stream';
 import { eventSourceRetry, type Problem, problemHeaders, toProblem } from '../../api/problem.ts';
 import { EVENT_STREAM } from '../../api/server-sent-events.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { FrameSplitter } from '../../wire/frame-splitter.ts';
+import { frameAt } from '../../wire/frame-splitter.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { ProxyContext } from '../context.ts';
 import { hideMembers } from '../stream/frames.ts';
 import type { NodeResponse } from '../upstream/connection.ts';
@@ -49,13 +50,29 @@ export function relayResponse(
   else source.pipe(response);
 }
 
+/** Only `leader` frames are held until they are complete, so the client sees the progress of the others. */
 function withoutMembers({ watch }: ProxyContext, node: Upstream): Transform {
-  const splitter = new FrameSplitter();
+  let held: Uint8Array = new Uint8Array(0);
+  /** Bytes of the current frame that have yet to arrive. */
+  let missing = 0;
   return new Transform({
     transform(piece: Uint8Array, _, done) {
       try {
-        const frames = splitter.push(piece);
-        done(null, frames && hideMembers(frames, ({ members }) => watch.learn(node, members)));
+        const bytes = held.length > 0 ? Buffer.concat([held, piece]) : piece;
+        let [from, at] = [0, missing];
+        for (let frame = frameAt(bytes, at); frame !== null; frame = frameAt(bytes, at)) {
+          if (frame.type === StreamFrame.leader) {
+            if (frame.end > bytes.length) break;
+            const hint = bytes.subarray(at, frame.end);
+            const hidden = hideMembers(hint, ({ members }) => watch.learn(node, members));
+            this.push(Buffer.concat([bytes.subarray(from, at), hidden]));
+            from = frame.end;
+          }
+          at = frame.end;
+        }
+        held = bytes.subarray(at);
+        missing = Math.max(0, at - bytes.length);
+        done(null, at > from ? bytes.subarray(from, at) : null);
       } catch (error) {
         done(error as Error);
       }

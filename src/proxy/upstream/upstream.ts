@@ -34,6 +34,10 @@ export class Upstream {
   /** The history id of its cluster; '' until the node reports it. */
   history = '';
   health: Health = 'down';
+  /** The duration of the latest successful probe. */
+  rttMs = 0;
+  /** When bytes of a response or a WebSocket message last arrived. */
+  receivedAt: number = -Infinity;
   /** Why it is not ready. */
   problem = '';
   /**
@@ -49,6 +53,9 @@ export class Upstream {
   /** Longest idle first. */
   readonly #idle: NodeConnection[] = [];
   #secure: ConnectionOptions | null = null;
+  readonly #received = (): void => {
+    this.receivedAt = performance.now();
+  };
 
   constructor(url: string, trust?: Trust) {
     this.url = url;
@@ -95,7 +102,7 @@ export class Upstream {
         else this.#release(connection!);
       };
       const begin = (): void => {
-        connection ??= new NodeConnection(socket!.off('error', ended));
+        connection ??= new NodeConnection(socket!.off('error', ended).on('data', this.#received));
         connection.send(
           { ...request, target: this.basePath + request.target },
           { answered, ended },
@@ -114,7 +121,7 @@ export class Upstream {
       headers: headers as Record<string, string>,
       // The node limits the size of its responses.
       maxPayload: 0,
-    });
+    }).on('message', this.#received);
   }
 
   disconnect(): void {
