@@ -53,6 +53,10 @@ export class ClusterClient implements Target {
     };
   }
 
+  monotonicMs(): number {
+    return this.#driver.monotonicMs();
+  }
+
   /** Yields to the event loop when the time slice is used up. Throws `ABORTED`. */
   async yieldIfDue(): Promise<void> {
     const { signal } = this.#limits;

@@ -9,10 +9,12 @@ import { type Load, STEP } from '../../wire/import-steps.ts';
 import type { ClusterClient, UnfinishedImport } from '../cluster-client.ts';
 import type { RoutedStep } from './steps.ts';
 
-/** A slice takes a few milliseconds to apply. Other writes wait for the slices in flight. */
+/** A slice takes a few milliseconds to apply. Other writes wait for the queued slices. */
 const SLICE_BYTES = 256 * 1024;
 const SLICE_ROWS = 2000;
-const IN_FLIGHT = 3;
+/** Slices that may wait for the link or the cluster. On a long round trip, more are in transit. */
+const QUEUED = 3;
+const MAX_IN_FLIGHT = 32;
 
 /** A load request, with the cumulative row count. */
 export interface Slice extends Load {
@@ -51,21 +53,44 @@ export async function* slicesOf(
   yield cut();
 }
 
+/** Sizes the pipeline from the latency of slices: whatever exceeds the shortest is time in a queue. */
+class Pipeline {
+  size = QUEUED;
+  #shortestMs = Infinity;
+
+  /** `depth` is the number of slices that were in flight when this one was sent. */
+  completed(ms: number, depth: number): void {
+    this.#shortestMs = Math.min(this.#shortestMs, ms);
+    const inTransit = ms > 0 ? (depth * this.#shortestMs) / ms : 1;
+    const wanted = Math.min(1.25 * inTransit + QUEUED - 1, MAX_IN_FLIGHT);
+    this.size = Math.max(QUEUED, Math.floor(wanted));
+  }
+}
+
 /** Sends the slices that the cluster lacks, and returns the total count. */
 export async function sendSlices(
-  cluster: ClusterClient,
+  cluster: Pick<ClusterClient, 'send' | 'monotonicMs'>,
   slices: AsyncIterable<Slice>,
   loaded: Pick<UnfinishedImport, 'slices' | 'checksum'>,
   onLoaded: (rows: number) => void,
 ): Promise<{ slices: number; resumedRows: number }> {
   const inFlight: { readonly slice: Slice; readonly failure: Promise<unknown> }[] = [];
+  const pipeline = new Pipeline();
+  async function send(slice: Slice): Promise<null> {
+    const [sentAt, depth] = [cluster.monotonicMs(), inFlight.length + 1];
+    await cluster.send(slice);
+    pipeline.completed(cluster.monotonicMs() - sentAt, depth);
+    return null;
+  }
   async function awaitOldest(): Promise<void> {
     const { slice, failure } = inFlight.shift()!;
     const error = await failure;
-    // After a leader change, a slice may have overtaken its predecessor.
+    // After a leader change, or over HTTP, a slice may have overtaken its predecessor.
     if (error instanceof QuorliteError && error.code === 'CONFLICT') await cluster.send(slice);
     else if (error !== null) throw error;
     onLoaded(slice.rows);
+    // Its successors were refused too. A new slice would overtake them in turn.
+    while (error !== null && inFlight.length > 0) await awaitOldest();
   }
 
   const sent = { slices: 0, resumedRows: 0 };
@@ -74,14 +99,8 @@ export async function sendSlices(
     if (slice.slice === loaded.slices && slice.checksum !== loaded.checksum) throw cannotResume();
     if (slice.slice <= loaded.slices) sent.resumedRows = slice.rows;
     else {
-      if (inFlight.length === IN_FLIGHT) await awaitOldest();
-      inFlight.push({
-        slice,
-        failure: cluster.send(slice).then(
-          () => null,
-          (error: unknown) => error,
-        ),
-      });
+      while (inFlight.length >= pipeline.size) await awaitOldest();
+      inFlight.push({ slice, failure: send(slice).catch((error: unknown) => error) });
     }
   }
   while (inFlight.length > 0) await awaitOldest();
