@@ -17,7 +17,20 @@ import type { OpenRequests } from './contract.ts';
 /** Enough to name ten thousand tables in an export. Parsed JSON can take twenty times its length. */
 const MAX_ARGUMENT_CHARS = 512 * 1024;
 
+const WAITING_MS = 250;
+
 type JsonObject = { readonly [name: string]: unknown };
+
+/** Restarts the client's default timeout until the request completes. The node enforces its own. */
+function reportWaiting(requests: OpenRequests, request: number): void {
+  requests.context.platform.timers.after(WAITING_MS, () => {
+    if (!requests.isRunning(request)) return;
+    requests.frames.begin(StreamFrame.waiting, 0);
+    requests.frames.end();
+    requests.flushSoon();
+    reportWaiting(requests, request);
+  });
+}
 
 /**
  * Runs a call and sends its result. Throws `BAD_REQUEST` for an invalid argument, and
@@ -55,7 +68,8 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       return;
     case 'backup':
       caller?.needs('admin', 'backup');
-      askBackups(service, argument as unknown as BackupRequest, call.timeoutMs, respond);
+      askBackups(service, argument as unknown as BackupRequest, call, respond);
+      if (call.waitForLongWrites) reportWaiting(requests, request);
       return;
     case 'admin':
       service.admin(readAdmin(argument), call.timeoutMs, respond);

@@ -124,7 +124,7 @@ export function createRemoteDriver(
     admin: (request, limits) => json<ClusterStatus>('admin', request, false, limits),
     statements: (request, limits) => json('statements', request, !request.cancel, limits),
     backup: (request, limits) =>
-      json('backup', request, /^(create|flush|list)$/.test(request.op), limits),
+      json('backup', request, /^(create|flush|list|read)$/.test(request.op), limits),
     snapshot: (limits) => json<{ index: number }>('snapshot', {}, true, limits),
     pause: (ms, signal) => pause(clock.timers, ms, signal),
     monotonicMs: () => clock.monotonicMs(),
