@@ -19,45 +19,69 @@ const BLOCK_BYTES = 512;
 
 interface Download {
   readonly pages: AsyncGenerator<Uint8Array, void>;
-  readonly readAt: number;
+  /** The cursor of the next result page; null after the last. */
+  cursor: string | null;
+  /** Repeated for a client that has lost the response. */
+  latest?: { readonly cursor: string; readonly page: Promise<ArchivePage> };
+  /** Infinite during a read. */
+  readAt: number;
 }
 
-/** A cursor is single-use, so that no result page is skipped unnoticed. */
+/** A cursor always returns the same result page, so that none is skipped unnoticed. */
 export class Downloads {
-  readonly #waiting = new Map<string, Download>();
-  #reading = 0;
+  readonly #all = new Set<Download>();
 
   /** Returns the first result page of the backup `name`, or the one at `cursor`. */
   async read(store: BackupStore, name: string, cursor: string | undefined): Promise<ArchivePage> {
-    const pages = cursor === undefined ? this.#begin(store, name) : this.#resume(cursor);
-    this.#reading++;
-    const { done, value } = await pages.next().finally(() => this.#reading--);
-    if (done) return { base64: '', cursor: null };
-    const next = crypto.randomUUID();
-    this.#waiting.set(next, { pages, readAt: performance.now() });
-    return { base64: encodeBase64(value), cursor: next };
+    if (cursor === undefined) return this.#next(this.#begin(store, name));
+    const download = this.#find(cursor);
+    if (download === undefined) {
+      const why = 'the download was idle for a minute, or the leader changed: restart the download';
+      throw new QuorliteError('SNAPSHOT_TOO_OLD', why);
+    }
+    download.readAt = Math.max(download.readAt, performance.now());
+    if (download.latest?.cursor !== cursor)
+      download.latest = { cursor, page: this.#next(download) };
+    return download.latest.page;
   }
 
-  #begin(store: BackupStore, name: string): Download['pages'] {
-    if (this.#waiting.size + this.#reading < MAX_DOWNLOADS) return inPages(archiveOf(store, name));
-    throw new QuorliteError('OVERLOADED', `${MAX_DOWNLOADS} backup downloads are already running`);
+  #begin(store: BackupStore, name: string): Download {
+    for (const old of this.#all)
+      if (old.cursor === null && this.#all.size >= MAX_DOWNLOADS) this.#all.delete(old);
+    if (this.#all.size >= MAX_DOWNLOADS)
+      throw new QuorliteError(
+        'OVERLOADED',
+        `${MAX_DOWNLOADS} backup downloads are already running`,
+      );
+    const pages = inPages(archiveOf(store, name));
+    const download = { pages, cursor: crypto.randomUUID(), readAt: Infinity };
+    this.#all.add(download);
+    return download;
   }
 
-  #resume(cursor: string): Download['pages'] {
-    const download = this.#waiting.get(cursor);
-    this.close(cursor);
-    if (download !== undefined) return download.pages;
-    const why = 'the download was idle for a minute, or the leader changed: restart the download';
-    throw new QuorliteError('SNAPSHOT_TOO_OLD', why);
+  async #next(download: Download): Promise<ArchivePage> {
+    download.readAt = Infinity;
+    const { done, value } = await download.pages.next().catch((error) => {
+      this.#all.delete(download);
+      throw error;
+    });
+    download.readAt = performance.now();
+    download.cursor = done ? null : crypto.randomUUID();
+    return { base64: done ? '' : encodeBase64(value), cursor: download.cursor };
+  }
+
+  #find(cursor: string): Download | undefined {
+    return [...this.#all].find((one) => one.cursor === cursor || one.latest?.cursor === cursor);
   }
 
   close(cursor: string): void {
-    this.#waiting.delete(cursor);
+    const download = this.#find(cursor);
+    if (download !== undefined) this.#all.delete(download);
   }
 
   expire(): void {
-    for (const [cursor, { readAt }] of this.#waiting) {
-      if (performance.now() - readAt > IDLE_MS) this.close(cursor);
+    for (const download of this.#all) {
+      if (performance.now() - download.readAt > IDLE_MS) this.#all.delete(download);
     }
   }
 }

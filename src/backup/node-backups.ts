@@ -318,6 +318,10 @@ export class NodeBackups implements BackupPart {
     };
   }
 
+  get detectsStalls(): boolean {
+    return this.#store.detectsStalls === true;
+  }
+
   async ask(request: BackupRequest, timeoutMs: number, isForwarded = false): Promise<unknown> {
     const timeoutError = (): Error =>
       new QuorliteError('TIMEOUT', `the backup request timed out after ${timeoutMs} ms`, {

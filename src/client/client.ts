@@ -176,19 +176,27 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
   return client;
 }
 
+function slowLimits(options: CallOptions = {}): CallOptions {
+  const { signal, timeoutMs, waitForLongWrites = timeoutMs === undefined } = options;
+  return { signal, timeoutMs: timeoutMs ?? BACKUP_TIMEOUT_MS, waitForLongWrites };
+}
+
 function createBackups(
   send: <T>(request: BackupRequest, options?: CallOptions) => Promise<T>,
 ): Backups {
   /** Sends a request that reads whole backups. Its times travel as strings. */
   async function slow<T>(
     op: BackupRequest['op'],
-    { signal, timeoutMs = BACKUP_TIMEOUT_MS, ...rest }: CallOptions,
+    { signal, timeoutMs, waitForLongWrites, ...rest }: CallOptions,
   ): Promise<T> {
     const fields = Object.entries<unknown>(rest).map(([name, value]) => [
       name,
       value instanceof Date ? value.toJSON() : value,
     ]);
-    return send({ ...Object.fromEntries(fields), op }, { signal, timeoutMs });
+    return send(
+      { ...Object.fromEntries(fields), op },
+      slowLimits({ signal, timeoutMs, waitForLongWrites }),
+    );
   }
   return {
     verify: (options = {}) => slow('verify', options),
@@ -196,7 +204,7 @@ function createBackups(
     restoreTables: (options) => slow('restoreTables', options),
     searchLog: (options = {}) => slow('searchLog', options),
     delete: (options) => slow('delete', options),
-    create: (options) => send({ op: 'create' }, { timeoutMs: BACKUP_TIMEOUT_MS, ...options }),
+    create: (options) => send({ op: 'create' }, slowLimits(options)),
     flush: (options) => send({ op: 'flush' }, options),
     list: (options) => send({ op: 'list' }, options),
     async *download(name, options) {

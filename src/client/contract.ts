@@ -563,13 +563,13 @@ export interface Backups {
   download(name: string, options?: CallOptions): AsyncIterable<Uint8Array>;
   /**
    * Replays a backup on a node, and compares the resulting hash with the recorded one. `timeoutMs`
-   * defaults to one hour.
+   * defaults to one hour, or a day with S3.
    */
   verify(options?: VerifyRequest & CallOptions): Promise<Verification>;
   /**
    * Point-in-time restore: atomically replaces the database, counters, durable caches and topics
    * with those of a backup, and returns an undo point. Writes are rejected while the restore is
-   * being prepared. `timeoutMs` defaults to one hour.
+   * being prepared. `timeoutMs` defaults to one hour, or a day with S3.
    *
    * @example
    * const { undo } = await db.backups.restore({ at: '10m ago' });
@@ -578,7 +578,7 @@ export interface Backups {
   restore(options: RestoreRequest & CallOptions): Promise<RestoreResult>;
   /**
    * Atomically restores tables with their indexes and triggers from a point in time. Other tables
-   * are unchanged, and writes continue meanwhile. `timeoutMs` defaults to one hour.
+   * are unchanged, and writes continue meanwhile. `timeoutMs` defaults to one hour, or a day with S3.
    *
    * @example
    * await db.backups.restoreTables({ tables: ['orders'], as: ['orders_before'], at: '10m ago' });
@@ -586,7 +586,7 @@ export interface Backups {
   restoreTables(options: TableRestoreRequest & CallOptions): Promise<TableRestoreResult>;
   /**
    * Searches the backed-up log for writes, to find the index to restore. `timeoutMs` defaults to
-   * one hour.
+   * one hour, or a day with S3.
    *
    * @example
    * const { matches } = await db.backups.searchLog({ contains: 'DROP TABLE orders', limit: 1 });
@@ -595,7 +595,7 @@ export interface Backups {
   searchLog(options?: BackupLogSearch & CallOptions): Promise<BackupLogMatches>;
   /**
    * Deletes one backup, or everything that only earlier points in time need. `timeoutMs` defaults
-   * to one hour.
+   * to one hour, or a day with S3.
    *
    * @example
    * await db.backups.delete({ before: '7d ago' });

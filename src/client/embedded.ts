@@ -200,7 +200,7 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
       }),
     backup: (request, limits) =>
       call(limits, 'unknown', (finish) => {
-        askBackups(service, request, limits.timeoutMs, finish);
+        askBackups(service, request, limits, finish);
         return undefined;
       }),
     snapshot: (limits) =>

@@ -1,17 +1,21 @@
 /** Passes backup requests to a node. */
 import { QuorliteError } from '../wire/error.ts';
 import type { BackupRequest } from './backup-contract.ts';
-import type { Callback, NodeService } from './contract.ts';
+import type { Callback, NodeService, WriteRequest } from './contract.ts';
+
+/** Replaces a default timeout. The S3 client and each write detect a stall by themselves. */
+const TRANSFER_MS = 86_400_000;
 
 /** Throws `NOT_SUPPORTED` if the node has no backup configured. */
 export function askBackups<T>(
   { backups }: NodeService,
   request: BackupRequest,
-  timeoutMs: number,
+  { timeoutMs, waitForLongWrites }: Pick<WriteRequest, 'timeoutMs' | 'waitForLongWrites'>,
   done: Callback<T>,
 ): void {
   if (!backups) throw new QuorliteError('NOT_SUPPORTED', 'this node has no backup configured');
-  backups.ask(request, timeoutMs).then(
+  const isTransfer = waitForLongWrites && backups.detectsStalls && request.op !== 'list';
+  backups.ask(request, isTransfer ? Math.max(timeoutMs, TRANSFER_MS) : timeoutMs).then(
     (answer) => done(null, answer as T),
     (error) => done(error, null),
   );

@@ -185,6 +185,8 @@ export interface BackupPart {
    * `QuorliteError`.
    */
   ask(request: BackupRequest, timeoutMs: number, isForwarded?: boolean): Promise<unknown>;
+  /** Whether the store fails a transfer that stops progressing. */
+  readonly detectsStalls?: boolean | undefined;
   /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

@@ -4,7 +4,7 @@ import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
-import { jsonResponse, timeoutOf, timeoutQuery } from '../responses.ts';
+import { jsonResponse, restartingTimeoutOf, timeoutQuery } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object } from '../shape.ts';
 
@@ -36,9 +36,9 @@ function requestBackups(
   request: BackupRequest,
   factor?: number,
 ): Promise<unknown> {
-  const timeoutMs = timeoutOf(call, timeoutQuery(call), factor);
+  const timeout = restartingTimeoutOf(call, timeoutQuery(call), factor);
   return new Promise((resolve, reject) => {
-    askBackups(call.api.service, request, timeoutMs, (error, answer) =>
+    askBackups(call.api.service, request, timeout, (error, answer) =>
       error ? reject(error) : resolve(answer),
     );
   });

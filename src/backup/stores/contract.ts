@@ -10,6 +10,8 @@ export type Warn = (problem: string, hint: string) => void;
 export interface BackupStore {
   /** The location, for messages. Contains no secret. */
   readonly label: string;
+  /** Whether a transfer fails when it stops progressing. */
+  readonly detectsStalls?: boolean;
   /** Hexadecimal SHA-256 for virtual time, where WebCrypto's cannot be used. */
   readonly sha256?: ((bytes: Bytes) => Promise<string>) | undefined;
   /** Writes an object atomically and durably. */

@@ -7,6 +7,7 @@ import { AwsV4Signer } from 'aws4fetch';
 import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-config.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
 import { pause, whenAborted } from '../async-helpers.ts';
 import { drain, join, sha256 } from '../bytes.ts';
 import type { Bytes } from './contract.ts';
@@ -24,11 +25,12 @@ import {
   type S3Response,
 } from './s3-errors.ts';
 
-/** How long a request is retried by default. */
+/** How long a request is retried without progress by default. */
 const RETRY_MS = 60_000;
-/** Idle timeout of an attempt. An upload gets extra time for its body at the slowest rate. */
+/** Idle timeout of an attempt. */
 const IDLE_MS = 20_000;
-const SLOWEST_BYTES_PER_MS = 32;
+/** `fetch` does not report the progress of an upload, so it gets extra time for its body at this rate. */
+const USUAL_BYTES_PER_MS = 32;
 /** Bounds of the exponential backoff, before jitter. */
 const FIRST_PAUSE_MS = 100;
 const LAST_PAUSE_MS = 5000;
@@ -75,6 +77,8 @@ export class S3Requests {
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** The service's clock minus the local clock. */
   #skewMs = 0;
+  /** The latest upload was slower than the usual rate, or nearly so. The next gets time for the slowest. */
+  #isSlow = false;
 
   constructor(options: S3Options) {
     const { credentials } = options;
@@ -90,6 +94,7 @@ export class S3Requests {
     const signed = await this.#signedHeaders(request);
     const download: Download = { chunks: [], etag: null };
     let deadline: number | undefined;
+    let mostBytes = 0;
     let mayRenew = typeof this.#options.credentials === 'function';
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
       const skewMs = this.#skewMs;
@@ -111,6 +116,11 @@ export class S3Requests {
           error instanceof QuorliteError
             ? error
             : this.failure(request, cause?.message || message, true);
+      }
+      if (bytesOf(download) > mostBytes) {
+        mostBytes = bytesOf(download);
+        deadline = undefined;
+        pauseMs = FIRST_PAUSE_MS;
       }
       deadline ??= performance.now() + patienceMs;
       if (!failure.retryable || performance.now() + pauseMs > deadline) throw failure;
@@ -153,10 +163,14 @@ export class S3Requests {
   ): Promise<S3Response> {
     const { method, body = null } = request;
     const { url, headers } = await this.#sign(request, signed, credentials);
-    const have = download.chunks.reduce((sum, { length }) => sum + length, 0);
+    const have = bytesOf(download);
     const resumes = have > 0 && download.etag !== null && method === 'GET' && !headers.has('range');
     if (resumes) headers.set('range', `bytes=${have}-`);
-    const watchdog = this.#watchdog((body?.length ?? 0) / SLOWEST_BYTES_PER_MS);
+    const bytes = body?.length ?? 0;
+    const startedAt = performance.now();
+    const watchdog = this.#watchdog(
+      bytes / (this.#isSlow ? SLOWEST_BYTES_PER_MS : USUAL_BYTES_PER_MS),
+    );
     try {
       const { signal } = watchdog;
       const response = await fetch(url, { method, headers, body, signal, redirect: 'manual' });
@@ -170,13 +184,18 @@ export class S3Requests {
       return { status: response.status, headers: response.headers, body: join(chunks) };
     } finally {
       watchdog.end();
+      if (bytes > UPLOAD_BYTES)
+        this.#isSlow = performance.now() - startedAt > bytes / USUAL_BYTES_PER_MS / 2;
     }
   }
 
   #watchdog(extraMs: number): { signal: AbortSignal; feed(): void; end(): void } {
     const { signal, silenceMs = IDLE_MS } = this.#options;
     const controller = new AbortController();
-    const abort = (): void => controller.abort(new Error('the request timed out'));
+    const abort = (): void =>
+      controller.abort(
+        new Error('the request timed out: the service does not respond, or the link is too slow'),
+      );
     const unsubscribe = whenAborted(signal, abort);
     let timer = setTimeout(abort, silenceMs + extraMs);
     return {
@@ -249,6 +268,10 @@ export class S3Requests {
     const message = `${this.#options.address.label}: ${what} failed: ${reason}`;
     return new QuorliteError('STORAGE_FAILED', message, { retryable });
   }
+}
+
+function bytesOf({ chunks }: Download): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Returns the chunk list to which the body of `response` is appended. */

@@ -14,6 +14,7 @@ const IF_ABSENT = { headers: { 'if-none-match': '*' }, expects: [412] };
 
 export class S3Store implements BackupStore {
   readonly label: string;
+  readonly detectsStalls = true;
   readonly #address: S3Address;
   readonly #warn: Warn;
   readonly #requests: S3Requests;

@@ -144,7 +144,7 @@ async function download(invocation: Invocation): Promise<undefined> {
     throw new UsageError('FILE is missing', 'quorlite backup download FILE');
   }
   const target = targetOf(invocation, urls);
-  const options = { timeoutMs: target.timeoutMs };
+  const options = { timeoutMs: target.timeoutMs, waitForLongWrites: target.waitForLongWrites };
   await withClient(target, async ({ backups }) => {
     const name = flags.text('name') ?? (await backups.flush(options)).name;
     const bytes = await writeNewFile(file, backups.download(name, options));

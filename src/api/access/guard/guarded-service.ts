@@ -162,6 +162,7 @@ function guardedBackups(guard: Guard, backups: BackupPart): BackupPart {
     status: () => backups.status(),
     numbers: () => backups.numbers(),
     last: (done) => done(),
+    detectsStalls: backups.detectsStalls,
     ask: (request, timeoutMs) =>
       new Promise((resolve, reject) =>
         asAdmin(
