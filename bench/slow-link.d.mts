@@ -7,7 +7,7 @@ export interface LinkProfile {
   readonly loss?: number;
   /** Calls `cut` at this interval. */
   readonly cutEveryMs?: number;
-  /** The hidden backlog per connection, on top of the kernel's own buffers. Default: 256 KiB. */
+  /** The hidden backlog per connection, on top of the kernel's own buffers. Default: 256 KiB, or half a second if that is more. */
   readonly bufferBytes?: number;
 }
 

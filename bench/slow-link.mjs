@@ -23,7 +23,6 @@ const DEFAULTS = {
   rttMs: 0,
   loss: 0,
   cutEveryMs: 0,
-  bufferBytes: 256 * 1024,
 };
 const SEGMENT_BYTES = 1460;
 /** How long one connection may use the link before the next one's turn. */
@@ -172,8 +171,10 @@ export class SlowLink {
   }
 
   set(profile) {
+    // The link must not run dry while this process waits for a core.
+    const bufferBytes = Math.max(256 * 1024, (profile.bitsPerSecond ?? 0) / 16);
     for (const wire of [this.#up, this.#down]) {
-      wire.profile = { ...DEFAULTS, ...profile };
+      wire.profile = { ...DEFAULTS, bufferBytes, ...profile };
       wire.wake();
     }
     clearInterval(this.#cutTimer);

@@ -1,0 +1,165 @@
+/** A client or a device, and one node at the other end of a link. */
+import { randomBytes, randomInt, randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { connect, startNode } from '../../dist/node/index.js';
+import { freePort } from '../free-port.mjs';
+import { SlowLink } from '../slow-link.mjs';
+import {
+  attempt,
+  beside,
+  describeTransfer,
+  percentile,
+  plainCopy,
+  report,
+  reportSmallCalls,
+  scratch,
+  serve,
+  timed,
+  urlOf,
+} from './kit.mjs';
+
+const INSERT = 'INSERT INTO t VALUES (?)';
+const MAX_VALUE_BYTES = 4e6;
+const WORDS = readFileSync(new URL('../../README.md', import.meta.url), 'utf8').match(
+  /\b[a-z]+\b/g,
+);
+
+/** The node advertises the relay, so that no client fails over to its direct address. */
+async function withNode(work) {
+  const port = await freePort();
+  const link = new SlowLink();
+  const url = await link.relay(urlOf(port));
+  const child = serve(['--listen', `127.0.0.1:${port}`, '--advertise', url]);
+  const local = connect(urlOf(port), { followLeader: false });
+  try {
+    await local.ready({ timeoutMs: 60_000 });
+    await work({ link, url, local });
+  } finally {
+    await local.close();
+    child.kill('SIGKILL');
+    await link.close();
+  }
+}
+
+/** Moves incompressible data for about `seconds` per transfer. */
+export function bulk(name, profile, seconds, overHttp) {
+  const bytes = (profile.bitsPerSecond / 8) * seconds;
+  const count = Math.ceil(bytes / MAX_VALUE_BYTES);
+  const values = Array.from({ length: count }, () => randomBytes(Math.ceil(bytes / count)));
+  return withNode(async ({ link, url, local }) => {
+    await local.execute('CREATE TABLE t (v)');
+    const copy = plainCopy(profile, bytes);
+    link.set(profile);
+    const db = connect(url, overHttp ? { webSocket: false } : {});
+    await db.execute('DELETE FROM t');
+    async function read() {
+      // Two concurrent reads fill the link, and stay within `maxClientBufferBytes`.
+      const ids = values.keys();
+      async function reader() {
+        for (const id of ids) await db.queryOne('SELECT v FROM t WHERE rowid = ?', [id + 1]);
+      }
+      await Promise.all([reader(), reader()]);
+    }
+    const transfers = {
+      write: () => Promise.all(values.map((value) => db.execute(INSERT, [value]))),
+      read,
+      // An export does not survive a cut.
+      ...(!profile.cutEveryMs && { export: () => buffer(db.export()) }),
+    };
+    for (const [kind, transfer] of Object.entries(transfers)) {
+      const what = overHttp ? `HTTP ${kind}` : kind;
+      await attempt(`${name} ${what}`, async () => {
+        const { cuts } = link;
+        const { ms, latencies } = await beside(transfer, () => db.query('SELECT 1'));
+        const detail = `${describeTransfer(bytes, ms)}, ${link.cuts - cuts} cuts`;
+        report(name, `${what} rate / TCP copy`, (await copy) / ms, { min: 0.8, detail });
+        reportSmallCalls(name, `small read beside ${what}`, latencies, profile.rttMs);
+      });
+    }
+    await db.close();
+  });
+}
+
+/** A row of about 250 bytes with a random key and English words. */
+function note() {
+  const text = (length) => Array.from({ length }, () => WORDS[randomInt(WORDS.length)]).join(' ');
+  return [randomUUID(), text(5), text(30)];
+}
+
+/** A device's first sync of a database whose plain copy takes about `seconds`. */
+export function firstSync(name, profile, seconds) {
+  const batches = Math.ceil(Math.min((profile.bitsPerSecond / 8) * seconds, 10e6) / 300_000);
+  return withNode(async ({ link, url, local }) => {
+    await local.execute('CREATE TABLE notes (id TEXT PRIMARY KEY, title TEXT, body TEXT)');
+    for (let batch = 0; batch < batches; batch++) {
+      const many = Array.from({ length: 1000 }, note);
+      await local.txn([{ sql: 'INSERT INTO notes VALUES (?, ?, ?)', many }]);
+    }
+    const { length } = await buffer(local.export());
+    link.set(profile);
+    const device = await startNode({
+      observe: [url],
+      offline: true,
+      dataDir: scratch(),
+      log: 'silent',
+    });
+    const ms = await timed(async () => {
+      await device.client.ready({ timeoutMs: 90_000 });
+      const count = () => device.client.queryValue('SELECT count(*) FROM notes');
+      while ((await count()) < 1000 * batches) await sleep(50);
+    }).finally(() => device.shutdown());
+    const detail = `${describeTransfer(length, ms)}, ${link.cuts} cuts`;
+    report(name, 'first sync bytes / database bytes', link.bytesDown / length, {
+      max: 0.5,
+      detail,
+    });
+  });
+}
+
+/** Rates without a relay, in turns with those of the built checkout `baseline`. */
+export async function loopback(baseline, scale) {
+  const builds = [];
+  for (const root of [fileURLToPath(new URL('../..', import.meta.url)), baseline].filter(Boolean)) {
+    const port = await freePort();
+    const child = serve(['--listen', `127.0.0.1:${port}`], {
+      main: resolve(root, 'dist/node/quorlite.js'),
+    });
+    const db = (await import(pathToFileURL(resolve(root, 'dist/node/index.js')))).connect(
+      urlOf(port),
+    );
+    await db.execute('CREATE TABLE t (v)', [], { timeoutMs: 60_000 });
+    builds.push({ child, db });
+  }
+  const value = randomBytes(1e6);
+  const loads = [
+    ['1 MB writes', 1, 15, (db) => db.execute('REPLACE INTO t (rowid, v) VALUES (1, ?)', [value])],
+    ['1 MB reads', 1, 50, (db) => db.query('SELECT v FROM t LIMIT 1')],
+    ['small writes', 64, 100, (db) => db.execute(INSERT, [1])],
+    ['small reads', 64, 200, (db) => db.query('SELECT 1')],
+    ['sequential reads', 1, 2000, (db) => db.query('SELECT 1')],
+  ];
+  for (const [what, callers, fullCalls, call] of loads) {
+    const calls = Math.ceil(fullCalls * scale);
+    const times = builds.map(() => []);
+    for (let round = 0; round < 7; round++) {
+      for (const [at, { db }] of builds.entries()) {
+        async function caller() {
+          for (let i = 0; i < calls; i++) await call(db);
+        }
+        times[at].push(await timed(() => Promise.all(Array.from({ length: callers }, caller))));
+      }
+    }
+    const [own, other] = times.map((all) => percentile(all, 0.5));
+    const rate = Math.round((1000 * callers * calls) / own);
+    if (!baseline) report('loopback', `${what} per second`, rate);
+    else report('loopback', `${what} / baseline`, other / own, { min: 0.95, detail: `${rate}/s` });
+  }
+  for (const { child, db } of builds) {
+    await db.close();
+    child.kill('SIGKILL');
+  }
+}
