@@ -149,8 +149,11 @@ export class ClusterClient implements Target {
     const statements = [{ sql: `import.${request.type}`, params: [encodeImportRequest(request)] }];
     const operation = { op: 'txn', statements, slow: true, calls: true, imports: true } as const;
     const factor = request.type === 'publish' ? PUBLISH_FACTOR : 1;
+    const { signal } = this.#limits;
     const limits = {
       ...this.#limits,
+      // Node.js warns about a signal with more than ten listeners.
+      signal: signal && (AbortSignal.any?.([signal]) ?? signal),
       timeoutMs: Math.min(2 ** 31 - 1, factor * this.#limits.timeoutMs),
     };
     return this.#withRetries(async () => {
