@@ -15,6 +15,7 @@ export function SyncStatus({ sync }: { sync: Sync }) {
     <footer>
       <p role="status" title={status.lastError?.message}>
         {status.online ? 'Online' : 'Offline'}, {status.pending} waiting to sync
+        {status.rejected > 0 && `, ${status.rejected} not saved`}
       </p>
       {!status.online && status.pending > 0 && !status.persistent && (
         <p>Connect soon: this browser may delete changes that are not synced.</p>

@@ -7,6 +7,25 @@ import { resultsOf } from '../kit/live.ts';
 import { ADD, errorOf, IDS, INCREMENT, TALLY, withDevice } from './kit.ts';
 
 describe('a write without a connection', () => {
+  test('is counted as pending or rejected in every status, also if a response is lost', async () => {
+    const { cluster, server, device, db, sync } = await withDevice();
+    await device.disconnect();
+    await db.execute(ADD, ['a', 'mine']);
+    await server.execute(ADD, ['a', 'theirs']);
+    const counts = new Set<number>();
+    sync.onStatus(({ pending, rejected }) => counts.add(pending + rejected));
+    const leader = cluster.leader()!;
+    const stop = leader.service.onApplied(() => {
+      stop();
+      for (const { process } of cluster.members)
+        cluster.world.network.reset(process.name, device.process.name);
+    }, null);
+    device.reconnect();
+    await device.synced();
+    expect([...counts]).toEqual([1]);
+    expect(await sync.rejected()).toMatchObject([{ error: { code: 'SQL_CONSTRAINT' } }]);
+  });
+
   test('returns a provisional result, and is confirmed later', async () => {
     const { server, device, db, sync } = await withDevice();
     await device.disconnect();

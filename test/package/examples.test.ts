@@ -231,7 +231,9 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
   example.start(startDatabase!);
   const losers: BrowserPage[] = [];
   for (const page of [ann, bob]) {
-    await textsOf(page, '[role=status]').toEqual(['Online, 0 waiting to sync']);
+    await textsOf(page, '[role=status]').toEqual([expect.stringMatching(/^Online, 0 waiting/)]);
+    const status = await page.evaluate("document.querySelector('[role=status]').textContent");
+    if (status !== 'Online, 0 waiting to sync') losers.push(page);
     await textsOf(page, 'label').toEqual([
       'Book a train',
       'Call Eve',
@@ -239,10 +241,11 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
       'Water the fern',
     ]);
     await textsOf(page, ':checked + span').toEqual(['Pay the rent']);
-    if (await page.evaluate("document.querySelector('[role=alert]') !== null")) losers.push(page);
   }
   expect(losers).toHaveLength(1);
   const loser = losers[0]!;
+  await textsOf(loser, '[role=status]').toEqual(['Online, 0 waiting to sync, 1 not saved']);
+  await textsOf(loser, '[role=alert]').toHaveLength(1);
   await loser.reload();
   await textsOf(loser, '[role=alert]').toEqual([expect.stringMatching(/UNIQUE.*Call Eve/)]);
   await keepPicture(loser as never, 'offline todos');
