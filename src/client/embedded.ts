@@ -183,7 +183,11 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
     export: exportChunks,
     ready: (limits) =>
       call<true>(limits, 'not-applied', (finish) =>
-        service.ready(limits.timeoutMs, (error) => finish(error, error ? null : true)),
+        service.ready(
+          limits.timeoutMs,
+          (error) => finish(error, error ? null : true),
+          limits.waitForLongWrites,
+        ),
       ).then(() => undefined),
     status: (limits) => readLocal(limits, () => service.status()),
     settings: (limits) => readLocal(limits, () => service.settings()),

@@ -408,8 +408,12 @@ export interface NodeService {
   peek?(cache: string, key: string, isVolatile: boolean): string | Uint8Array | null | undefined;
   /** Opens a stream of rows. */
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void;
-  /** Waits until a leader is known and this node can serve. */
-  ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void;
+  /** Waits until a leader is known and this node can serve. With `restarts`, an observer's download restarts the timeout. */
+  ready(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    restarts?: boolean,
+  ): () => void;
   /** Whether there is fresh evidence that a long write runs on the leader, or is being applied here. */
   hasLongWrite?(): boolean;
   status(): ClusterStatus;

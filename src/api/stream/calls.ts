@@ -46,7 +46,7 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
   // These calls do not require a valid argument.
   switch (call.method) {
     case 'ready':
-      service.ready(call.timeoutMs, (error) => respond(error, {}));
+      service.ready(call.timeoutMs, (error) => respond(error, {}), call.waitForLongWrites);
       return;
     case 'status':
       respond(null, service.status());

@@ -128,10 +128,14 @@ function poll(
 ): Promise<DriverResult> {
   const params = [query.sql, encoded, version, waitMs];
   const timeoutMs = Math.min(limits.timeoutMs + waitMs, 2 ** 31 - 1);
+  // The first result may wait for an observer's download. Later timeouts detect staleness.
+  const waitForLongWrites = version === '' && limits.waitForLongWrites;
   return new Promise((resolve, reject) => {
     const read = { sql: LIVE, call: true, params, consistency, minIndex, tables: false };
-    driver.query({ ...read, listens: true }, { signal, timeoutMs }, (error, result) =>
-      result ? resolve(result) : reject(explainOldNode(error!, LIVE)),
+    driver.query(
+      { ...read, listens: true },
+      { signal, timeoutMs, waitForLongWrites },
+      (error, result) => (result ? resolve(result) : reject(explainOldNode(error!, LIVE))),
     );
   });
 }

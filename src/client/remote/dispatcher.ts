@@ -106,7 +106,7 @@ export class Dispatcher implements Dispatching {
 
   submit(call: Call, { signal, timeoutMs, waitForLongWrites, trace }: CallLimits): void {
     call.trace = trace;
-    if (waitForLongWrites && !call.listens) call.restartMs = timeoutMs;
+    if (waitForLongWrites) call.restartMs = timeoutMs;
     const refused = this.#refusal(call, signal);
     if (refused) {
       call.settled = true;

@@ -128,7 +128,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       }
     },
     whenFresh: (request, done) => service.whenFresh(request, done),
-    ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    ready: (timeoutMs, done, restarts) => service.ready(timeoutMs, done, restarts),
     hasLongWrite: () => service.hasLongWrite?.() === true,
     status: () => service.status(),
     summary: () => service.summary?.() ?? service.status(),

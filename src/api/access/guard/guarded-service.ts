@@ -118,7 +118,7 @@ function guardedService(guard: Guard): EveryCall {
       return service.replica;
     },
     now: service.now?.bind(service),
-    ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    ready: (timeoutMs, done, restarts) => service.ready(timeoutMs, done, restarts),
     hasLongWrite: service.hasLongWrite?.bind(service),
     status: () => service.status(),
     summary: service.summary?.bind(service),
