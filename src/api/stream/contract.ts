@@ -12,6 +12,7 @@ import type { FrameWriter } from '../../wire/stream.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { SocketClaim } from '../access/pools.ts';
 import type { StreamLimits } from './limits.ts';
+import type { PinnedSnapshots } from './pinned-snapshots.ts';
 
 export interface StreamServerStats {
   readonly connections: number;
@@ -50,6 +51,7 @@ export interface RequestContext {
   readonly logger: Logger;
   /** Observer feeds, across all connections. */
   readonly feeds: Set<RunningRequest>;
+  readonly snapshots: PinnedSnapshots;
   /** Absent disables metrics and tracing. */
   readonly endpoint?: MeteredEndpoint | undefined;
 }

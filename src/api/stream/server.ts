@@ -18,6 +18,7 @@ import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RunningRequest, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
 import { MESSAGE_EXTRA_BYTES, type StreamLimits } from './limits.ts';
+import { PinnedSnapshots } from './pinned-snapshots.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
 export interface StreamServerOptions {
@@ -54,6 +55,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     gate: options.gate,
     endpoint: options.endpoint,
     feeds,
+    snapshots: new PinnedSnapshots(platform, limits),
     partials: new PartialMessages(flowRuntime(platform), limits.messageBytes + MESSAGE_EXTRA_BYTES),
     leaderBody: () => encodeLeader(service),
     authenticated() {
@@ -135,6 +137,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       stopping = true;
       stopped = () => {
         platform.timers.cancel(deadline);
+        context.snapshots.close();
         context.partials.clear();
         done();
       };

@@ -17,6 +17,10 @@ export interface FeedSource {
   lagMs(): number | null;
   /** The database hash as of `applied`. */
   databaseHash(): string;
+  /** The size of the database's pages. */
+  databaseBytes(): number;
+  /** Whether readers retain more old pages than `limits.maxPinBytes`. */
+  exceedsPinLimit(): boolean;
   /** Term of the applied entry at `index`; null if it was compacted. */
   termAt(index: LogIndex): Term | null;
   /**

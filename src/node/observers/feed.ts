@@ -3,6 +3,7 @@
  * lags too far. Reading it never blocks the node. Recently stripped entries are cached for other
  * observers.
  */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { OBSERVED_SECTIONS } from '../../state-machine/modules.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
@@ -52,6 +53,16 @@ export class NodeFeed implements FeedSource {
 
   databaseHash(): string {
     return this.#state.databaseHash();
+  }
+
+  databaseBytes(): number {
+    const { pages = 0 } = this.#state.stats();
+    return pages * PAGE_SIZE;
+  }
+
+  exceedsPinLimit(): boolean {
+    const { pageBytes = 0, pages = 0 } = this.#state.stats();
+    return pageBytes - pages * PAGE_SIZE > this.#node.options.limits.maxPinBytes;
   }
 
   get generation(): number {

@@ -196,7 +196,8 @@ function openObserverCore(parts: CoreParts): Core {
     platform,
     runtime: browserClientRuntime(tabs, platform),
     ...engines,
-    storage,
+    // Only OPFS keeps files out of memory.
+    storage: { ...storage, folder: storage.openPages && storage.files },
     logger,
     openThreads,
   });

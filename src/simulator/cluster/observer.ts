@@ -44,6 +44,7 @@ export function openVirtualObserver(
     platform: runtime.platform,
     runtime: clientRuntime(runtime),
     storage: {
+      folder,
       identity: createIdentityStore(folder),
       snapshots: createSnapshotStore({ folder }),
       openPages: () => openFileBacking(folder),
