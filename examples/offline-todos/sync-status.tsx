@@ -2,6 +2,15 @@ import type { RejectedWrite, Sync } from 'quorlite/browser';
 import { useSyncStatus } from 'quorlite/react';
 import { useEffect, useState } from 'react';
 
+function Transfer({ name, progress }: { name: string; progress: number | null }) {
+  if (progress === null) return null;
+  return (
+    <p>
+      {name} <progress aria-label={name} value={progress} /> {Math.round(100 * progress)}%
+    </p>
+  );
+}
+
 export function SyncStatus({ sync }: { sync: Sync }) {
   const status = useSyncStatus();
   const [rejected, setRejected] = useState<RejectedWrite[]>([]);
@@ -17,6 +26,9 @@ export function SyncStatus({ sync }: { sync: Sync }) {
         {status.online ? 'Online' : 'Offline'}, {status.pending} waiting to sync
         {status.rejected > 0 && `, ${status.rejected} not saved`}
       </p>
+      <Transfer name="Downloading" progress={status.downloadProgress} />
+      <Transfer name="Uploading" progress={status.uploadProgress} />
+      {status.slowLink && <p>The connection is slow.</p>}
       {!status.online && status.pending > 0 && !status.persistent && (
         <p>Connect soon: this browser may delete changes that are not synced.</p>
       )}

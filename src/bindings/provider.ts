@@ -12,8 +12,12 @@ const OFFLINE: SyncStatus = {
   rejected: 0,
   held: null,
   persistent: false,
+  downloadProgress: null,
+  uploadProgress: null,
+  slowLink: false,
   lastError: null,
 };
+export const STATUS_FIELDS = Object.keys(OFFLINE) as readonly (keyof SyncStatus)[];
 /** A live query that reads no table. It costs one idle long poll, and is stale exactly when the cluster is unreachable. */
 const PROBE = { query: 'SELECT 1', options: { timeoutMs: 3000 } };
 

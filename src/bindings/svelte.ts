@@ -13,7 +13,7 @@ import type {
   SyncStatus,
 } from './contract.ts';
 import { LiveStore, liveRequest } from './live-store.ts';
-import { createProvider, noProvider, statusOf } from './provider.ts';
+import { createProvider, noProvider, STATUS_FIELDS, statusOf } from './provider.ts';
 import type { Readable } from './store.ts';
 
 const KEY = Symbol('quorlite');
@@ -119,5 +119,5 @@ export function liveQuery<T>(
 export function syncStatus(): SyncStatus {
   const provider = trackProvider();
   const status = track(() => statusOf(provider()));
-  return withGetters(status, ['online', 'pending', 'rejected', 'held', 'persistent', 'lastError']);
+  return withGetters(status, STATUS_FIELDS);
 }

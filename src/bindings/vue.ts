@@ -29,7 +29,7 @@ import type {
   SyncStatus,
 } from './contract.ts';
 import { LiveStore, liveRequest } from './live-store.ts';
-import { createProvider, noProvider, statusOf } from './provider.ts';
+import { createProvider, noProvider, STATUS_FIELDS, statusOf } from './provider.ts';
 import type { Readable } from './store.ts';
 
 /** A read-only ref for each field of `S`, so that the object can be destructured. Functions are not wrapped. */
@@ -152,5 +152,5 @@ export function useLiveQuery<T>(
 export function useSyncStatus(): StateRefs<SyncStatus> {
   const provider = trackProvider();
   const status = track(() => statusOf(provider.value));
-  return refsOf(status, ['online', 'pending', 'rejected', 'held', 'persistent', 'lastError']);
+  return refsOf(status, STATUS_FIELDS);
 }

@@ -35,11 +35,12 @@ export class CatchUp {
 
   /**
    * How much longer a local read waits for the observer to catch up, in milliseconds. Stored data must stay readable
-   * offline, so only `session` reads wait for newer data, and only shortly after the start.
+   * offline, so only `session` reads wait for newer data, and only for `waitMs` after the start or the download's progress.
    */
-  holdsBack(consistency: Consistency): number {
+  holdsBack(consistency: Consistency, waitMs: number, progressAt: number): number {
     if (!this.isUsable) return Infinity;
-    return this.isDone || consistency !== 'session' ? 0 : POSITION_MS - this.#elapsedMs;
+    if (this.isDone || consistency !== 'session') return 0;
+    return Math.max(this.#startedAt, progressAt) + waitMs - this.#platform.clock.monotonicMs();
   }
 
   /**

@@ -15,6 +15,7 @@ import {
 } from '../client/remote/calls.ts';
 import { Dispatcher, type DispatcherOptions } from '../client/remote/dispatcher.ts';
 import { RowsCall } from '../client/remote/stream-calls.ts';
+import type { LinkStatus } from '../flow/contract.ts';
 import type {
   Callback,
   QueryRequest,
@@ -154,6 +155,10 @@ export class ClusterClient {
   /** Whether the cluster has just reported that a forwarded request waits for a long write. */
   get hasLongWrite(): boolean {
     return this.#dispatcher.hasLongWrite;
+  }
+
+  get link(): LinkStatus | null {
+    return this.#dispatcher.link;
   }
 
   close(): Promise<void> {

@@ -22,7 +22,7 @@ import type { TokenFunction } from '../wire/token-format.ts';
  * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its
  * checkpoint again.
  */
-export type ObserverStorage = Pick<NodeStorage, 'identity' | 'snapshots' | 'openPages'>;
+export type ObserverStorage = Pick<NodeStorage, 'identity' | 'snapshots' | 'openPages' | 'folder'>;
 
 export interface ObserverOptions {
   /** Initial nodes of the cluster. Others are discovered through them. */
@@ -68,6 +68,10 @@ export interface ObserverState {
   readonly feeder: string | null;
   /** What the observer is waiting for, or `''` while it replicates normally. */
   readonly waiting: string;
+  /** The completed share of the download by which it catches up, from 0 to 0.99. Null while it keeps up. */
+  readonly downloadProgress: number | null;
+  /** Whether it is connected over a link with less than 2 Mbit/s, or a round trip of 300 ms or more. */
+  readonly slowLink: boolean;
   /** Replication statistics since the observer started. */
   readonly counters: ObserverCounters;
 }
@@ -115,6 +119,7 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   /** The user of the feed's connection (`StreamWelcome.user`); null while there is none. */
   readonly user: string | null;
   readonly connectionError: QuorliteError | null;
+  transfer(): Pick<ObserverState, 'downloadProgress' | 'slowLink'>;
   readonly threads: ThreadPool | undefined;
   /** Like `write`, but does not wait until the write is applied locally. */
   send: NodeService['write'];

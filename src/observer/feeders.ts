@@ -11,6 +11,8 @@ import { backoff, type RemoteLimits } from '../client/remote/limits.ts';
 import { isTokenTrouble } from '../client/remote/retry-policy.ts';
 import { type ClientRuntime, randomFraction } from '../client/remote/runtime.ts';
 import { TokenSource } from '../client/remote/token-source.ts';
+import { type LinkStatus, plainLinkStatus } from '../flow/contract.ts';
+import { PartialMessages } from '../flow/partial-messages.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -25,12 +27,15 @@ import { readError } from '../wire/result.ts';
 import * as StreamFrame from '../wire/stream-frames.ts';
 import type { LeaderHint, StreamWelcome } from '../wire/stream-handshake.ts';
 
+/** Attempts to return to the node of an interrupted download, before other nodes are tried. */
+const RESUME_ATTEMPTS = 2;
+
 export interface FeedersEvents {
   /** The cluster id of the local data; '' if there is none. */
   history(): string;
-  /** A snapshot is arriving, which cannot continue on another connection. */
-  readonly isHeld: boolean;
-  request(): ObserveRequest;
+  /** Whether a download is progressing. */
+  readonly isDownloading: boolean;
+  request(maxBytes: number): ObserveRequest;
   /** Handles a feed frame other than a position. If it throws, the feeder is dropped. */
   feed(part: FeedPart, input: ByteReader, end: number): void;
   /** The feeder reported its position, in response to a request sent at `askedAt` or later. */
@@ -76,10 +81,16 @@ export class Feeders implements ConnectionEvents {
   /** Send times of the unanswered position requests. Requests are numbered from 1 for each feed. */
   #askTimes: number[] = [];
   #asksCompleted = 0;
+  readonly #partials: PartialMessages;
+  /** The node of an interrupted download. Only it has the snapshot pinned. */
+  #interrupted: Feeder | null = null;
+  /** The measurements of the last connection that had any. */
+  #lastLink = plainLinkStatus(0);
   #closed = false;
 
   constructor(options: FeedersOptions) {
     this.#options = options;
+    this.#partials = new PartialMessages(options.runtime, options.limits.callBytes);
     for (const url of options.urls) this.#learn(url);
   }
 
@@ -101,6 +112,11 @@ export class Feeders implements ConnectionEvents {
     return this.#connection?.isOpen === true ? this.#connection.url : null;
   }
 
+  get link(): LinkStatus {
+    const link = this.#connection?.link;
+    return link && (link.rttMs > 0 || this.current !== null) ? link : this.#lastLink;
+  }
+
   get isOffline(): boolean {
     return (
       this.current === null && [...this.#feeders.values()].every(({ failures }) => failures > 0)
@@ -113,8 +129,8 @@ export class Feeders implements ConnectionEvents {
   }
 
   /**
-   * Dials a node, unless one is connected or being dialled. Prefers the shortest backoff, then the
-   * fewest failures, then a random node.
+   * Dials a node, unless one is connected or being dialled. Prefers that of an interrupted
+   * download, then the shortest backoff, then the fewest failures, then a random node.
    */
   connect(): void {
     if (this.#closed || this.#connection !== null || this.#timer !== null) return;
@@ -127,7 +143,10 @@ export class Feeders implements ConnectionEvents {
     order.sort(
       (a, b) => a.wait - b.wait || a.feeder.failures - b.feeder.failures || a.chance - b.chance,
     );
-    const { feeder, wait } = order[0]!;
+    const { feeder, wait } =
+      order.find(
+        (one) => one.feeder === this.#interrupted && one.feeder.failures <= RESUME_ATTEMPTS,
+      ) ?? order[0]!;
     if (wait > 0) this.#connectAfter(wait);
     else this.#dial(feeder);
   }
@@ -147,7 +166,7 @@ export class Feeders implements ConnectionEvents {
   #create(url: string): ClientConnection {
     const { runtime, limits, credentials } = this.#options;
     const options = { runtime, limits, credentials, agent: 'quorlite observer', events: this };
-    return new ClientConnection(url, options);
+    return new ClientConnection(url, { ...options, partials: this.#partials });
   }
 
   renewed(connection: ClientConnection): void {
@@ -164,13 +183,10 @@ export class Feeders implements ConnectionEvents {
 
   /** The observer stays connected throughout, so its status and readiness do not change. */
   #handOver(successor: ClientConnection): void {
-    const { events } = this.#options;
     this.#connection!.close('the token was renewed');
     this.#connection = successor;
     this.#successor = null;
     this.#request = 0;
-    if (events.isHeld)
-      events.lost(successor.url, new QuorliteError('ABORTED', 'the token was renewed'));
   }
 
   /** Cancels all backoffs and retries immediately. */
@@ -190,6 +206,7 @@ export class Feeders implements ConnectionEvents {
     if (own !== '' && history !== '' && history !== own) throw this.#mismatch(feeder, history);
     this.lastError = null;
     this.user = user;
+    this.#interrupted = null;
     if (connection === this.#successor) this.#handOver(connection);
     else this.#options.events.began(connection.url, history);
     this.observe();
@@ -204,7 +221,7 @@ export class Feeders implements ConnectionEvents {
     this.#request++;
     this.#askTimes = [];
     this.#asksCompleted = 0;
-    const request = this.#options.events.request();
+    const request = this.#options.events.request(connection.maxCallBytes);
     frames.begin(StreamFrame.observe, this.#request);
     writeObserve(frames.out, request);
     frames.end();
@@ -278,11 +295,14 @@ export class Feeders implements ConnectionEvents {
 
   closed(connection: ClientConnection, error: QuorliteError): void {
     if (connection !== this.#connection) return;
+    const wasCut = this.#request > 0 && error.code === 'NO_QUORUM';
+    this.#lastLink = { ...this.link, receivedBytes: 0, expectedBytes: 0 };
     this.#dropSuccessor();
     this.#connection = null;
     this.#request = 0;
     this.lastError = error;
     const feeder = this.#feeders.get(connection.url)!;
+    if (wasCut && this.#options.events.isDownloading) this.#interrupted = feeder;
     feeder.failures++;
     const pause = backoff(this.#options.limits.redialMs, feeder.failures, this.#random);
     // The token's source has its own backoff.
@@ -331,6 +351,7 @@ export class Feeders implements ConnectionEvents {
     this.#timer = null;
     this.#dropSuccessor();
     this.#connection?.close('closed');
+    this.#partials.clear();
     this.#connection = null;
   }
 }

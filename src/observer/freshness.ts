@@ -1,12 +1,13 @@
 /**
  * Delays an observer's local reads until their lag bound is met, or until the observer has caught
- * up after a start or hibernation. All waits are bounded (`limits.ts`).
+ * up after a start or hibernation. A wait is bounded (`limits.ts`) unless a download progresses.
  */
 import type { FreshRequest } from '../node/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { FeedPosition } from '../wire/observe.ts';
+import { deadlineMs } from './download.ts';
 import { ASK_AGAIN_MS, POSITION_MS } from './limits.ts';
 import type { Observer } from './observer.ts';
 
@@ -17,6 +18,9 @@ export interface FreshnessOptions {
   readonly sleeps: boolean;
   now(): number;
 }
+
+/** Round trips from dialling to the first position: TCP, TLS, WebSocket, two for the login, and the request. */
+const CONNECT_ROUND_TRIPS = 6;
 
 type Passed<R> = (error: QuorliteError | null, request: R | null) => void;
 
@@ -36,14 +40,19 @@ export class Freshness {
    * and lag. `seen` is the minimum index for a `session` read. Returns a cancel function.
    */
   reach<R extends FreshRequest>(request: R, seen: LogIndex, pass: Passed<R>): () => void {
-    const { observer, timers } = this.#options;
+    const { observer } = this.#options;
     const heldMs = this.#heldMs(request);
     if (heldMs <= 0) return this.#catchUp(request, seen, pass);
     let stop: () => void = () => {};
     // A read of stored data waits for at most half of its timeout.
-    const waitMs =
-      heldMs === Infinity ? request.timeoutMs : Math.min(heldMs, request.timeoutMs / 2);
-    const timer = this.#after(waitMs, () => {
+    const share = heldMs === Infinity ? 1 : 0.5;
+    const elapsedMs = this.#positionMs - heldMs;
+    const idleMs = (): number =>
+      Math.min(
+        this.#positionMs - elapsedMs,
+        request.timeoutMs * (request.waitForLongWrites ? 1 : share),
+      );
+    const stopTimer = observer.download.timeout(idleMs, share * deadlineMs(request), () => {
       if (observer.catchUp.isUsable) return release();
       this.#held.delete(release);
       const what = `this observer has no data yet: ${observer.waiting()}`;
@@ -51,21 +60,26 @@ export class Freshness {
     });
     const release = (): void => {
       this.#held.delete(release);
-      timers.cancel(timer);
+      stopTimer();
       stop = this.#catchUp(request, seen, pass);
     };
     this.#held.set(release, request);
     return () => {
       this.#held.delete(release);
-      timers.cancel(timer);
+      stopTimer();
       stop();
     };
   }
 
+  get #positionMs(): number {
+    return POSITION_MS + CONNECT_ROUND_TRIPS * this.#options.observer.feeders.link.rttMs;
+  }
+
   /** How much longer a read waits for the observer to catch up after its start, in milliseconds. */
   #heldMs({ consistency }: FreshRequest): number {
-    const { catchUp, feeders } = this.#options.observer;
-    const ms = catchUp.holdsBack(consistency);
+    const { catchUp, feeders, download } = this.#options.observer;
+    if (catchUp.isDone) return 0;
+    const ms = catchUp.holdsBack(consistency, this.#positionMs, download.progressAt);
     return ms > 0 && catchUp.isUsable && feeders.isOffline ? 0 : ms;
   }
 
@@ -109,17 +123,22 @@ export class Freshness {
     pass: Passed<R>,
     ready: (position: FeedPosition | null) => R | null,
   ): () => void {
-    const { observer, timers } = this.#options;
+    const { observer, timers, now } = this.#options;
+    const idleMs = (): number => Math.min(request.timeoutMs, this.#positionMs);
+    let firstAppliedAt: number | undefined;
     let withdraw: () => void = () => {};
     const cancel = (): void => {
       this.#asked.delete(onPosition);
       withdraw();
-      timers.cancel(timer);
+      stopTimer();
     };
     const applied = (position: FeedPosition): void => {
       const next = ready(position);
       if (next === null) {
-        askAgain();
+        // A link that never reaches the bound must not hold the read forever.
+        firstAppliedAt ??= now();
+        if (now() - firstAppliedAt < idleMs()) askAgain();
+        else onPosition(null);
         return;
       }
       cancel();
@@ -141,7 +160,9 @@ export class Freshness {
       );
       withdraw = () => timers.cancel(again);
     };
-    const timer = this.#after(Math.min(request.timeoutMs, POSITION_MS), () => onPosition(null));
+    const stopTimer = observer.download.timeout(idleMs, deadlineMs(request), () =>
+      onPosition(null),
+    );
     this.#asked.add(onPosition);
     observer.feeders.ask();
     return cancel;

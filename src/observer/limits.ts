@@ -1,8 +1,9 @@
 /** Timeouts and sizes of an observer. */
 import { DEFAULT_REMOTE_LIMITS, type RemoteLimits } from '../client/remote/limits.ts';
 
-/** Maximum bytes of feed that are in transit or waiting to be applied. */
-export const FEED_CREDIT_BYTES: number = 2 * 1024 * 1024;
+/** Bounds of the feed's bytes that are in transit or waiting to be applied. Nodes allow no more. */
+export const MIN_CREDIT_BYTES: number = 128 * 1024;
+export const MAX_CREDIT_BYTES: number = 4 * 1024 * 1024;
 /** Interval between position requests, unless the observer hibernates. */
 export const ASK_MS: number = 1_000;
 /** Milliseconds before a source node whose position did not suffice is asked again. */
@@ -12,16 +13,16 @@ export const APPLY_SLICE_MS: number = 10;
 export const CUT_OFF_MS: number = 5_000;
 /** Maximum bytes of page hashes in a snapshot request. A larger database is transferred in full. */
 export const HASHES_BYTES_MAX: number = 16 * 1024 * 1024;
-/**
- * Pages to buffer before a slice of a snapshot is written. It must cover the most that one slice
- * consumes.
- */
-export const SNAPSHOT_PAGES_AHEAD: number = 2_112;
-/** Maximum time that a read waits for the cluster's position. */
+/** Pages of an incomplete snapshot that stay in memory. The others go to a scratch file. */
+export const STAGED_MEMORY_PAGES: number = 2_048;
+/** A link is reported as slow from this round trip on, or below this throughput (2 Mbit/s). */
+export const SLOW_RTT_MS: number = 300;
+export const SLOW_BYTES_PER_SECOND: number = 250_000;
+/** Time that a read waits for the cluster's position, on a fast link without a download. */
 export const POSITION_MS: number = 3_000;
 /**
- * Maximum time that a write's response waits for the write to be applied locally, so that later
- * reads see it.
+ * Time that a write's response waits for the write to be applied locally, so that later reads see
+ * it, on a fast link without a download.
  */
 export const ARRIVAL_MS: number = 500;
 /** Milliseconds that the response then waits for the write to be stored in a checkpoint. */

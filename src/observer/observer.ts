@@ -29,8 +29,10 @@ import type { LeaderHint } from '../wire/stream-handshake.ts';
 import { Applier, type ApplierDeps } from './applier.ts';
 import { CatchUp } from './catch-up.ts';
 import type { ObserverCounters, ObserverOptions } from './contract.ts';
+import { CreditWindow } from './credit-window.ts';
+import { Download } from './download.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
-import { CUT_OFF_MS, FEED_CREDIT_BYTES } from './limits.ts';
+import { CUT_OFF_MS } from './limits.ts';
 import { ObserverStore } from './observer-store.ts';
 import { Resync } from './resync.ts';
 
@@ -56,6 +58,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly lag: LagMeter = new LagMeter();
   readonly store: ObserverStore;
   readonly feeders: Feeders;
+  readonly download: Download;
   readonly counters: ObserverCounters = {
     snapshots: 0,
     snapshotPages: 0,
@@ -73,6 +76,9 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly applier: Applier;
   /** Bytes of feed received but not yet returned as credit. */
   #pendingCredit = 0;
+  #window = new CreditWindow();
+  /** The feed ended while a snapshot was being installed. */
+  #needsFeed = false;
   readonly #resync: Resync;
   /** The feeder's database hash at an index, to compare when that index is applied. */
   #expected: { readonly index: LogIndex; readonly hash: string } | null = null;
@@ -89,7 +95,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#deps = deps;
     this.store = new ObserverStore(options);
     this.#resync = new Resync(options, this.store, {
-      taken: () => this.#grantForSnapshot(),
+      progressed: () => this.download.moved(),
       ended: (snapshot, error) => this.#snapshotEnded(snapshot, error),
     });
     this.machine = this.store.open();
@@ -102,6 +108,15 @@ export class Observer implements FeedersEvents, ApplierDeps {
     const { urls, runtime } = options;
     const { credentials, limits } = deps;
     this.feeders = new Feeders({ urls, credentials, runtime, limits, events: this });
+    this.download = new Download(options.platform, {
+      link: () => this.feeders.link,
+      applied: () => this.machine.applied.index,
+      snapshotProgress: () => this.#resync.progress,
+    });
+  }
+
+  get isDownloading(): boolean {
+    return this.download.isMoving;
   }
 
   get platform(): Platform {
@@ -123,6 +138,13 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   /** Describes what the observer is waiting for; '' during normal replication. */
   waiting(): string {
+    const awaited = this.#awaited();
+    const isRelevant =
+      awaited !== '' && (this.feeders.current !== null || this.download.progress !== null);
+    return isRelevant ? awaited + this.download.describe() : awaited;
+  }
+
+  #awaited(): string {
     if (this.feeders.current === null) {
       const reason = this.feeders.lastError?.message;
       return reason === undefined
@@ -135,18 +157,17 @@ export class Observer implements FeedersEvents, ApplierDeps {
     return this.catchUp.isDone ? '' : 'catching up with the cluster';
   }
 
-  request(): ObserveRequest {
-    const { index, term } = this.machine.applied;
+  request(maxBytes: number): ObserveRequest {
+    this.#window = new CreditWindow();
+    this.#needsFeed = false;
     this.applier.clear();
     this.#pendingCredit = 0;
     return {
       history: this.history(),
-      index,
-      term,
       engine: engineOf(this.machine.engine),
-      credit: FEED_CREDIT_BYTES,
+      credit: this.#window.size,
       wakeMs: this.#options.wakeMs,
-      ...this.#resync.request(this.machine, this.applier.isBetweenEntries),
+      ...this.#resync.request(this.machine, this.applier.isBetweenEntries, maxBytes),
     };
   }
 
@@ -165,7 +186,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#lastLossReason = reason;
     this.applier.clear();
     this.#expected = null;
-    this.#resync.lost(error);
+    this.#resync.interrupt();
     if (code === 'ENGINE_MISMATCH') this.#offerNextEngine();
     this.#deps.changed();
   }
@@ -193,6 +214,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.store.setCluster(0);
     this.#resync.requireFullSnapshot();
     this.#written = 0;
+    this.download.target = 0;
     this.stored.advance(0);
     this.lag.reset();
     this.catchUp.stop();
@@ -208,17 +230,20 @@ export class Observer implements FeedersEvents, ApplierDeps {
     const bytes = end - input.at + 1;
     this.counters.feedBytes += bytes;
     this.#pendingCredit += bytes;
+    this.download.moved();
     switch (part) {
       case FeedPart.entries:
         this.applier.push(readEntries(input, end));
         return;
       case FeedPart.behind:
+        this.#needsFeed = this.#resync.incoming !== null;
+        if (this.#needsFeed) return;
         // The next entries are compacted, so request the pages that differ from a local checkpoint.
         this.logger.info('too far behind the log: requesting a snapshot');
         this.#askForSnapshot();
         return;
       case FeedPart.snapshot:
-        this.#resync.begin(readFeedSnapshot(input, end));
+        this.#resync.begin(readFeedSnapshot(input, end), this.machine.applied.index);
         break;
       case FeedPart.section:
         this.#resync.section(readFeedSection(input, end));
@@ -232,7 +257,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
       default:
         throw malformed(`part ${part} of a feed`);
     }
-    this.#grantForSnapshot();
+    this.#grant();
   }
 
   get baseIndex(): LogIndex {
@@ -297,6 +322,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   #advanced(): void {
     const { index } = this.machine.applied;
+    this.download.moved();
     this.lag.applied(index);
     this.#updateCatchUp();
     this.waiters.advance(index);
@@ -336,16 +362,13 @@ export class Observer implements FeedersEvents, ApplierDeps {
   #grant(): void {
     const owed = this.#pendingCredit;
     this.#pendingCredit = 0;
-    this.feeders.grant(owed);
-  }
-
-  #grantForSnapshot(): void {
-    if (this.#resync.hasCapacity && this.#pendingCredit > 0) this.#grant();
+    this.feeders.grant(this.#window.consume(owed, this.#now, this.feeders.link.rttMs));
   }
 
   position(position: FeedPosition, askedAt: number): void {
     const { index, lagMs, hash } = position;
     const { applied } = this.machine;
+    this.download.target = index;
     if (lagMs !== null) {
       this.#cutOffSince = null;
       this.lag.known(askedAt - lagMs, index, applied.index);
@@ -356,13 +379,17 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.catchUp.askAgain(() => this.feeders.ask());
     this.#deps.position(position);
     if (this.#resync.incoming === null && this.applier.isIdle) this.#verifyHash();
-    if (lagMs === null) this.#leaveIfLeaderless();
+    if (lagMs === null) this.#leaveIfLeaderless(askedAt);
   }
 
-  /** Replaces a feeder that has known no leader for too long, if there is another node. */
-  #leaveIfLeaderless(): void {
-    this.#cutOffSince ??= this.#now;
-    if (this.#now - this.#cutOffSince < CUT_OFF_MS || this.feeders.others === 0) return;
+  /**
+   * Replaces a feeder that has known no leader for too long, if there is another node and it has
+   * nothing more to send. Times are those of the requests, because responses wait behind data.
+   */
+  #leaveIfLeaderless(askedAt: number): void {
+    this.#cutOffSince ??= askedAt;
+    const isDue = askedAt - this.#cutOffSince >= CUT_OFF_MS;
+    if (!isDue || this.feeders.others === 0 || this.isDownloading) return;
     this.feeders.leave(new QuorliteError('NO_QUORUM', 'the source node knows of no leader'));
   }
 
@@ -394,8 +421,9 @@ export class Observer implements FeedersEvents, ApplierDeps {
     // Installing the snapshot has reset the lag.
     this.feeders.ask();
     this.logger.info('snapshot installed', { index: snapshot.index });
-    this.#verifyHash();
-    this.#grant();
+    if (!this.#verifyHash()) return;
+    if (this.#needsFeed) this.feeders.observe();
+    else this.#grant();
   }
 
   /** Reopens the state machine from the stored checkpoint. Reads on the old one fail. */

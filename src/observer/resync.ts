@@ -1,6 +1,7 @@
 /**
  * Resynchronizes an observer from a snapshot, when entries are compacted or its database has
  * diverged. It tracks the kind of the next request, its base checkpoint, and the incoming snapshot.
+ * The parts that have arrived are kept until a snapshot is installed, so a transfer resumes.
  */
 
 import type { StateMachine } from '../state-machine/contract.ts';
@@ -9,17 +10,25 @@ import { OBSERVED_SECTIONS } from '../state-machine/modules.ts';
 import { must } from '../wire/assert.ts';
 import { malformed } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
-import type { FeedPage, FeedSection, FeedSnapshot, ObserveRequest } from '../wire/observe.ts';
+import {
+  type FeedPage,
+  type FeedSection,
+  type FeedSnapshot,
+  type ObserveRequest,
+  sectionBit,
+} from '../wire/observe.ts';
 import type { ObserverOptions } from './contract.ts';
 import { HASHES_BYTES_MAX } from './limits.ts';
 import type { ObserverStore } from './observer-store.ts';
 import { type SnapshotBase, SnapshotIntake } from './snapshot-intake.ts';
+import { HASH_BYTES, StagedPages } from './staged-pages.ts';
 
-const HASH_BYTES = 8;
+/** More than the fields of a request besides its hashes. */
+const REQUEST_BYTES = 1024;
 
 export interface ResyncEvents {
-  /** Buffered pages were written, so there may be capacity for more. */
-  taken(): void;
+  /** A slice of the checkpoint was written. */
+  progressed(): void;
   /** The snapshot is now the newest checkpoint, unless `error` is set. */
   ended(snapshot: FeedSnapshot, error: QuorliteError | null): void;
 }
@@ -33,11 +42,16 @@ export class Resync {
   /** The base of an incremental snapshot; null for a full one. */
   #base: SnapshotBase | null = null;
   #intake: SnapshotIntake | null = null;
+  /** The intake whose feed was lost. */
+  #interrupted: SnapshotIntake | null = null;
+  readonly #staged: StagedPages;
+  readonly #sections = new Map<string, FeedSection>();
 
   constructor(options: ObserverOptions, store: ObserverStore, events: ResyncEvents) {
     this.#options = options;
     this.#store = store;
     this.#events = events;
+    this.#staged = new StagedPages(options.storage.folder);
   }
 
   /** A new request is being prepared, so frames of the current feed are ignored. */
@@ -54,29 +68,35 @@ export class Resync {
     return this.#intake?.snapshot ?? null;
   }
 
-  get hasCapacity(): boolean {
-    return this.#intake?.hasCapacity === true;
+  /** The share of the needed snapshot that has arrived; null if none is needed. */
+  get progress(): number | null {
+    return this.#wants === 'entries' ? null : ((this.#intake ?? this.#interrupted)?.progress ?? 0);
   }
 
-  /** The snapshot fields of the next request. `isBetweenEntries`: no entry is partly applied. */
+  /**
+   * What the next feed must send, in a request of at most `maxBytes`. `isBetweenEntries`: no entry
+   * is partly applied.
+   */
   request(
     machine: StateMachine,
     isBetweenEntries: boolean,
-  ): Pick<ObserveRequest, 'snapshot' | 'hashes'> {
-    const { index } = machine.applied;
-    this.#base = null;
-    this.#isAsking = false;
-    let hashes: Uint8Array = new Uint8Array(0);
-    if (
-      this.#wants === 'snapshot' &&
-      isBetweenEntries &&
-      index > 0 &&
-      index === this.#store.index
-    ) {
-      hashes = hashesOf(machine);
-      if (hashes.length > 0) this.#base = baseOf(machine);
-    }
-    return { snapshot: this.#wants !== 'entries', hashes };
+    maxBytes: number,
+  ): Pick<ObserveRequest, 'index' | 'term' | 'snapshot' | 'hashes'> {
+    this.interrupt();
+    const { index, term } = this.incoming ?? machine.applied;
+    const none = new Uint8Array(0);
+    if (this.#wants === 'entries' || this.#intake !== null)
+      return { index, term, snapshot: false, hashes: none };
+    const most = Math.min(HASHES_BYTES_MAX, maxBytes - REQUEST_BYTES);
+    const isStored = isBetweenEntries && index > 0 && index === this.#store.index;
+    const hashes = this.#wants === 'snapshot' && isStored ? hashesOf(machine, most) : none;
+    this.#base = hashes.length > 0 ? baseOf(machine) : null;
+    return {
+      index: this.#interrupted?.snapshot.index ?? 0,
+      term: [...this.#sections.keys()].reduce((bits, name) => bits | sectionBit(name), 0),
+      snapshot: true,
+      hashes: this.#staged.offer(hashes, most),
+    };
   }
 
   /**
@@ -96,13 +116,16 @@ export class Resync {
     this.fail(new QuorliteError('CLUSTER_MISMATCH', 'resynchronizing from another cluster'));
   }
 
-  /** Aborts the transfer after the feeder was lost. The next feeder gets a new request. */
-  lost(error: QuorliteError): void {
+  /** The feed has ended. A complete snapshot is still installed. */
+  interrupt(): void {
     this.#isAsking = false;
-    this.fail(error);
+    if (this.#intake === null || this.#intake.isComplete) return;
+    this.#interrupted = this.#intake;
+    this.#intake = null;
   }
 
-  begin(snapshot: FeedSnapshot): void {
+  /** `applied` is the observer's index. */
+  begin(snapshot: FeedSnapshot, applied: number): void {
     if (this.#intake !== null) throw malformed('a second snapshot');
     const { engine, platform, storage, logger } = this.#options;
     // Without the engine, every later write would need another snapshot.
@@ -110,14 +133,21 @@ export class Resync {
       throw missingEngine('the cluster', snapshot.engine, this.#options);
     }
     const { index, pages } = snapshot;
+    if (this.#wants === 'snapshot' && index < applied)
+      throw new QuorliteError('NOT_READY', 'the source node lags behind this observer');
+    if (index !== this.#interrupted?.snapshot.index) this.#sections.clear();
     logger.info('receiving snapshot', { index, pages: pages.length, of: snapshot.pageCount });
     this.#intake = new SnapshotIntake({
       snapshot,
       base: this.#base,
+      staged: this.#staged,
+      sections: this.#sections,
       snapshots: storage.snapshots,
       hash: engine.pageHash,
-      soon: (run) => platform.timers.soon(run),
-      taken: () => this.#events.taken(),
+      soon: (run) => {
+        this.#events.progressed();
+        platform.timers.soon(run);
+      },
       done: (error) => this.#done(snapshot, error),
     });
     this.#intake.begin();
@@ -131,8 +161,17 @@ export class Resync {
     this.#receiving.pages(pages);
   }
 
+  /** Discards what has arrived. */
   fail(error: QuorliteError): void {
+    this.interrupt();
     this.#intake?.fail(error);
+    this.#discard();
+  }
+
+  #discard(): void {
+    this.#interrupted = null;
+    this.#staged.clear();
+    this.#sections.clear();
   }
 
   get #receiving(): SnapshotIntake {
@@ -142,6 +181,7 @@ export class Resync {
 
   #done(snapshot: FeedSnapshot, error: QuorliteError | null): void {
     this.#intake = null;
+    this.#discard();
     if (error === null) this.#wants = 'entries';
     else if (error.code === 'CORRUPT') this.#wants = 'whole';
     this.#events.ended(snapshot, error);
@@ -166,11 +206,11 @@ function baseOf(machine: StateMachine): SnapshotBase {
 }
 
 /** The page hashes for a snapshot request; empty if the database is too large. */
-function hashesOf(machine: StateMachine): Uint8Array {
+function hashesOf(machine: StateMachine, maxBytes: number): Uint8Array {
   const state = must(machine.freeze, 'the state can be frozen').call(machine, []);
   try {
     const { pageCount } = state.meta;
-    if (pageCount * HASH_BYTES > HASHES_BYTES_MAX) return new Uint8Array(0);
+    if (pageCount * HASH_BYTES > maxBytes) return new Uint8Array(0);
     const bytes = new Uint8Array(pageCount * HASH_BYTES);
     const view = new DataView(bytes.buffer);
     for (let page = 1; page <= pageCount; page++) {

@@ -27,7 +27,6 @@ import { AppliedListeners } from '../node/observers/applied-listeners.ts';
 import { ModuleReads } from '../node/reads/module-reads.ts';
 import { openThreadPool } from '../node/reads/open-thread-pool.ts';
 import { ReadGate } from '../node/reads/read-gate.ts';
-import type { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
 import { machineNumbers, toMetrics } from '../node/reports/machine-metrics.ts';
 import {
@@ -38,7 +37,7 @@ import {
 } from '../node/running-statements.ts';
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import { Watchers } from '../node/watchers.ts';
-import type { TimerHandle, Timers } from '../platform/contract.ts';
+import type { TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { knownDateForm } from '../wire/date-text.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -56,9 +55,11 @@ import type {
   ObserverService,
   ObserverState,
 } from './contract.ts';
+import { deadlineMs, isMoving, isSlow } from './download.ts';
 import { Freshness } from './freshness.ts';
-import { ARRIVAL_MS, ASK_MS, FEED_LIMITS, SHUTDOWN_MS, STORE_MS } from './limits.ts';
+import { ASK_MS, FEED_LIMITS, SHUTDOWN_MS } from './limits.ts';
 import { Observer, type ObserverDeps } from './observer.ts';
+import { whenAppliedLocally } from './own-writes.ts';
 
 /** An observer has no elections, but the read gate derives its intervals from this value. */
 const ELECTION_MS = 1_000;
@@ -118,10 +119,11 @@ class Service implements ObserverService, ObserverDeps {
       soon: (run) => platform.timers.soon(run),
       lagMs: () => observer.lag.lagMs(now()),
       history: () => observer.history(),
-      isStalled: () => observer.applier.isStalled,
+      isStalled: () => observer.applier.isStalled || observer.isDownloading,
       // The entries may also be held up at the feeder, which sends only what it has applied.
       elsewhere: (waitedMs) => {
-        const isDue = observer.applier.isStalled || waitedMs >= DETOUR_MS;
+        const isDue =
+          observer.applier.isStalled || waitedMs >= DETOUR_MS + observer.feeders.link.rttMs;
         return isDue && observer.feeders.current !== null ? this.#cluster : null;
       },
     });
@@ -179,6 +181,7 @@ class Service implements ObserverService, ObserverDeps {
         return feeders.lastError;
       },
       boot: `${store.identity.replica}.${store.identity.boot}`,
+      transfer: () => this.#transfer(),
       threads: this.#gate.threads,
       whenFresh: (request, done) => this.whenFresh(request, done),
       send: (request, done) =>
@@ -192,6 +195,14 @@ class Service implements ObserverService, ObserverDeps {
         this.#follower = follower;
         this.#watchers.watch(() => follower.changed());
       },
+    };
+  }
+
+  #transfer(): ReturnType<ObserverInside['transfer']> {
+    const { download, feeders } = this.#observer;
+    return {
+      downloadProgress: download.progress,
+      slowLink: feeders.current !== null && (isSlow(feeders.link) || isSlow(this.#cluster.link)),
     };
   }
 
@@ -258,13 +269,20 @@ class Service implements ObserverService, ObserverDeps {
     // A step is not logged: its index only orders later `session` reads.
     const { operation, code } = request;
     const isStep = (typeof operation === 'function' ? code : operation[0]) === STEP_CODE;
+    const deadline = this.#now + deadlineMs(request);
     return this.#cluster.write(request, (outcome) => {
       this.#saw(outcome.index);
       if (outcome.ok && !isStep) this.#observer.wrote(outcome.index);
       if (isStep || this.#options.wakeMs > 0) done(outcome);
       else
-        whenAppliedLocally(this.#observer, outcome.index, request.timeoutMs, () => done(outcome));
+        whenAppliedLocally(this.#observer, outcome.index, Math.max(0, deadline - this.#now), () =>
+          done(outcome),
+        );
     });
+  }
+
+  get #now(): number {
+    return this.#options.platform.clock.monotonicMs();
   }
 
   #saw(index: LogIndex): void {
@@ -369,29 +387,60 @@ class Service implements ObserverService, ObserverDeps {
 
   // Status, administration and lifecycle.
 
-  ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
-    return this.#watchers.untilTimeout<QuorliteError | null>(
-      () => this.#failure ?? (this.readiness().ok ? null : undefined),
-      {
-        timers: this.#options.platform.timers,
-        ms: timeoutMs,
-        late: () => {
-          const cause = this.#observer.feeders.lastError ?? undefined;
-          if (cause instanceof LocalError) return cause;
-          const reasons = this.readiness().reasons.join('; ');
-          return new QuorliteError('NO_QUORUM', reasons, { cause, hint: cause?.hint });
-        },
+  ready(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    restarts?: boolean,
+  ): () => void {
+    const maxMs = restarts ? Infinity : timeoutMs;
+    const stopTimer = this.#observer.download.timeout(
+      () => timeoutMs,
+      maxMs,
+      () => {
+        leave();
+        done(this.#notReady());
       },
-      done,
+    );
+    const leave = this.#watchers.until(
+      () => this.#failure ?? (this.readiness().ok ? null : undefined),
+      (error) => {
+        stopTimer();
+        done(error);
+      },
+    );
+    return () => {
+      leave();
+      stopTimer();
+    };
+  }
+
+  #notReady(): QuorliteError {
+    const cause = this.#observer.feeders.lastError ?? undefined;
+    if (cause instanceof LocalError) return cause;
+    const reasons = this.readiness().reasons.join('; ');
+    if (!this.#observer.isDownloading)
+      return new QuorliteError('NO_QUORUM', reasons, { cause, hint: cause?.hint });
+    return new QuorliteError('TIMEOUT', `this observer is still downloading: ${reasons}`, {
+      outcome: 'not-applied',
+      hint: 'omit timeoutMs to wait for as long as the download progresses',
+    });
+  }
+
+  /** Transfers count too, so that they restart the default timeouts of this observer's clients, such as browser tabs. */
+  hasLongWrite(): boolean {
+    return (
+      this.#awaitsLongWrite ||
+      this.#observer.isDownloading ||
+      isMoving(this.#cluster.link, this.#now)
     );
   }
 
-  hasLongWrite(): boolean {
+  get #awaitsLongWrite(): boolean {
     return this.#cluster.hasLongWrite || this.#observer.applier.isStalled;
   }
 
   status(): ClusterStatus {
-    return { ...observerStatus(this.#observer), ...(this.hasLongWrite() && { longWrite: true }) };
+    return { ...observerStatus(this.#observer), ...(this.#awaitsLongWrite && { longWrite: true }) };
   }
 
   summary(): ClusterSummary {
@@ -465,6 +514,7 @@ class Service implements ObserverService, ObserverDeps {
       index: machine.applied.index,
       feeder: feeders.current,
       waiting: this.#failure?.message ?? this.#observer.waiting(),
+      ...this.#transfer(),
       counters: { ...counters },
     };
   }
@@ -533,53 +583,8 @@ class Service implements ObserverService, ObserverDeps {
   }
 }
 
-/**
- * Calls `run` once the write at `index` is applied locally, so that a `stale` read sees it, and
- * stored, so that it survives a crash or reload. Both waits are bounded, and skipped if there is no
- * feeder.
- */
-function whenAppliedLocally(
-  observer: Observer,
-  index: LogIndex,
-  timeoutMs: number,
-  run: () => void,
-): void {
-  const { waiters, stored, feeders, platform } = observer;
-  if (feeders.current === null) {
-    run();
-    return;
-  }
-  waitAtMost(platform.timers, ARRIVAL_MS, waiters, index, () => {
-    const isBeingStored = waiters.applied >= index && observer.mustStore(index);
-    if (isBeingStored)
-      waitAtMost(platform.timers, Math.min(STORE_MS, timeoutMs / 2), stored, index, run);
-    else run();
-  });
-}
-
 function shuttingDown(): QuorliteError {
   return new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down');
-}
-
-function waitAtMost(
-  timers: Timers,
-  ms: number,
-  waiters: ApplyWaiters,
-  index: LogIndex,
-  run: () => void,
-): void {
-  if (index <= waiters.applied) {
-    run();
-    return;
-  }
-  const timer = timers.after(ms, () => {
-    withdraw();
-    run();
-  });
-  const withdraw = waiters.wait(index, () => {
-    timers.cancel(timer);
-    run();
-  });
 }
 
 /**

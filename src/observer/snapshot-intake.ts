@@ -1,16 +1,14 @@
 /**
- * Receives an observer's snapshot: verifies pages as they arrive and streams them into a
- * checkpoint. Flow control bounds the memory. The old state remains in use until the snapshot is
- * complete.
+ * Receives an observer's snapshot from one feed: verifies and stages its parts, and writes them as a
+ * checkpoint when all have arrived. The old state remains in use until then.
  */
 import type { PageHasher } from '../../wasm/page-store.ts';
 import type { CheckpointCut, SectionDelta, SnapshotStore } from '../storage/contract.ts';
-import { assert } from '../wire/assert.ts';
 import { malformed } from '../wire/bytes.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { FeedPage, FeedSection, FeedSnapshot } from '../wire/observe.ts';
-import { SNAPSHOT_PAGES_AHEAD } from './limits.ts';
+import type { StagedPages } from './staged-pages.ts';
 
 /**
  * The base of an incremental snapshot: the newest checkpoint, whose page hashes were sent to the
@@ -26,12 +24,13 @@ export interface SnapshotIntakeOptions {
   readonly snapshot: FeedSnapshot;
   /** Null for a full snapshot. */
   readonly base: SnapshotBase | null;
+  /** Both may already have parts from earlier feeds. */
+  readonly staged: StagedPages;
+  readonly sections: Map<string, FeedSection>;
   readonly snapshots: SnapshotStore;
   /** Absent if the engine cannot verify individual pages. */
   readonly hash: PageHasher | undefined;
   readonly soon: (run: () => void) => void;
-  /** Called after pages were written, when there is capacity for more. */
-  readonly taken: () => void;
   /** Called when the snapshot is the newest checkpoint, or has failed. */
   readonly done: (error: QuorliteError | null) => void;
 }
@@ -39,48 +38,56 @@ export interface SnapshotIntakeOptions {
 export class SnapshotIntake {
   readonly snapshot: FeedSnapshot;
   readonly #options: SnapshotIntakeOptions;
-  readonly #sections: FeedSection[] = [];
-  /** Pages received but not yet written, ascending. */
-  #pages: FeedPage[] = [];
-  #arrived = 0;
-  #writing = false;
+  /** All pages of the checkpoint. */
+  readonly #pages: Int32Array;
+  #arrivedSections = 0;
+  #arrivedPages = 0;
   #error: QuorliteError | null = null;
-  /** The next slice of the checkpoint, while it waits for pages. */
-  #slice: (() => void) | null = null;
-  #ended = false;
 
   constructor(options: SnapshotIntakeOptions) {
+    const { snapshot, staged } = options;
     this.#options = options;
-    this.snapshot = options.snapshot;
+    this.snapshot = snapshot;
+    this.#pages = staged.union(snapshot.pageCount, snapshot.pages);
   }
 
-  /**
-   * The buffer must be allowed to reach one slice's worth of pages, or writing would stall forever.
-   */
-  get hasCapacity(): boolean {
-    return this.#pages.length < SNAPSHOT_PAGES_AHEAD;
+  /** All parts have arrived, so the feed is no longer needed. */
+  get isComplete(): boolean {
+    const { sections, pages } = this.snapshot;
+    return this.#arrivedSections === sections && this.#arrivedPages === pages.length;
+  }
+
+  /** The share of the pages that has arrived, in this feed or an earlier one. */
+  get progress(): number {
+    return 1 - (this.snapshot.pages.length - this.#arrivedPages) / (this.#pages.length || 1);
   }
 
   /** Starts writing immediately if the snapshot has no sections or pages to wait for. */
   begin(): void {
-    this.#resume();
+    this.#installIfComplete();
   }
 
   section(section: FeedSection): void {
-    this.#expect(this.#sections.length < this.snapshot.sections && this.#arrived === 0);
-    this.#sections.push(section);
-    this.#resume();
+    this.#expect(this.#arrivedSections < this.snapshot.sections);
+    this.#options.sections.set(section.section, section);
+    this.#arrivedSections++;
+    this.#installIfComplete();
   }
 
   pages(pages: readonly FeedPage[]): void {
-    this.#expect(this.#sections.length === this.snapshot.sections);
-    for (const page of pages) {
-      this.#expect(page.page === this.snapshot.pages[this.#arrived]);
+    this.#expect(this.#arrivedSections === this.snapshot.sections && !this.isComplete);
+    for (const [at, page] of pages.entries()) {
+      this.#expect(page.page === this.snapshot.pages[this.#arrivedPages + at]);
       this.#check(page);
-      this.#arrived++;
-      this.#pages.push(page);
     }
-    this.#resume();
+    try {
+      this.#options.staged.add(pages);
+    } catch (error) {
+      this.#options.done(asStorageError(error as Error));
+      return;
+    }
+    this.#arrivedPages += pages.length;
+    this.#installIfComplete();
   }
 
   #check({ page, bytes, hashLo, hashHi }: FeedPage): void {
@@ -95,49 +102,20 @@ export class SnapshotIntake {
     if (!holds) throw malformed('parts of a snapshot');
   }
 
-  /** Aborts the transfer and discards what was written. */
+  /** Aborts the writing of the checkpoint. */
   fail(error: QuorliteError): void {
-    if (this.#ended || this.#error !== null) return;
-    this.#error = error;
-    if (this.#writing) this.#resume();
-    else this.#end(error);
+    this.#error ??= error;
   }
 
-  #end(error: QuorliteError | null): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#pages = [];
-    this.#options.done(error);
-  }
-
-  get #isEnough(): boolean {
-    if (this.#sections.length < this.snapshot.sections) return false;
-    const all = this.#arrived === this.snapshot.pages.length;
-    return all || this.#pages.length >= SNAPSHOT_PAGES_AHEAD || this.#error !== null;
-  }
-
-  #resume(): void {
-    if (!this.#isEnough && this.#error === null) return;
-    if (!this.#writing) {
-      this.#writing = true;
-      this.#options.snapshots.write(
-        this.#cut(),
-        (slice) => {
-          this.#slice = slice;
-          this.#options.soon(() => this.#resume());
-        },
-        (error) => this.#end(asStorageError(error)),
-      );
-      return;
-    }
-    const slice = this.#slice;
-    this.#slice = null;
-    slice?.();
+  #installIfComplete(): void {
+    if (!this.isComplete) return;
+    const { snapshots, soon, done } = this.#options;
+    snapshots.write(this.#cut(), soon, (error) => done(this.#error ?? asStorageError(error)));
   }
 
   #cut(): CheckpointCut {
-    const { base, taken } = this.#options;
-    const { index, term, pageCount, pageHash, engine, wall, elapsed, pages } = this.snapshot;
+    const { base, staged, sections } = this.#options;
+    const { index, term, pageCount, pageHash, engine, wall, elapsed } = this.snapshot;
     return {
       meta: {
         index,
@@ -150,15 +128,15 @@ export class SnapshotIntake {
         elapsed,
       },
       since: base?.index ?? 0,
-      pages,
+      pages: this.#pages,
       page: (page) => {
         if (this.#error !== null) throw this.#error;
-        const next = this.#pages.shift();
-        assert(next?.page === page, () => `page ${page} of a snapshot is written out of order`);
-        if (this.hasCapacity) taken();
-        return next;
+        const image = staged.get(page);
+        // The scratch file has no checksums of its own.
+        this.#check(image);
+        return image;
       },
-      sections: this.#sections.map((section) => this.#delta(section)),
+      sections: Array.from(sections.values(), (section) => this.#delta(section)),
       release: () => {},
     };
   }

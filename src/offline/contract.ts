@@ -38,6 +38,15 @@ export interface SyncStatus {
    * granted persistent storage, which may evict pending writes.
    */
   readonly persistent: boolean;
+  /**
+   * The completed share of a first sync or catch-up, from 0 to 0.99. Null when there is none, or it has lasted less than
+   * half a second. New changes can lower it.
+   */
+  readonly downloadProgress: number | null;
+  /** Like `downloadProgress`, for the bytes of the outbox that the cluster has applied or rejected. */
+  readonly uploadProgress: number | null;
+  /** Whether the device is connected over a link with less than 2 Mbit/s, or a round trip of 300 ms or more. */
+  readonly slowLink: boolean;
   /** The reason why the device is offline, or why its last upload or checkpoint failed. Null when there is none. */
   readonly lastError: QuorliteError | null;
 }

@@ -31,6 +31,7 @@ import type { HoldReason } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
 import { Overlay } from './overlay.ts';
+import type { TransferStatus } from './protocol.ts';
 import { UploadProgress } from './replica-reads.ts';
 import { Uploader } from './uploader.ts';
 import { originalOutcome } from './write-forms.ts';
@@ -108,6 +109,7 @@ export class Device implements ObserverFollower {
       outbox: this.outbox,
       observer,
       timers,
+      now: host.monotonicMs,
       random: () => randomFraction(entropy),
       maySend: () => this.#maySend(),
       level: () => this.#overlay.level,
@@ -128,6 +130,13 @@ export class Device implements ObserverFollower {
     return this.#uploader.lastError ?? this.#restoreNotice;
   }
 
+  get transfer(): TransferStatus {
+    const { progress } = this.#uploader;
+    // A write that met a dead connection has not begun an upload.
+    const isUploading = this.held === null && (this.#isOnline || progress !== 0);
+    return { ...this.#observer.transfer(), uploadProgress: isUploading ? progress : null };
+  }
+
   get index(): number {
     return this.#overlay.baseIndex;
   }
@@ -137,13 +146,14 @@ export class Device implements ObserverFollower {
   }
 
   /** Calls `run` once the overlay has data, usually synchronously. Returns a cancel function. */
-  whenReady(timeoutMs: number, run: Done): () => void {
+  whenReady(timeoutMs: number, run: Done, waitForLongWrites?: boolean): () => void {
     if (this.failure !== null || (this.#overlay.base !== null && this.#observer.hasData)) {
       run(this.failure);
       return () => {};
     }
     let isWanted = true;
-    const leave = this.#observer.whenFresh({ consistency: 'stale', timeoutMs }, (error) => {
+    const request = { consistency: 'stale', timeoutMs, waitForLongWrites } as const;
+    const leave = this.#observer.whenFresh(request, (error) => {
       if (error !== null) return run(error);
       this.#observer.machine.whenStill(() => {
         if (!isWanted) return;
@@ -290,10 +300,12 @@ export class Device implements ObserverFollower {
   }
 
   /** Like `whenReady`. Before the outbox changes its user, the replica must show what the previous one has sent. */
-  whenResumable(timeoutMs: number, run: Done): () => void {
-    if (this.held === null || !this.#isOtherUser) return this.whenReady(timeoutMs, run);
+  whenResumable(timeoutMs: number, run: Done, waitForLongWrites?: boolean): () => void {
+    if (this.held === null || !this.#isOtherUser)
+      return this.whenReady(timeoutMs, run, waitForLongWrites);
     let leave: (() => void) | undefined;
-    const stop = this.#observer.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
+    const request = { consistency: 'linearizable', timeoutMs, waitForLongWrites } as const;
+    const stop = this.#observer.whenFresh(request, (error) => {
       if (error !== null) run(error);
       else leave = this.whenReady(timeoutMs, run);
     });

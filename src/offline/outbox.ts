@@ -99,6 +99,8 @@ export class Outbox {
   appliedBytes = 0;
   /** The rejected writes, also dismissed ones, since the last time that none was pending. */
   readonly #failed = new Set<number>();
+  /** The size of the pending writes' operations. */
+  pendingBytes = 0;
   readonly #file: OutboxFile;
 
   /** Throws `CORRUPT` or `STORAGE_FAILED`. */
@@ -152,6 +154,7 @@ export class Outbox {
   #put(write: Write): void {
     const replaced = this.pending.get(write.id);
     this.liveBytes += bytesOf(write) - (replaced ? bytesOf(replaced) : 0);
+    if (!replaced) this.pendingBytes += write.operation.length;
     this.pending.set(write.id, write);
     this.idByKey.set(write.key, write.id);
     this.lastId = Math.max(this.lastId, write.id);
@@ -170,6 +173,7 @@ export class Outbox {
     this.pending.delete(id);
     if (this.pending.size === 0) this.#failed.clear();
     else if (!isApplied) this.#failed.add(id);
+    this.pendingBytes -= write.operation.length;
     (isApplied ? this.applied : this.rejected).set(id, { write, settlement });
     this.liveBytes += outcome.length;
     if (isApplied) this.appliedBytes += bytesOf(write) + outcome.length;

@@ -44,7 +44,29 @@ const OPTIONAL_ERROR: Layout<QuorliteError | null> = {
   read: (input) => (input.u8() === 0 ? null : readError(input)),
 };
 
-const STATUS = record<NodeStatus>({
+export type TransferStatus = Pick<SyncStatus, 'downloadProgress' | 'uploadProgress' | 'slowLink'>;
+
+export const NO_TRANSFER: TransferStatus = {
+  downloadProgress: null,
+  uploadProgress: null,
+  slowLink: false,
+};
+
+const PROGRESS: Layout<number | null> = {
+  write: (out, share) => out.f64(share ?? -1),
+  read(input) {
+    const share = input.f64();
+    return share < 0 ? null : share;
+  },
+};
+
+const TRANSFER = record<TransferStatus>({
+  downloadProgress: PROGRESS,
+  uploadProgress: PROGRESS,
+  slowLink: BOOLEAN,
+});
+
+const STATUS = record<Omit<NodeStatus, keyof TransferStatus>>({
   online: BOOLEAN,
   pending: UINT,
   rejected: UINT,
@@ -67,6 +89,9 @@ export function isSameStatus(a: SharedStatus, b: SharedStatus): boolean {
     a.pending === b.pending &&
     a.rejected === b.rejected &&
     a.held === b.held &&
+    a.downloadProgress === b.downloadProgress &&
+    a.uploadProgress === b.uploadProgress &&
+    a.slowLink === b.slowLink &&
     a.lastError?.message === b.lastError?.message
   );
 }
@@ -129,8 +154,21 @@ export interface Reply<T> {
 
 const NOTHING = record<object>({});
 
-function reply<T>(value: Layout<T>): Layout<Reply<T>> {
-  return record<Reply<T>>({ status: STATUS, value: value as never });
+/** The transfer's status is last, because a tab of release 0.3 neither sends nor reads it. */
+function reply<T>(layout: Layout<T>): Layout<Reply<T>> {
+  return {
+    write(out, { status, value }) {
+      STATUS.write(out, status);
+      layout.write(out, value);
+      TRANSFER.write(out, status);
+    },
+    read(input) {
+      const status = STATUS.read(input);
+      const value = layout.read(input);
+      const transfer = input.remaining > 0 ? TRANSFER.read(input) : NO_TRANSFER;
+      return { status: { ...status, ...transfer }, value };
+    },
+  };
 }
 
 export const CALLS: {

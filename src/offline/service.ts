@@ -34,6 +34,7 @@ type Handlers = {
     argument: Calls[K][0],
     done: Callback<Calls[K][1]>,
     timeoutMs: number,
+    waitForLongWrites: boolean | undefined,
   ) => (() => void) | undefined;
 };
 
@@ -96,7 +97,7 @@ export class OfflineService {
   ): () => void {
     const sql = request.sql.slice(READ_PREFIX.length);
     let stop: (() => void) | undefined;
-    const leave = this.#device.whenReady(request.timeoutMs, (error) => {
+    const start = (error: QuorliteError | null): void => {
       if (error !== null) done(error, null);
       else
         stop = run({
@@ -106,14 +107,18 @@ export class OfflineService {
           minIndex: undefined,
           history: undefined,
         });
-    });
+    };
+    const leave = this.#device.whenReady(request.timeoutMs, start, request.waitForLongWrites);
     return () => {
       leave();
       stop?.();
     };
   }
 
-  #call({ sql, params, timeoutMs }: QueryRequest, done: Callback<QueryResult>): () => void {
+  #call(
+    { sql, params, timeoutMs, waitForLongWrites }: QueryRequest,
+    done: Callback<QueryResult>,
+  ): () => void {
     const name = sql.slice(CALL_PREFIX.length) as keyof Calls;
     const finish: Callback<unknown> = (error, value) => {
       if (error !== null) return done(error, null);
@@ -130,7 +135,7 @@ export class OfflineService {
       if (this.#device.failure !== null) throw this.#device.failure;
       // The argument is copied, because a frame's buffer is reused.
       const argument = decode(CALLS[name][0] as Layout<never>, bytes.slice());
-      return this.#handlers[name](argument, finish, timeoutMs) ?? (() => {});
+      return this.#handlers[name](argument, finish, timeoutMs, waitForLongWrites) ?? (() => {});
     } catch (error) {
       done(asQuorliteError(error), null);
       return () => {};
@@ -147,10 +152,11 @@ export class OfflineService {
       this.#device.flush((error) => done(error, {}));
       return undefined;
     },
-    resume: (_, done, timeoutMs) =>
+    resume: (_, done, timeoutMs, waitForLongWrites) =>
       this.#device.whenResumable(
         timeoutMs,
         this.#durably(done, () => this.#device.resume() ?? {}),
+        waitForLongWrites,
       ),
     discard: ({ through }, done) => {
       this.#device.discard(through);
@@ -265,6 +271,7 @@ export class OfflineService {
       pending: outbox.pending.size,
       rejected: outbox.rejected.size,
       held,
+      ...this.#device.transfer,
       lastError,
       lastId,
       lastRejected,

@@ -28,7 +28,9 @@ import {
   decode,
   isSameStatus,
   type ListedWrite,
+  NO_TRANSFER,
   type NodeStatus,
+  READ_PREFIX,
   type Reply,
   rowCounts,
   WATCH_MS,
@@ -38,6 +40,16 @@ import {
 const REQUEST_BYTES = 1024 * 1024;
 const MAX_WAITING = { writes: 100_000, bytes: 128 * 1024 * 1024 } as const;
 const RETRY_MS = 250;
+/** How often the writes that wait for the first sync are checked for timeouts and aborts. */
+const SWEEP_MS = 50;
+/** Succeeds once the device has data. */
+const PROBE = {
+  sql: `${READ_PREFIX}SELECT 1`,
+  params: undefined,
+  consistency: 'stale',
+  minIndex: undefined,
+  tables: false,
+} as const;
 
 export interface SyncClientOptions {
   /** The node's wall clock. */
@@ -53,6 +65,7 @@ export interface SyncClientOptions {
 interface Waiting {
   readonly operation: Uint8Array;
   readonly limits: CallLimits;
+  readonly startedAt: number;
   readonly done: (outcome: WriteOutcome) => void;
 }
 
@@ -84,6 +97,7 @@ export class SyncClient {
   #node: NodeStatus | null = null;
   #status: SyncStatus;
   #isPersisting = false;
+  #hasData = false;
   readonly #statusListeners = new Set<(status: SyncStatus) => unknown>();
   readonly #subscriptions = new Set<Subscription>();
 
@@ -97,6 +111,7 @@ export class SyncClient {
       rejected: 0,
       held: null,
       persistent: options.persistent,
+      ...NO_TRANSFER,
       lastError: null,
     });
     this.#id = [0, 1, 2].map(() => Math.floor(driver.random() * 2 ** 32).toString(36)).join('.');
@@ -179,7 +194,12 @@ export class SyncClient {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return;
     }
-    this.#waiting.push({ operation: out.view(), limits, done });
+    this.#waiting.push({
+      operation: out.view(),
+      limits,
+      startedAt: this.#driver.monotonicMs(),
+      done,
+    });
     this.#waitingBytes += out.length;
     this.#sending ??= this.#sendAll();
   }
@@ -188,6 +208,10 @@ export class SyncClient {
   async #sendAll(): Promise<void> {
     await null;
     while (this.#waiting.length > 0) {
+      if (!this.#hasData && !this.#stop.signal.aborted) {
+        await this.#awaitData();
+        continue;
+      }
       const group: Waiting[] = [];
       for (
         let bytes = 0;
@@ -204,6 +228,46 @@ export class SyncClient {
       if (group.length > 0) await this.#send(group);
     }
     this.#sending = null;
+  }
+
+  /** Writes wait here for the first sync. In a request they would share one timeout, and could not be aborted. */
+  async #awaitData(): Promise<void> {
+    const driver = this.#driver;
+    const stop = new AbortController();
+    let failure: QuorliteError | null = null;
+    driver.query(PROBE, this.#callLimits({ signal: stop.signal }), (error) => {
+      failure = error;
+      this.#hasData ||= error === null;
+      stop.abort();
+    });
+    while (!this.#hasData && this.#waiting.length > 0 && !this.#stop.signal.aborted) {
+      await driver.pause(SWEEP_MS, stop.signal).catch(() => {});
+      this.#waiting.filter((write) => {
+        const error = this.#hasData ? null : this.#refusal(write, failure);
+        if (error === null) return true;
+        this.#waitingBytes -= write.operation.length;
+        write.done({ ok: false, index: 0, error });
+        return false;
+      });
+      if (failure !== null) break;
+    }
+    stop.abort();
+  }
+
+  /** Why a write stops waiting for the first sync, if it does. `failure` is that of the probe. */
+  #refusal({ limits, startedAt }: Waiting, failure: QuorliteError | null): QuorliteError | null {
+    if (limits.signal?.aborted) return aborted(limits.signal, 'not-applied');
+    if (failure && (limits.waitForLongWrites || failure.code !== 'NOT_READY'))
+      return amendError(failure, { outcome: 'not-applied' });
+    if (limits.waitForLongWrites || this.#driver.monotonicMs() - startedAt < limits.timeoutMs)
+      return null;
+    const { slowLink, lastError } = this.#status;
+    const reason =
+      lastError?.message ?? `its first sync is running${slowLink ? ' over a slow link' : ''}`;
+    return new QuorliteError(
+      'NOT_READY',
+      `the write was not queued, because this device has no data yet: ${reason}`,
+    );
   }
 
   async #send(group: readonly Waiting[]): Promise<void> {
@@ -260,7 +324,12 @@ export class SyncClient {
         );
       } catch (error) {
         if (poll.signal.aborted) continue;
-        this.#setStatus({ ...this.#status, online: false, lastError: error as QuorliteError });
+        this.#setStatus({
+          ...this.#status,
+          ...NO_TRANSFER,
+          online: false,
+          lastError: error as QuorliteError,
+        });
         // The next response must replace this status.
         if (this.#node !== null) this.#node = { ...this.#node, version: '' };
         started();
@@ -286,8 +355,11 @@ export class SyncClient {
 
   #takeStatus(node: NodeStatus): void {
     const { online, pending, rejected, held, lastError } = node;
+    const { downloadProgress, uploadProgress, slowLink } = node;
+    const transfer = { downloadProgress, uploadProgress, slowLink };
     this.#node = node;
-    this.#setStatus({ ...this.#status, online, pending, rejected, held, lastError });
+    this.#hasData ||= node.index > 0;
+    this.#setStatus({ ...this.#status, ...transfer, online, pending, rejected, held, lastError });
     if (pending > 0) void this.#persist();
     for (const subscription of this.#subscriptions) void this.#fetch(subscription);
   }
@@ -362,7 +434,7 @@ export class SyncClient {
     for (const resolve of this.#unconfirmed.values()) resolve({ ok: false, index: 0, error });
     this.#unconfirmed.clear();
     this.#subscriptions.clear();
-    this.#setStatus({ ...this.#status, online: false });
+    this.#setStatus({ ...this.#status, ...NO_TRANSFER, online: false });
   }
 }
 

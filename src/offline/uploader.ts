@@ -8,13 +8,16 @@ import type { TimerHandle, Timers } from '../platform/contract.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
+import { REPORT_AFTER_MS, wholePercent } from '../wire/progress.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import { MAX_UPLOAD_WRITES, OUTCOMES, resultBlob } from '../wire/upload.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
 import { decode } from './protocol.ts';
 
-const UPLOAD_BYTES = 512 * 1024;
+/** An upload is sized to take this long: several round trips, but little to lose with a connection. */
+const UPLOAD_MS = 4_000;
+const UPLOAD_BYTES = { min: 8 * 1024, first: 64 * 1024, max: 512 * 1024 } as const;
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = [100, 10_000] as const;
 
@@ -34,6 +37,7 @@ export interface UploaderOptions {
   readonly outbox: Outbox;
   readonly observer: Pick<ObserverInside, 'send'>;
   readonly timers: Timers;
+  now(): number;
   /** A number from 0 to 1. */
   random(): number;
   maySend(): boolean;
@@ -51,6 +55,9 @@ export class Uploader {
   sentId: number;
   readonly #options: UploaderOptions;
   #maxWrites = MAX_UPLOAD_WRITES;
+  #maxBytes: number = UPLOAD_BYTES.first;
+  /** From the first upload until the outbox is empty. */
+  #drain: { readonly startedAt: number; settledBytes: number } | null = null;
   #failures = 0;
   #cancel: (() => void) | null = null;
   #timer: TimerHandle | null = null;
@@ -60,8 +67,22 @@ export class Uploader {
     this.sentId = options.outbox.lastId;
   }
 
+  /** See `SyncStatus.uploadProgress`. */
+  get progress(): number | null {
+    const { outbox, now } = this.#options;
+    if (this.#drain === null || outbox.pending.size === 0) return null;
+    const { startedAt, settledBytes } = this.#drain;
+    if (now() - startedAt < REPORT_AFTER_MS) return null;
+    return wholePercent(settledBytes / (settledBytes + outbox.pendingBytes));
+  }
+
   /** Starts an upload, unless one is in flight or waits for its retry. */
   pump(): void {
+    if (this.#options.outbox.pending.size === 0) {
+      this.#drain = null;
+      // The next writes may meet another link.
+      this.#maxBytes = UPLOAD_BYTES.first;
+    }
     if (this.#cancel !== null || this.#timer !== null || !this.#options.maySend()) return;
     const writes = this.#nextWrites();
     if (writes.length > 0) this.#send(writes, null);
@@ -86,8 +107,8 @@ export class Uploader {
       const [first = write] = writes;
       bytes += (write.uploaded ?? write.operation).length;
       if (write.id > durableId || write.epoch !== first.epoch) break;
-      if (write !== first && (writes.length === this.#maxWrites || bytes > UPLOAD_BYTES)) break;
       if (needsFrom(first, write) && this.#options.level() < 4) break;
+      if (write !== first && (writes.length === this.#maxWrites || bytes > this.#maxBytes)) break;
       writes.push(write);
     }
     return writes;
@@ -98,7 +119,7 @@ export class Uploader {
    * because an earlier attempt may still arrive.
    */
   #send(writes: readonly Write[], rejection: QuorliteError | null): void {
-    const { outbox, observer } = this.#options;
+    const { outbox, observer, now } = this.#options;
     const { cluster, user, after } = outbox.owner;
     const out = new ByteWriter();
     writeOperation(out, {
@@ -118,6 +139,8 @@ export class Uploader {
       }),
     });
     this.sentId = Math.max(this.sentId, writes.at(-1)!.id);
+    const sentAt = now();
+    this.#drain ??= { startedAt: sentAt, settledBytes: 0 };
     let stop = (): void => {};
     const cancel = (): void => stop();
     this.#cancel = cancel;
@@ -126,9 +149,17 @@ export class Uploader {
       (outcome) => {
         if (this.#cancel !== cancel) return;
         this.#cancel = null;
+        this.#resize(out.length, now() - sentAt);
         this.#ended(writes, outcome, rejection !== null);
       },
     );
+  }
+
+  #resize(bytes: number, elapsedMs: number): void {
+    const fitting = (bytes * UPLOAD_MS) / Math.max(elapsedMs, 1);
+    // A small upload that was quick says nothing against larger ones.
+    const least = elapsedMs > UPLOAD_MS ? UPLOAD_BYTES.min : this.#maxBytes;
+    this.#maxBytes = Math.min(Math.max(fitting, least), UPLOAD_BYTES.max);
   }
 
   #ended(writes: readonly Write[], outcome: CommandOutcome, wasRejection: boolean): void {
@@ -138,6 +169,8 @@ export class Uploader {
       // The cluster takes only the first writes if the token's rate or the size of their results limits it.
       const taken = outcomes.length < writes.length ? outcomes.length : this.#maxWrites;
       this.#maxWrites = Math.min(2 * taken, MAX_UPLOAD_WRITES);
+      for (const { operation } of writes.slice(0, outcomes.length))
+        this.#drain!.settledBytes += operation.length;
       this.#options.settled(writes, outcomes, outcome.index);
       return;
     }

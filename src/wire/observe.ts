@@ -4,7 +4,7 @@
  *
  *     entries   consecutive executed entries, from the requested index on
  *     position  the node's position; the observer requests it by granting 0 bytes of credit
- *     behind    the entries are compacted, so the observer must request a snapshot
+ *     behind    the entries are compacted or too many, so the observer must request a snapshot
  *     snapshot  a header, then `section` and `pages` frames; entries follow
  */
 import { type ByteReader, type ByteWriter, malformed } from './bytes.ts';
@@ -16,10 +16,25 @@ export const FLAG_SNAPSHOT = 1;
 /** Flag of an `observe`: page hashes follow. */
 export const FLAG_HASHES = 2;
 
+/** Observers that support this feature level resume interrupted snapshots. */
+export const RESUMES_FROM_LEVEL = 4;
+
+/** The sections that can be large. Append only. The others are always sent. */
+const RESUMED_SECTIONS = ['cache', 'changes', 'counters', 'locks', 'topics'];
+
+export function sectionBit(section: string): number {
+  const at = RESUMED_SECTIONS.indexOf(section);
+  return at < 0 ? 0 : 1 << at;
+}
+
 export interface ObserveRequest {
   /** The cluster id of the observer's data; '' if it has none. */
   readonly history: string;
-  /** The last entry that it has applied. */
+  /**
+   * The last entry that it has applied. With `snapshot`, from `RESUMES_FROM_LEVEL` on, `index` is
+   * instead that of an interrupted snapshot or 0, and `term` has the `sectionBit` of each section
+   * that arrived. Earlier nodes ignore both in such a request.
+   */
   readonly index: number;
   readonly term: number;
   /** Its engine: name, version and hash joined by `/`. */

@@ -226,6 +226,9 @@ describe.each(APPS)('$file $versions $member', (which) => {
       rejected: 1,
       held: null,
       persistent: true,
+      downloadProgress: 0.25,
+      uploadProgress: 0.5,
+      slowLink: true,
       lastError: null,
     };
     const listeners = new Set<(status: SyncStatus) => void>();
@@ -249,7 +252,17 @@ describe.each(APPS)('$file $versions $member', (which) => {
 
     mount(spy.client, props);
     await shows(
-      { online: true, pending: 0, rejected: 0, held: null, persistent: false, lastError: null },
+      {
+        online: true,
+        pending: 0,
+        rejected: 0,
+        held: null,
+        persistent: false,
+        downloadProgress: null,
+        uploadProgress: null,
+        slowLink: false,
+        lastError: null,
+      },
       'status',
     );
   });

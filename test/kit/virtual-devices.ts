@@ -54,9 +54,15 @@ export class VirtualDevice {
     return openDeviceClients(this.process, this.service);
   }
 
+  /** Resolves when the current start has its clients. */
+  async opened(): Promise<OfflineNode> {
+    this.node = await this.#opening;
+    return this.node;
+  }
+
   /** Resolves when the current start has data. */
   async ready(): Promise<OfflineNode> {
-    this.node = await this.#opening;
+    await this.opened();
     await this.node.client.ready();
     return this.node;
   }

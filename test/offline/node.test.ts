@@ -1,10 +1,11 @@
 /** Tests `startNode({ offline: true })` on Node.js, with real files and sockets. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eq } from 'drizzle-orm';
 import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { SlowLink } from '../../bench/slow-link.mjs';
 import { drizzle } from '../../src/exports/drizzle.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
 import { nextRows } from '../kit/live.ts';
@@ -96,4 +97,28 @@ test('offline requires observe', async () => {
   expect(await errorOf(startNode({ storage: 'memory', offline: true }))).toMatchObject({
     code: 'CONFIG_INVALID',
   });
+});
+
+test('a first sync of text rows transfers at most half of the database, whatever its log holds', async () => {
+  const { server, startDevice } = await setUp();
+  const db = server.client;
+  const words = readFileSync(new URL('../../docs/architecture.md', import.meta.url), 'utf8').match(
+    /[a-z]+/g,
+  )!;
+  let seed = 1;
+  const word = () => words[(seed = (seed * 48_271) % 2_147_483_647) % words.length];
+  await db.execute('CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT)');
+  for (let version = 0; version < 3; version++) {
+    const many = Array.from({ length: 4000 }, (_, id) => [
+      id,
+      Array.from({ length: 40 }, word).join(' '),
+    ]);
+    await db.txn([{ sql: 'INSERT OR REPLACE INTO notes VALUES (?, ?)', many }]);
+  }
+  const link = new SlowLink({ bitsPerSecond: 4e6, rttMs: 40 });
+  onTestFinished(() => link.close());
+  const device = await startDevice({ observe: [await link.relay(server.url)] });
+  expect(await device.client.queryValue('SELECT count(*) FROM notes')).toBe(4000);
+  const bytes = 4096 * Number(await db.queryValue('PRAGMA page_count'));
+  expect(link.bytesDown).toBeLessThan(bytes / 2);
 });

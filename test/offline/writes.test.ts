@@ -61,6 +61,9 @@ describe('a write without a connection', () => {
       rejected: 0,
       held: null,
       persistent: true,
+      downloadProgress: null,
+      uploadProgress: null,
+      slowLink: false,
       lastError: null,
     });
   });

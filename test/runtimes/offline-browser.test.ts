@@ -1,8 +1,19 @@
 /** Tests offline mode in Chromium. A device goes offline when its only server stops. */
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+} from 'vitest';
+import { SlowLink } from '../../bench/slow-link.mjs';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { TOKEN } from '../kit/guarded-cluster.ts';
@@ -61,8 +72,8 @@ describe.skipIf(NO_CHROMIUM !== null)(
       files?.close();
     });
 
-    async function startServer(name = 'server'): Promise<void> {
-      const access = { secretApi: TOKEN, origins: [files.url] };
+    async function startServer(name = 'server', more = {}): Promise<void> {
+      const access = { secretApi: TOKEN, origins: [files.url], ...more };
       server = await startNode({ ...access, dataDir: join(folder, name), listen, log: 'silent' });
     }
 
@@ -102,6 +113,36 @@ describe.skipIf(NO_CHROMIUM !== null)(
     const statusOf = (page: BrowserPage) => valueIn(page, 'node.sync.status()');
     const shownIn = (page: BrowserPage) => valueIn(page, 'shown.at(-1)');
 
+    test('a first sync outlasts the default timeout and a cut, and both directions report progress', async () => {
+      const link = new SlowLink({ bitsPerSecond: 400e3, rttMs: 400 });
+      onTestFinished(() => link.close());
+      const advertise = await link.relay(server.url);
+      await server.shutdown();
+      await startServer('behind a relay', { advertise });
+      await server.client.batch(SCHEMA);
+      await server.client.execute('INSERT INTO tally VALUES (?, 0)', [randomBytes(500_000)]);
+      const page = await profile.newPage();
+      await page.goto(`${files.url}/index.html`);
+      await page.evaluate(`(async () => {
+        const Q = await import('/quorlite.js');
+        globalThis.node = await Q.startNode({ observe: ['${advertise}'], token: '${TOKEN}', offline: true });
+        globalThis.seen = [];
+        node.sync.onStatus((status) => seen.push(status));
+        const add = () => node.client.execute('INSERT INTO todos VALUES (?)', [crypto.getRandomValues(new Uint8Array(40000))]);
+        globalThis.calls = Promise.all([
+          node.client.live('SELECT length(tab) AS n FROM tally').next().then(({ value }) => value[0].n),
+          node.online.ready().then(() => 'ready'),
+          ...[add(), add()].map(async (write) => (await (await write).confirmed).rowsAffected),
+        ]);
+      })()`);
+      await valueIn(page, 'seen.some((s) => s.slowLink && s.downloadProgress > 0.6)').toBe(true);
+      link.cut();
+      expect(await page.evaluate('calls')).toEqual([500_000, 'ready', 1, 1]);
+      expect(link.bytesDown).toBeLessThan(750_000);
+      expect(await page.evaluate('seen.some((s) => s.uploadProgress === 0.5)')).toBe(true);
+      await statusOf(page).toMatchObject({ downloadProgress: null, uploadProgress: null });
+    });
+
     test.each([...PLACES, "storage: Q.indexedDb('a'), inWorker: false"])(
       'pending writes survive a reload without a server, and are sent when it is back: %s',
       async (config) => {
@@ -125,6 +166,10 @@ describe.skipIf(NO_CHROMIUM !== null)(
         await server.client.execute("INSERT INTO todos VALUES ('e')");
         await valueIn(page, 'shown').toEqual(['a,b,c', 'a,b,c,d', 'a,b,c,d,e']);
         await statusOf(page).toEqual({
+          downloadProgress: null,
+          uploadProgress: null,
+          // A loaded machine can make any link slow.
+          slowLink: expect.any(Boolean),
           online: true,
           pending: 0,
           rejected: 0,

@@ -22,7 +22,8 @@ const STALE = { consistency: 'stale' } as const;
 async function withHistory(seed: string) {
   const running = runningCluster(seed);
   const db = running.cluster.embedded(running.cluster.leader()!.id);
-  await db.execute('CREATE TABLE older (v)');
+  // A new observer replays only a log that is smaller than the database.
+  await db.execute('CREATE TABLE older AS SELECT zeroblob(2000000) AS v');
   await writeHistory(db);
   await db.batch(`CREATE TABLE t (v); ${INSERT}`);
   return { ...running, db };

@@ -1,6 +1,6 @@
 /**
  * Replicates to an observer: entries as they are applied, or a snapshot if they were compacted.
- * Nothing is sent beyond the observer's credit, and nothing is retained for it, so a slow observer
+ * Nothing is sent beyond the observer's credit, and no entry is retained for it, so a slow observer
  * may fall out of the log.
  */
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
@@ -9,20 +9,25 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import { FeedPart, type ObserveRequest } from '../../wire/observe.ts';
+import { FeedPart, type ObserveRequest, RESUMES_FROM_LEVEL } from '../../wire/observe.ts';
 import { readObserve, writePosition } from '../../wire/observe-server.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
+import type { PinReader } from './pinned-snapshots.ts';
 import { SnapshotFeed } from './snapshot-feed.ts';
 
-class FeedStream implements StartedRequest {
+/** A new observer replays the log only if it is at most half the size of the database, within these bounds. */
+const MIN_REPLAY_BYTES = 64 * 1024;
+const MAX_REPLAY_BYTES = 1024 * 1024;
+
+class FeedStream implements StartedRequest, PinReader {
   readonly bytes: number;
   readonly #requests: OpenRequests;
   readonly #request: number;
   readonly #observe: ObserveRequest;
   readonly #source: FeedSource;
-  /** The highest feature level that the observer supports. */
-  readonly #level: number;
+  readonly #client: ConnectedClient;
+  #bufferedBytes = 0;
   #credit: number;
   /** Index of the last entry sent. */
   #sent: number;
@@ -39,7 +44,6 @@ class FeedStream implements StartedRequest {
   #scheduled = false;
   #ended = false;
   #wakeTimer: TimerHandle | null = null;
-  #snapshotTimer: TimerHandle | null = null;
   #sentAt = Number.NEGATIVE_INFINITY;
   #stopWatching: () => void = () => {};
 
@@ -49,19 +53,19 @@ class FeedStream implements StartedRequest {
     request: number,
     observe: ObserveRequest,
     source: FeedSource,
-    level: number,
+    client: ConnectedClient,
     bytes: number,
   ) {
     this.#requests = requests;
     this.#request = request;
     this.#observe = observe;
     this.#source = source;
-    this.#level = level;
+    this.#client = client;
     this.bytes = bytes;
     this.#credit = Math.min(observe.credit, requests.context.limits.streamCreditBytes);
     this.#sent = observe.index;
     this.#snapshotWanted = observe.snapshot;
-    checkObserver(observe, source, level);
+    checkObserver(observe, source, client.level);
   }
 
   start(): void {
@@ -88,7 +92,7 @@ class FeedStream implements StartedRequest {
     this.#requests.context.feeds.delete(this);
     this.#stopWatching();
     this.#stopTimer();
-    this.#releaseSnapshot();
+    this.#leaveSnapshot();
   }
 
   end(error: QuorliteError): void {
@@ -120,7 +124,7 @@ class FeedStream implements StartedRequest {
 
   #pump(): void {
     if (this.#credit > 0 && this.#maySend()) {
-      requireObserverLevel(this.#level, this.#source.level);
+      requireObserverLevel(this.#client.level, this.#source.level);
       if (this.#snapshotWanted) this.#pumpSnapshot();
       else this.#pumpEntries();
     }
@@ -142,32 +146,34 @@ class FeedStream implements StartedRequest {
     return false;
   }
 
+  get #canResume(): boolean {
+    return this.#client.level >= RESUMES_FROM_LEVEL;
+  }
+
   #openSnapshot(): SnapshotFeed {
-    this.#snapshot = new SnapshotFeed(this.#source, this.#observe.hashes, this.#requests.context);
-    this.#watchSnapshot();
+    const { index, term: sections, hashes } = this.#observe;
+    const interrupted = this.#canResume && index > 0 ? index : -1;
+    const pin = this.#requests.context.snapshots.open(this.#source, interrupted);
+    const held = pin.state.meta.index === interrupted ? sections : 0;
+    pin.readers.add(this);
+    this.#snapshot = new SnapshotFeed(pin, this.#source.history(), hashes, held);
     return this.#snapshot;
   }
 
-  /** Releases the pinned pages if the observer stops reading them. */
-  #watchSnapshot(): void {
-    const { platform, limits } = this.#requests.context;
-    this.#snapshotTimer = platform.timers.after(limits.snapshotIdleMs, () => {
-      try {
-        this.#snapshot?.check();
-        this.#watchSnapshot();
-      } catch (error) {
-        this.end(asQuorliteError(error));
-      }
-    });
+  #leaveSnapshot(): void {
+    this.#snapshot?.pin.readers.delete(this);
+    this.#snapshot = null;
   }
 
-  #releaseSnapshot(): void {
-    if (this.#snapshotTimer !== null) {
-      this.#requests.context.platform.timers.cancel(this.#snapshotTimer);
-    }
-    this.#snapshotTimer = null;
-    this.#snapshot?.release();
-    this.#snapshot = null;
+  /** A large section returns no credit until all of it has arrived. */
+  hasDrained(): boolean {
+    const before = this.#bufferedBytes;
+    this.#bufferedBytes = this.#client.bufferedBytes;
+    return this.#bufferedBytes < before;
+  }
+
+  expired(error: QuorliteError): void {
+    this.end(error);
   }
 
   #pumpSnapshot(): void {
@@ -185,7 +191,8 @@ class FeedStream implements StartedRequest {
         this.#sent = snapshot.index;
         this.#logMatches = true;
         this.#snapshotWanted = false;
-        this.#releaseSnapshot();
+        this.#leaveSnapshot();
+        snapshot.pin.finished();
       }
     }
     this.#pumpSoon();
@@ -194,13 +201,18 @@ class FeedStream implements StartedRequest {
   #pumpEntries(): void {
     if (!this.#logMatches && !this.#checkLogMatch()) return;
     const { frames, context } = this.#requests;
-    const entries = this.#source.entriesAfter(this.#sent, context.limits.feedFrameBytes);
+    const { chunkBytes, feedFrameBytes } = context.limits;
+    // Little credit means a slow link, where a lost connection should waste only a small frame.
+    const frameBytes = Math.min(feedFrameBytes, Math.max(chunkBytes, this.#credit / 4));
+    const entries = this.#source.entriesAfter(this.#sent, frameBytes);
     if (entries === null) {
       this.#sendBehind();
       return;
     }
     const last = entries.at(-1);
     if (last === undefined) return;
+    // The observer measures its progress against the position.
+    if (this.#positionRequests !== this.#positionsSent) this.#sendPosition();
     frames.begin(StreamFrame.feed, this.#request);
     frames.out.u8(FeedPart.entries);
     for (const { bytes } of entries) frames.out.raw(bytes);
@@ -218,9 +230,19 @@ class FeedStream implements StartedRequest {
     if (index > this.#source.applied().index) return false;
     // Checkpoints and switches name their engines, but the first entry does not.
     this.#logMatches =
-      index === 0 ? engine === this.#source.firstEngine : this.#source.termAt(index) === term;
+      index === 0
+        ? engine === this.#source.firstEngine && !this.#prefersSnapshot()
+        : this.#source.termAt(index) === term;
     if (!this.#logMatches) this.#sendBehind();
     return this.#logMatches;
+  }
+
+  /** The log has every version of a row, and random seeds that do not compress. */
+  #prefersSnapshot(): boolean {
+    if (!this.#canResume) return false;
+    const source = this.#source;
+    const most = Math.min(Math.max(source.databaseBytes() / 2, MIN_REPLAY_BYTES), MAX_REPLAY_BYTES);
+    return (source.entriesAfter(0, most)?.at(-1)?.index ?? 0) < source.applied().index;
   }
 
   #sendBehind(): void {
@@ -288,7 +310,7 @@ export function createFeedStream(
   requests: OpenRequests,
   request: number,
   body: Uint8Array,
-  { level }: ConnectedClient,
+  client: ConnectedClient,
 ): StartedRequest {
   const observe = readObserve(new ByteReader(body), body.length);
   const source = requests.context.service.feed?.();
@@ -297,5 +319,5 @@ export function createFeedStream(
       hint: 'use the URLs of cluster members',
     });
   }
-  return new FeedStream(requests, request, observe, source, level, body.length);
+  return new FeedStream(requests, request, observe, source, client, body.length);
 }
