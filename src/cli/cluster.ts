@@ -287,11 +287,15 @@ function printStatus(clusterStatus: ClusterStatus, output: Output): void {
       { title: 'lag', align: 'right' as const },
       { title: 'reachable' },
       { title: 'replica' },
+      { title: 'rtt', align: 'right' as const },
     ];
     for (const line of renderTable(columns, rows, (text) => output.paint('strong', text))) {
       output.line(line);
     }
-    for (const { id, note, diskFull } of clusterStatus.members) {
+    for (const { id, note, diskFull, link, leaderPriority } of clusterStatus.members) {
+      if (leaderPriority) output.line(`node ${id} has leader priority ${leaderPriority}`);
+      for (const advice of link?.advice ?? [])
+        output.line(output.paint('warn', `link to node ${id}: ${advice}`));
       if (diskFull) output.line(output.paint('bad', `node ${id} has a full disk`));
       if (note !== undefined) output.line(output.paint('warn', `node ${id} ${note}`));
     }
@@ -331,5 +335,6 @@ function memberRow(member: MemberStatus, output: Output): string[] {
     member.lagMs === null ? '-' : `${Math.round(member.lagMs)} ms`,
     member.reachable ? 'yes' : member.asleep ? 'hibernating' : output.paint('bad', 'no'),
     member.replica,
+    member.link === undefined ? '-' : `${member.link.rttMs} ms`,
   ];
 }

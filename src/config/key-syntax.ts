@@ -123,10 +123,14 @@ export const KEY_SYNTAX: { readonly [K in ConfigKey]: KeySyntax } = {
     ...COUNT,
     help: 'Highest feature level the cluster may enable; a lower level keeps a downgrade possible',
   },
+  leaderPriority: {
+    ...COUNT,
+    help: 'Leadership moves to the healthy voter with the highest priority, from 0 to 100',
+  },
   heartbeatMs: { ...MS, help: "Interval between the leader's heartbeats" },
   electionMs: {
     ...MS,
-    help: 'Election timeout, randomized between this value and twice this value',
+    help: 'Election timeout, randomized between this value and twice this value. It grows on slow links',
   },
   checkpoint: {
     ...record('bytes=8MiB,ms=60000', (name) => (name === 'bytes' || name === 'ms' ? name : null)),

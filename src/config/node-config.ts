@@ -114,11 +114,16 @@ export interface NodeConfig {
    * Default: the highest level of this release.
    */
   readonly featureLevel?: number | undefined;
+  /**
+   * This node's priority as leader, from 0 to 100. The leader transfers leadership to a voter with a higher priority once
+   * that voter has been healthy for ten election timeouts. Default: 0.
+   */
+  readonly leaderPriority?: number | undefined;
   /** Interval between the leader's heartbeats, in milliseconds. Default: 150. */
   readonly heartbeatMs?: number | undefined;
   /**
    * Election timeout in milliseconds, randomized between this value and twice this value. Must be at least three times
-   * `heartbeatMs`. Default: 1000.
+   * `heartbeatMs`. On a slow link it grows to four round trips. Default: 1000.
    */
   readonly electionMs?: number | undefined;
   /** Log growth (`bytes`, default 8 MiB) and elapsed time (`ms`, default 60000) that trigger a checkpoint. */

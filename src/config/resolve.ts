@@ -91,6 +91,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     autoHeal: config.autoHeal ?? true,
     foundWith: config.foundWith ?? null,
     featureLevel: config.featureLevel ?? FEATURE_LEVELS[1],
+    leaderPriority: config.leaderPriority ?? 0,
     heartbeatMs,
     electionMs,
     checkpoint: {
@@ -133,6 +134,7 @@ const MEMBER_ONLY_KEYS = [
   'autoHeal',
   'foundWith',
   'featureLevel',
+  'leaderPriority',
   'backup',
   'jwt',
 ] as const;

@@ -70,6 +70,7 @@ export interface ResolvedConfig {
   /** The node ids that suffice for the bootstrap; null if all are needed. */
   readonly foundWith: readonly number[] | null;
   readonly featureLevel: number;
+  readonly leaderPriority: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly checkpoint: { readonly bytes: number; readonly ms: number };

@@ -37,6 +37,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   autoHeal: 'true',
   foundWith: '[1, 2]',
   featureLevel: '1',
+  leaderPriority: '0',
   heartbeatMs: '150',
   electionMs: '1000',
   backup: '{ to = "./backups", cron = "0 3 * * *", keep = "30d" }',

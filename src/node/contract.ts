@@ -158,6 +158,19 @@ export interface MemberStatus {
   readonly lagMs: number | null;
   /** Whether the reporting node is connected to the member. */
   readonly reachable: boolean;
+  /** The reporting node's link to the member. Absent without a connection, and for the node itself. */
+  readonly link?:
+    | {
+        /** The round trip in milliseconds, without time spent in queues. */
+        readonly rttMs: number;
+        /** The throughput when the link was last the bottleneck, or null if it never was. */
+        readonly bytesPerSecond: number | null;
+        /** How to change the reporting node's settings that do not suit the link. */
+        readonly advice: readonly string[];
+      }
+    | undefined;
+  /** The member's option `leaderPriority`. Absent if it is 0, or the member is unreachable. */
+  readonly leaderPriority?: number | undefined;
   /** True for a hibernating learner. It is unreachable until new log entries or a request wake it. */
   readonly asleep?: boolean | undefined;
   /** True if the member's disk has less free space than its limit `minFreeBytes`. */
@@ -233,7 +246,7 @@ export interface ClusterStatus {
   readonly engines?: EngineStatus | undefined;
   /** The state of the backups. Absent if the node has no `backup` option. */
   readonly backup?: BackupStatus | undefined;
-  /** True while a long write runs or is being applied, and other writes wait for it. Otherwise absent. */
+  /** True while writes wait for a long write, or for data that is moving over a slow link between nodes. Otherwise absent. */
   readonly longWrite?: boolean | undefined;
 }
 
@@ -366,8 +379,9 @@ export type Callback<T> = (error: QuorliteError | null, value: T | null) => void
 export interface MemberState {
   readonly replica: { readonly stateMachine: StateMachine };
   readonly watchers: Watchers;
+  readonly timeouts?: { readonly quorumRttMs: number };
   /**
-   * While the node applies a long entry, asks the leader whether the local tokens are current. Otherwise returns false
+   * While the node receives or applies a long entry, asks the leader whether the local tokens are current. Otherwise returns false
    * without calling `done`.
    */
   confirmTokens?(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean;
@@ -414,7 +428,7 @@ export interface NodeService {
     done: (error: QuorliteError | null) => void,
     restarts?: boolean,
   ): () => void;
-  /** Whether there is fresh evidence that a long write runs on the leader, or is being applied here. */
+  /** Whether there is fresh evidence that a long write runs on the leader, is being applied here, or is crossing a slow link. */
   hasLongWrite?(): boolean;
   status(): ClusterStatus;
   /**

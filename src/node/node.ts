@@ -18,6 +18,7 @@ import { FeatureLevels } from './members/feature-levels.ts';
 import { HibernatingLearners } from './members/hibernation.ts';
 import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
+import { LeaderPriority } from './members/leader-priority.ts';
 import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -25,9 +26,11 @@ import type { NodeParts } from './parts.ts';
 import { type LeaderReads, tokenDigestOf } from './peers/forwarded-reads.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
+import { LinkTimeouts } from './peers/link-timeouts.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
 import { PeerTraffic } from './peers/peer-traffic.ts';
 import { PeerRequests } from './peers/requests.ts';
+import { TransferWatch } from './peers/transfer-watch.ts';
 import { openThreadPool } from './reads/open-thread-pool.ts';
 import { NodeIdentity } from './recovery/node-identity.ts';
 import { intactBoot, recover, removedBefore } from './recovery/recover.ts';
@@ -70,6 +73,9 @@ export class Node implements NodeParts {
   readonly session: NodeSession = new NodeSession(this);
   readonly peers: PeerDirectory;
   readonly lag: LagMeter = new LagMeter();
+  readonly timeouts: LinkTimeouts;
+  readonly transfers: TransferWatch = new TransferWatch(this);
+  readonly #priority = new LeaderPriority(this);
   readonly arrival: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
   readonly disk: DiskGuard = new DiskGuard(this);
@@ -111,6 +117,7 @@ export class Node implements NodeParts {
   constructor(options: NodeOptions) {
     this.options = options;
     this.timing = timing(options);
+    this.timeouts = new LinkTimeouts(this);
     const { platform, storage, limits } = options;
     const recovered = recover({ ...options, timing: this.timing });
     const { identity } = recovered;
@@ -123,6 +130,7 @@ export class Node implements NodeParts {
       platform,
       limits,
       timing: this.timing,
+      timeouts: this.timeouts,
       monitor: options.monitor,
       log: storage.log,
       stateMachine: recovered.stateMachine,
@@ -135,6 +143,7 @@ export class Node implements NodeParts {
     this.requests = new PeerRequests(
       (to, id, request) => this.peering?.traffic.ask(to, id, request) === true,
       now,
+      (to) => this.timeouts.rttMs(to),
     );
     this.statements = new LocalStatements(options.node, platform, () => runningOnMember(this));
     this.invitations = new Invitations(now, () => this.#updatePeers());
@@ -207,7 +216,7 @@ export class Node implements NodeParts {
       up: (peer) => this.#up(peer),
       changed: (peer) => this.#changed(peer),
       down: (peer, reason, clean) => this.#down(peer, reason, clean),
-      frame: (peer, _lane, bytes) => this.peering?.traffic.receive(peer, bytes),
+      frame: (peer, lane, bytes) => this.peering?.traffic.receive(peer, lane, bytes),
       refused: (url, reason) => {
         if (this.replica.raft.leader === 0) this.#refusal = reason;
         logger.warn('connection refused', { url, reason });
@@ -251,6 +260,7 @@ export class Node implements NodeParts {
     if (this.sleepers.up(peer.hello)) this.#updatePeers();
     if (!known) this.options.logger.info('peer connected', { peer: node });
     stampForPeer(this);
+    this.peering.sender.resume(replica);
     this.volatile?.group.met(peer);
     this.#changed(peer);
     if (this.pristine) this.joining.step();
@@ -273,6 +283,7 @@ export class Node implements NodeParts {
     // Record exactly what the peer acknowledged, which it must still have when it returns.
     this.memory.recordProgress();
     this.requests.lost(replica);
+    this.#priority.lost(replica);
     this.peering?.sender.lost(replica);
     this.peering?.traffic.lost(replica);
     this.volatile?.group.lost(peer, reason, clean);
@@ -295,7 +306,7 @@ export class Node implements NodeParts {
   }
 
   confirmTokens(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean {
-    const reads = this.replica.isStalled ? this.#leaderReads() : null;
+    const reads = this.replica.isHeldUp ? this.#leaderReads() : null;
     if (reads === null) return false;
     const { timers } = this.options.platform;
     const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));
@@ -307,7 +318,10 @@ export class Node implements NodeParts {
     cancel = reads.tokenDigest(this.replica.raft.leader, timeoutMs, (error, digest) => {
       timers.cancel(timer);
       if (error || digest === tokenDigestOf(this)) done(error);
-      else notReady('the tokens have changed, and this node is still applying a long write');
+      else
+        notReady(
+          'the tokens have changed, and this node is still receiving or applying a long write',
+        );
     });
     return true;
   }
@@ -315,7 +329,10 @@ export class Node implements NodeParts {
   #hooks(): ReplicaHooks {
     return {
       send: (message) => this.peering?.traffic.send(message),
-      forward: (leader, writes) => this.peering?.traffic.forward(leader, writes) === true,
+      forward: (leader, writes, areRenewals) =>
+        this.peering?.traffic.forward(leader, writes, areRenewals) === true,
+      slowLink: () => this.transfers.slowLink || (this.volatile?.slowLink ?? ''),
+      isBehind: () => this.transfers.isBehind,
       openGate: () => new TransactionGate(this),
       leaderReads: () => {
         const { leader } = this.replica.raft;
@@ -345,6 +362,7 @@ export class Node implements NodeParts {
   #roleChanged(state: SoftState): void {
     if (state.role === 'candidate') this.elections++;
     this.lag.reset();
+    this.#priority.reset();
     this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
       this.peering?.sender.stop();
@@ -415,7 +433,7 @@ export class Node implements NodeParts {
       { index: this.replica.raft.lastIndex },
     );
     const timeouts = this.lostMajority.headStart();
-    this.recovered(timeouts * this.timing.electionTicks);
+    this.recovered(timeouts * this.timeouts.requestTicks);
     this.#campaignAlone();
   }
 
@@ -445,6 +463,10 @@ export class Node implements NodeParts {
       return;
     }
     this.disk.step();
+    if (this.peering) {
+      this.timeouts.tick();
+      this.transfers.tick(this.replica.raft);
+    }
     this.replica.tick(count);
     this.volatile?.tick(count);
     this.session.expire(this.replica.raft.leader !== 0);
@@ -474,6 +496,7 @@ export class Node implements NodeParts {
       this.memory.recordProgress();
       this.features.step();
       this.cpuLimit.step();
+      this.#priority.step();
       this.options.sendWebhooks?.(this);
     }
     if (this.pristine) return;

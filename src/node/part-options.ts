@@ -34,6 +34,8 @@ export interface PartOptions extends HeldEngines {
    * The highest feature level that the cluster may rise to. Defaults to the newest supported one.
    */
   readonly featureLevel?: number | undefined;
+  /** Leadership moves to the voter with the highest value. Default: 0. */
+  readonly leaderPriority?: number | undefined;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly checkpoint: { readonly bytes: number; readonly ms: number };

@@ -1,6 +1,6 @@
 /**
  * Graceful shutdown: transfers leadership, drains pending requests and flushes the log. It takes
- * well under a second, unless a final checkpoint is worthwhile or log entries are still being
+ * well under a second, unless voters are distant, a final checkpoint is worthwhile or log entries are still being
  * uploaded to a backup.
  */
 
@@ -10,7 +10,7 @@ import { nodeIdOf } from './reports/role-log.ts';
 
 /** Minimum time between giving up leadership and closing, so that the last responses are sent. */
 const LINGER_MS = 20;
-/** Maximum wait for pending requests. */
+/** Maximum wait for pending requests, besides their round trips. */
 const DRAIN_MS = 300;
 const POLL_MS = 5;
 
@@ -26,7 +26,7 @@ export function shutdownNode(node: NodeParts, done: (error: Error | null) => voi
 export function handOver(node: NodeParts, next: () => void): void {
   const { platform, logger } = node.options;
   // One deadline covers all calls, so that a slow successor cannot delay the shutdown repeatedly.
-  node.handOverDeadline ??= platform.clock.monotonicMs() + node.timing.electionMs / 2;
+  node.handOverDeadline ??= platform.clock.monotonicMs() + node.timeouts.requestMs / 2;
   const until = node.handOverDeadline;
   let isLogged = false;
   const poll = (): void => {
@@ -65,7 +65,7 @@ function drain(node: NodeParts, next: () => void): void {
       reads.pending === 0 &&
       !node.volatile?.pending &&
       passed >= LINGER_MS;
-    if (idle || stopped || passed >= DRAIN_MS) next();
+    if (idle || stopped || passed >= DRAIN_MS + 3 * node.timeouts.quorumRttMs) next();
     else timers.after(POLL_MS, poll);
   };
   poll();

@@ -232,6 +232,11 @@ export interface Raft {
    * committed entries (rules E6, S11). `installed` also clears this state.
    */
   setInstalling(installing: boolean): void;
+  /**
+   * Replaces `electionTicks` on slow links (rule T7): with `silenceTicks` for elections and quorum
+   * checks, and with `requestTicks` for forwarded reads and leadership transfers.
+   */
+  setTimeouts(silenceTicks: number, requestTicks: number): void;
   /** While the log's disk is stalled, the replica does not lead or campaign (rule P7). */
   setStorageStalled(stalled: boolean): void;
   /** Entries [from, to], for tests, the console and the checkpoint floor. */

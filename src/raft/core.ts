@@ -56,6 +56,9 @@ export class Core {
   electionElapsed: number = 0;
   /** Randomized in [electionTicks, 2 × electionTicks) on every role change (rule E5). */
   electionTimeout: number;
+  /** See `Raft.setTimeouts`. */
+  silenceTicks: number;
+  requestTicks: number;
   heartbeatElapsed: number = 0;
   /**
    * Ticks until the pre-vote that follows a closed connection to the leader (rule P8); 0 if none is
@@ -108,6 +111,8 @@ export class Core {
   constructor(start: RaftStart) {
     this.id = start.id;
     this.limits = start.limits;
+    this.silenceTicks = start.limits.electionTicks;
+    this.requestTicks = start.limits.electionTicks;
     this.random = new Random(start.seed);
     this.log = new RaftLog(start);
     this.term = start.hardState.term;
@@ -125,6 +130,11 @@ export class Core {
   /** Whether this replica votes in either half of its configuration (rule M11). */
   get voter(): boolean {
     return isVoter(this.membership, this.id);
+  }
+
+  /** `electionTimeout`, stretched for a slow link (rule T7). */
+  get campaignTicks(): number {
+    return Math.ceil((this.electionTimeout * this.silenceTicks) / this.limits.electionTicks);
   }
 
   randomElectionTimeout(): number {

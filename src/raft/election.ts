@@ -13,7 +13,7 @@ export function tickElection(core: Core): void {
   core.electionElapsed++;
   if (core.forcedTicks > 0) core.forcedTicks--;
   const hinted = core.leaderLostTicks > 0 && --core.leaderLostTicks === 0;
-  if (!hinted && core.electionElapsed < core.electionTimeout) return;
+  if (!hinted && core.electionElapsed < core.campaignTicks) return;
   // The timer keeps running if no campaign starts. Resetting it would renew the leader's lease.
   campaign(core);
 }
@@ -93,10 +93,12 @@ function requestVotes(
 
 /**
  * Whether the leader's lease forbids supporting `candidate` (rule P3). If the leader itself
- * campaigns, it has restarted, and its lease is void.
+ * campaigns, it has restarted, and its lease is void. Slow links do not stretch a follower's lease, or
+ * a distant voter would delay the failover between near ones (rule T7).
  */
 export function inLease(core: Core, candidate: ReplicaId): boolean {
   const { leader, limits } = core;
+  if (core.role === 'leader') return true;
   return leader !== 0 && leader !== candidate && core.electionElapsed < limits.electionTicks;
 }
 
@@ -186,6 +188,8 @@ export function loseLeader(core: Core, stops: boolean): void {
   dropForwardedReads(core);
   const rivals = core.membership.voters.filter((voter) => voter !== lost && voter < core.id);
   // The next tick may be imminent, so two ticks per rank guarantee one full tick between voters.
-  core.leaderLostTicks = 2 * rivals.length;
+  // On slow links, the gap must also cover the way of a vote request.
+  const gap = 2 + Math.floor((core.silenceTicks - core.limits.electionTicks) / 3);
+  core.leaderLostTicks = gap * rivals.length;
   if (rivals.length === 0) campaign(core);
 }

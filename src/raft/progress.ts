@@ -23,6 +23,8 @@ export class Progress {
   session: number;
   /** A probe is outstanding. */
   paused: boolean = false;
+  /** `next` when the last probe was sent, or 0. */
+  probed: LogIndex = 0;
   /** Entries were unacknowledged at the last heartbeat. Any acknowledgement clears it. */
   lagging: boolean = false;
   /** An empty append is due, to detect whether the whole window was lost (rule R7). */
@@ -79,6 +81,7 @@ export class Progress {
     this.state = state;
     this.paused = false;
     this.nudge = false;
+    this.probed = 0;
     this.inflights.clear();
   }
 
@@ -86,6 +89,7 @@ export class Progress {
   sent(last: LogIndex, bytes: number): void {
     if (this.state === 'probe') {
       this.paused = true;
+      this.probed = this.next;
       return;
     }
     assert(this.state === 'replicate', 'no appends while a snapshot is under way');

@@ -257,6 +257,11 @@ class RaftCore implements Raft {
     if (delayTicks > 0) core.electionElapsed = -delayTicks;
   }
 
+  setTimeouts(silenceTicks: number, requestTicks: number): void {
+    this.#core.silenceTicks = silenceTicks;
+    this.#core.requestTicks = requestTicks;
+  }
+
   setInstalling(installing: boolean): void {
     this.#input().installing = installing;
   }
@@ -314,7 +319,7 @@ class RaftCore implements Raft {
   }
 
   get electionTimeout(): number {
-    return this.#core.electionTimeout;
+    return this.#core.campaignTicks;
   }
 
   entries(from: LogIndex, to: LogIndex, maxBytes: number): Entry[] {

@@ -95,7 +95,7 @@ export function flushForwardedReads(core: Core): void {
 /** Called on each tick. Drops requests older than an election timeout. */
 export function expireForwardedReads(core: Core): void {
   if (core.forwarded.size === 0) return;
-  for (const context of core.forwarded.tick(core.limits.electionTicks)) core.dropped.push(context);
+  for (const context of core.forwarded.tick(core.requestTicks)) core.dropped.push(context);
 }
 
 /** Called when the leader or term changes, after which no response can arrive. */

@@ -13,10 +13,13 @@ import { noteRecovery, setRecoveryTargets } from './recovery.ts';
 import { becomeFollower } from './roles.ts';
 import { advanceTransfer, tickTransfer } from './transfer.ts';
 
+/** So few bytes of entries cost less than the extra round trip after an empty probe. */
+export const MAX_REPEATED_BYTES = 256;
+
 export function tickLeader(core: Core): void {
   core.electionElapsed++;
   core.heartbeatElapsed++;
-  if (core.electionElapsed >= core.limits.electionTicks) {
+  if (core.electionElapsed >= core.silenceTicks) {
     core.electionElapsed = 0;
     if (!checkQuorum(core)) return;
   }
@@ -89,7 +92,7 @@ function sendAppend(core: Core, progress: Progress, withEntries: boolean): boole
   append.logTerm = previousTerm;
   append.commit = log.commit;
   append.session = progress.session;
-  if (withEntries && progress.next <= log.last) {
+  if (withEntries && progress.next <= log.last && !isInTransit(core, progress)) {
     append.entries = log.slice(progress.next, log.last, limits.maxAppendBytes);
     assert(append.entries[0]!.index === previous + 1, 'entries follow the probe (rule R9)');
   }
@@ -98,6 +101,13 @@ function sendAppend(core: Core, progress: Progress, withEntries: boolean): boole
   progress.commitSent = Math.max(progress.commitSent, Math.min(log.commit, last));
   core.send(append);
   return true;
+}
+
+/** A repeated probe is empty, because the entries of the first may still arrive (rule R15). */
+function isInTransit({ log }: Core, { probed, next }: Progress): boolean {
+  // No entry is smaller than a byte, so a long log need not be counted to its end.
+  const last = Math.min(log.last, next + MAX_REPEATED_BYTES);
+  return probed === next && log.bytesOf(next, last) > MAX_REPEATED_BYTES;
 }
 
 /** Requests a snapshot for a follower that needs compacted entries (rule R14). */

@@ -36,7 +36,7 @@ export function tickTransfer(core: Core): void {
   const { transfer, limits } = core;
   if (transfer === null) return;
   transfer.elapsed++;
-  if (transfer.elapsed >= limits.electionTicks) {
+  if (transfer.elapsed >= core.requestTicks) {
     abortTransfer(core);
   } else if (transfer.elapsed % limits.heartbeatTicks === 0) {
     transfer.asked = false;

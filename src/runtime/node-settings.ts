@@ -21,13 +21,14 @@ export function nodeSettings(
   | 'expectExisting'
   | 'foundWith'
   | 'featureLevel'
+  | 'leaderPriority'
   | 'heartbeatMs'
   | 'electionMs'
   | 'checkpoint'
   | 'limits'
   | 'functions'
 > {
-  const { id, role, expectExisting, foundWith, featureLevel } = resolved;
+  const { id, role, expectExisting, foundWith, featureLevel, leaderPriority } = resolved;
   const { heartbeatMs, electionMs, checkpoint, limits } = resolved;
   return {
     node: id,
@@ -35,6 +36,7 @@ export function nodeSettings(
     expectExisting,
     foundWith,
     featureLevel,
+    leaderPriority,
     heartbeatMs,
     electionMs,
     checkpoint,

@@ -76,6 +76,8 @@ export interface Hello {
   readonly spareBytes?: number | undefined;
   /** The range of supported feature levels. Absent: level 1. */
   readonly levels?: LevelRange | undefined;
+  /** Its option `leaderPriority`. Absent: 0. */
+  readonly leaderPriority?: number | undefined;
 }
 
 export interface Peer {

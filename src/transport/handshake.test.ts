@@ -102,6 +102,7 @@ describe('hellos', () => {
         nodes: [],
       } as const,
       { ...HELLO, engines: [HELLO.engine, 'sqljs/3.54.1/00'] },
+      { ...HELLO, leaderPriority: 7 },
       { ...HELLO, cluster: 0, url: '', sync: 'durable', engine: '' } as const,
     ]) {
       const bytes = encodeHello(hello);

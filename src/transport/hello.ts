@@ -10,6 +10,7 @@ const FLAG_LEARNER = 4;
 const FLAG_LARGE = 8;
 const FLAG_SERVER = 16;
 const FLAG_FLOW = 32;
+const FLAG_PRIORITY = 64;
 const SYNC_MODES = ['durable', 'interval', 'os'] as const;
 
 export function encodeHello(hello: Hello): Uint8Array {
@@ -25,6 +26,7 @@ export function encodeHello(hello: Hello): Uint8Array {
       (hello.role === 'learner' ? FLAG_LEARNER : 0) |
       (hello.large ? FLAG_LARGE : 0) |
       (hello.server ? FLAG_SERVER : 0) |
+      (hello.leaderPriority ? FLAG_PRIORITY : 0) |
       (hello.flow ? FLAG_FLOW : 0),
   );
   out.u8(SYNC_MODES.indexOf(hello.sync));
@@ -43,12 +45,14 @@ export function encodeHello(hello: Hello): Uint8Array {
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
   // Earlier releases ignore trailing bytes.
-  const { engines = [] } = hello;
-  const hasCpu = hello.cpuMs || engines.length > 0;
+  const { engines = [], leaderPriority = 0 } = hello;
+  const hasEngines = engines.length > 0 || leaderPriority > 0;
+  const hasCpu = hello.cpuMs || hasEngines;
   if (hello.spareBytes !== undefined || hasCpu) out.f64(hello.spareBytes ?? Number.NaN);
   if (hasCpu) out.f64(hello.cpuMs ?? 0);
-  if (engines.length > 0) out.uint(engines.length);
+  if (hasEngines) out.uint(engines.length);
   for (const engine of engines) out.text(engine);
+  if (leaderPriority > 0) out.uint(leaderPriority);
   return out.take();
 }
 
@@ -79,6 +83,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const hasCpu = input.remaining >= 8;
   const cpuMs = hasCpu ? input.f64() : 0;
   const engines = hasCpu && input.remaining > 0 ? readList(input, () => input.text()) : [];
+  const leaderPriority = (flags & FLAG_PRIORITY) !== 0 ? input.uint() : 0;
   return {
     cluster,
     replica,
@@ -105,6 +110,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(messageBytes > 0 && { messageBytes }),
     ...(Number.isSafeInteger(spareBytes) && { spareBytes }),
     ...(Number.isSafeInteger(cpuMs) && cpuMs > 0 && { cpuMs }),
+    ...(leaderPriority > 0 && { leaderPriority }),
   };
 }
 

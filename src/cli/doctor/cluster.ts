@@ -10,6 +10,7 @@ import {
   viewsOf,
 } from '../survey/survey.ts';
 import { type Finding, finding } from './finding.ts';
+import { checkLinks } from './links.ts';
 import { checkMember } from './member.ts';
 
 /** Share of `maxPageCount` at which the database counts as nearly full. */
@@ -25,6 +26,7 @@ export function checkCluster(cluster: Survey): Finding[] {
     ...[checkLeader, checkVoters, checkReleases, checkSize, checkBackups].map((check) =>
       check(cluster),
     ),
+    ...checkLinks(viewsOf(members.filter(isOwnView)).map(({ status }) => status)),
     ...members.flatMap((member) => checkMember(member, cluster)),
     ...strangers.map(({ url, status }) =>
       finding(

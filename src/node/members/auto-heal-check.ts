@@ -70,6 +70,7 @@ class QuorumCheck {
     this.#requests = new PeerRequests(
       (to, id, request) => transport.send(to, Lane.control, [requestFrame(id, request)]),
       () => platform.clock.monotonicMs(),
+      (to) => transport.link(to)?.rttMs ?? 0,
     );
   }
 

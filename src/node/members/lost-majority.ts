@@ -64,7 +64,7 @@ export class LostMajority {
 
   /** Whether no quorum of intact replicas can exist, so that this replica should stop waiting. */
   isLost(): boolean {
-    const { options, replica, timing } = this.#node;
+    const { options, replica, timeouts } = this.#node;
     const { membership } = replica.raft;
     const { voters, outgoing } = membership;
     const lost = [...this.#lost];
@@ -83,7 +83,7 @@ export class LostMajority {
     if (!gone) return false;
     // A sole voter need not wait.
     if (onlyVoter(membership) !== null) return true;
-    return this.#silence() >= LEADERLESS_ELECTIONS * timing.electionMs;
+    return this.#silence() >= LEADERLESS_ELECTIONS * timeouts.requestMs;
   }
 }
 

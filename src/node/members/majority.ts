@@ -33,7 +33,7 @@ export function majorityRefusal(
   planned: PlannedChange,
   since: number,
 ): QuorliteError | undefined {
-  if (node.now() < since + node.timing.electionMs) return undefined;
+  if (node.now() < since + node.timeouts.requestMs) return undefined;
   const { before, after, isReachable, hasMajority } = countVoters(node, planned, since);
   if (!hasMajority(before) || hasMajority(after)) return undefined;
   const missing = node.replica.raft.membership.members
@@ -85,5 +85,5 @@ function responds(node: NodeInside, replica: ReplicaId, since: number): boolean 
   if (raft.progress().some((one) => one.replica === replica && one.recovering)) return false;
   const now = node.now();
   const silence = node.lag.peerSilence(now, replica);
-  return silence !== null && silence <= Math.min(now - since, node.timing.electionMs);
+  return silence !== null && silence <= Math.min(now - since, node.timeouts.requestMs);
 }

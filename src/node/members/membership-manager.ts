@@ -23,7 +23,7 @@ import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts'
 import type { HibernatingLearners } from './hibernation.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.ts';
 
-/** A learner this close to the commit index may be promoted. */
+/** A learner this close to the commit index, apart from the entries in transit, may be promoted. */
 const PROMOTION_GAP = 64;
 const BUSY = 'timed out waiting for another membership change';
 export const UNCONFIRMED = 'timed out waiting for a majority of the voters to respond';
@@ -389,7 +389,7 @@ export class MembershipManager {
       if (!this.#node.engines.canReplay(member)) return null;
       return [this.#asLearner(member), ...(replaces ? lost.map(removal) : [])];
     }
-    if (!voter || !caughtUp(raft, member.replica)) return null;
+    if (!voter || !caughtUp(this.#node, member.replica)) return null;
     // The lost replica is back, so its node id is in use after all.
     if (lost.some((one) => this.#isLive(one))) return null;
     const changes = this.#promotion(member);
@@ -472,9 +472,12 @@ function withoutVote(member: MemberInfo): PlannedChange {
   return { changes: [removal(member)] };
 }
 
-function caughtUp(raft: Raft, replica: ReplicaId): boolean {
+function caughtUp({ replica: { raft }, transfers }: ManagerNode, replica: ReplicaId): boolean {
   const progress = raft.progress().find((one) => one.replica === replica);
-  return progress?.active === true && progress.match + PROMOTION_GAP >= raft.commit;
+  return (
+    progress?.active === true &&
+    progress.match + PROMOTION_GAP >= transfers.expectedMatch(raft, replica)
+  );
 }
 
 function replaced({ node }: MemberInfo): QuorliteError {

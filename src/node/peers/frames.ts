@@ -3,6 +3,7 @@
  * (bootstrap, join, admin) and snapshot chunks. Each frame is one kind byte followed by its body.
  */
 
+import { Lane } from '../../transport/contract.ts';
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
@@ -10,7 +11,7 @@ import type { LevelRange } from '../../wire/feature-level.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-result.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
-import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
+import { type Message, MessageType, readMessage, writeMessage } from '../../wire/message.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { readParams, writeParams } from '../../wire/value.ts';
 import type { BackupRequest } from '../backup-contract.ts';
@@ -28,6 +29,9 @@ const Kind = {
   snapshotAck: 8,
   call: 10,
 } as const;
+
+/** What a leader's writes are waiting for. */
+const Delay = { longWrite: 1, slowLink: 2 } as const;
 
 /** First byte of the frames of the volatile group (`volatile/links.ts`). */
 export const VOLATILE_FRAME = 9;
@@ -66,7 +70,7 @@ export type PeerRequest =
   | { readonly op: 'statements'; readonly cancel?: string | undefined }
   | { readonly op: 'status' };
 
-/** A follower's call to its leader, in order with its forwarded writes. Requires feature level 3. */
+/** A follower's call to its leader. `abandon` is in order with its forwarded writes. Requires feature level 3. */
 export type LeaderCall =
   | { readonly op: 'query' | 'stream'; readonly request: QueryRequest }
   /** `of` is the id of the call that started the read. */
@@ -106,6 +110,7 @@ export type NodeFrame =
       readonly message: Message;
       /** See `RaftEnvelope`. */
       readonly hasLongWrite?: boolean;
+      readonly hasSlowLink?: boolean;
     }
   | { readonly kind: 'call'; readonly id: number; readonly call: LeaderCall }
   | { readonly kind: 'writes'; readonly writes: { id: number; command: Uint8Array }[] }
@@ -143,6 +148,13 @@ export interface RaftEnvelope {
   readonly leaderLag: number;
   /** The sender leads and runs a long write. It is sent as a byte after the message, which older releases ignore. */
   readonly hasLongWrite?: boolean;
+  /** The sender leads, and its commits wait for a slow link. It is another value of that byte. */
+  readonly hasSlowLink?: boolean;
+}
+
+/** An empty append must not overtake the entries whose arrival it checks (rule R15). */
+export function laneOf(message: Message): Lane {
+  return message.type === MessageType.append ? Lane.bulk : Lane.control;
 }
 
 /** Reusable header buffer. The transport copies a frame's parts before `send` returns. */
@@ -164,7 +176,8 @@ export function raftFrame(envelope: RaftEnvelope, message: Message): Uint8Array[
   writeMessage(out, message, { withEntries: false });
   const parts = [out.view()];
   for (const entry of message.entries) parts.push(entry.bytes);
-  if (envelope.hasLongWrite) parts.push(Uint8Array.of(1));
+  if (envelope.hasLongWrite) parts.push(Uint8Array.of(Delay.longWrite));
+  else if (envelope.hasSlowLink) parts.push(Uint8Array.of(Delay.slowLink));
   return parts;
 }
 
@@ -347,6 +360,8 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
       const echo = input.f64();
       const commit = input.uint();
       const leaderLag = input.f64();
+      const message = readMessage(input);
+      const delay = input.remaining > 0 ? input.u8() : 0;
       return {
         kind: 'raft',
         cluster,
@@ -354,8 +369,9 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
         echo,
         commit,
         leaderLag,
-        message: readMessage(input),
-        hasLongWrite: input.remaining > 0 && input.u8() === 1,
+        message,
+        hasLongWrite: delay === Delay.longWrite,
+        hasSlowLink: delay === Delay.slowLink,
       };
     }
     case Kind.writes:

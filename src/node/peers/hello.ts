@@ -36,6 +36,7 @@ export function ownHello(node: ConnectedNode): Hello {
     large: node.options.large,
     server: node.options.server,
     wakeMs: node.options.wakeMs,
+    leaderPriority: node.options.leaderPriority,
     levels: ownLevels(node),
     note: ownNote(node),
     spareBytes: node.disk.advertised,

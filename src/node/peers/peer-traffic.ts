@@ -8,7 +8,7 @@ import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
-import type { Message } from '../../wire/message.ts';
+import { type Message, MessageType } from '../../wire/message.ts';
 import type { AdminRequest } from '../contract.ts';
 import { type Promised, readPromise } from '../members/bootstrap.ts';
 import { levelRefusal } from '../members/feature-levels.ts';
@@ -24,6 +24,7 @@ import {
   callFrame,
   isLongOutcomes,
   type LeaderCall,
+  laneOf,
   type NodeFrame,
   type PeerRequest,
   raftFrame,
@@ -37,15 +38,30 @@ import { OutcomeChannel } from './outcome-channel.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 
+/**
+ * Lease renewals, forwarded reads and their outcomes take turns with the bulk lane instead of waiting in it. The
+ * snapshot lane is idle while a follower serves requests and, unlike the control lane, cannot delay heartbeats.
+ */
+const EXPRESS_LANE = Lane.snapshot;
+
 export class PeerTraffic {
   readonly #node: NodeParts;
   readonly #snapshots: SnapshotExchange;
   /** The outcome channel of each peer's current connection. */
   readonly #answers = new Map<ReplicaId, OutcomeChannel>();
+  /** The same for the express lane. */
+  readonly #expressAnswers = new Map<ReplicaId, OutcomeChannel>();
+  /** The size of the last append with entries. */
+  #appendBytes = 0;
   /** The reads that each peer has forwarded on its current connection. */
   readonly #served = new Map<ReplicaId, FollowerReads>();
   readonly leaderReads: LeaderReads = new LeaderReads((to, id, call) =>
-    this.#node.options.transport.send(to, Lane.bulk, [callFrame(id, call)], true),
+    this.#node.options.transport.send(
+      to,
+      this.#laneTo(to, call.op !== 'abandon'),
+      [callFrame(id, call)],
+      true,
+    ),
   );
 
   constructor(node: NodeParts, snapshots: SnapshotExchange) {
@@ -67,16 +83,28 @@ export class PeerTraffic {
       echo: peer.theirSentAt,
       commit: raft.commit,
       leaderLag: node.leaderLagMs() ?? -1,
-      hasLongWrite: raft.role === 'leader' && node.replica.awaitsLongWrite,
+      hasLongWrite: raft.role === 'leader' && node.replica.runsLongWrite,
+      hasSlowLink: message.type === MessageType.heartbeat && node.replica.slowLink !== '',
     };
-    const lane = message.entries.length > 0 ? Lane.bulk : Lane.control;
-    const sent = transport.send(message.to, lane, raftFrame(envelope, message));
-    if (!sent && lane === Lane.bulk) raft.unreachable(message.to);
+    // An append that a full lane drops is detected like any lost one, after those before it have arrived.
+    transport.send(message.to, laneOf(message), raftFrame(envelope, message));
+  }
+
+  /** Releases without the flow layer expect all calls in one order. */
+  #laneTo(to: ReplicaId, mayOvertake: boolean): Lane {
+    return mayOvertake && this.#node.peers.connected(to)?.peer.hello.flow
+      ? EXPRESS_LANE
+      : Lane.bulk;
   }
 
   /** Returns false if the frame was not sent. */
-  forward(leader: ReplicaId, writes: Parameters<typeof writesFrame>[0]): boolean {
-    return this.#node.options.transport.send(leader, Lane.bulk, writesFrame(writes), true);
+  forward(
+    leader: ReplicaId,
+    writes: Parameters<typeof writesFrame>[0],
+    areRenewals: boolean,
+  ): boolean {
+    const lane = this.#laneTo(leader, areRenewals);
+    return this.#node.options.transport.send(leader, lane, writesFrame(writes), true);
   }
 
   /** Sends a request; false when the peer is not connected. */
@@ -84,16 +112,16 @@ export class PeerTraffic {
     return this.#node.options.transport.send(to, Lane.control, [requestFrame(id, request)]);
   }
 
-  receive(peer: Peer, bytes: Uint8Array): void {
+  receive(peer: Peer, lane: Lane, bytes: Uint8Array): void {
     const node = this.#node;
     if (node.replica.stopped) return;
     if (isLongOutcomes(bytes)) {
-      this.#answersOf(peer).takeLong(bytes);
+      this.#answersOf(peer, lane).takeLong(bytes);
       return;
     }
     try {
       if (bytes[0] === VOLATILE_FRAME) this.#volatile(peer, bytes);
-      else this.#dispatch(peer, readFrame(bytes), bytes.length);
+      else this.#dispatch(peer, lane, readFrame(bytes), bytes.length);
     } catch (error) {
       this.#refused(peer, error);
     }
@@ -110,7 +138,7 @@ export class PeerTraffic {
     this.#node.options.logger.warn('frame refused', { peer: hello.node, error: reason });
   }
 
-  #dispatch(peer: Peer, frame: NodeFrame, bytes: number): void {
+  #dispatch(peer: Peer, lane: Lane, frame: NodeFrame, bytes: number): void {
     const from = peer.hello.replica;
     const { requests } = this.#node;
     const { sender, installer } = this.#snapshots;
@@ -119,14 +147,14 @@ export class PeerTraffic {
         this.#consensus(from, frame, bytes);
         return;
       case 'writes':
-        for (const { id, command } of this.#answersOf(peer).taken.admit(frame.writes))
-          this.#forwarded(peer, id, command);
+        for (const { id, command } of this.#answersOf(peer, lane).taken.admit(frame.writes))
+          this.#forwarded(peer, lane, id, command);
         return;
       case 'outcomes':
-        for (const { id, outcome } of frame.outcomes) this.#answersOf(peer).take(id, outcome);
+        for (const { id, outcome } of frame.outcomes) this.#answersOf(peer, lane).take(id, outcome);
         return;
       case 'call':
-        this.#call(peer, frame.id, frame.call);
+        this.#call(peer, lane, frame.id, frame.call);
         return;
       case 'request':
         this.#request(peer, frame.id, frame.request);
@@ -152,13 +180,22 @@ export class PeerTraffic {
     const { message, cluster } = frame;
     if (message.from !== from || message.to !== node.self || !this.#accepts(cluster, from)) return;
     const peer = node.peers.connected(from);
-    if (peer) {
+    // Heartbeats overtake appends, whose envelope is then out of date.
+    if (peer && frame.sentAt >= peer.theirSentAt) {
       peer.theirSentAt = frame.sentAt;
       peer.heardAt = node.now();
+      this.#notePeer(from, frame);
     }
-    this.#notePeer(from, frame);
-    if (message.entries.length > 0 && !node.disk.acceptsEntries(bytes)) return;
+    if (message.type === MessageType.append && !this.#hasSpaceFor(message, bytes)) return;
     node.replica.step(message, bytes);
+  }
+
+  /** A full disk also drops empty appends, because a response would make the leader resend its whole window. */
+  #hasSpaceFor({ entries }: Message, bytes: number): boolean {
+    const { disk } = this.#node;
+    if (entries.length > 0) this.#appendBytes = bytes;
+    else if (!disk.isPaused) return true;
+    return disk.acceptsEntries(this.#appendBytes);
   }
 
   /** Updates lag and leader liveness from a message. */
@@ -175,6 +212,7 @@ export class PeerTraffic {
     if (from !== raft.leader) return;
     lostMajority.heardLeader();
     replica.heardLongWrite(frame.hasLongWrite === true);
+    this.#node.transfers.heardLeader(frame.commit, frame.hasSlowLink === true);
     if (frame.leaderLag < 0 || frame.echo <= 0) return;
     lag.known(frame.echo - frame.leaderLag, frame.commit, stateMachine.applied.index);
   }
@@ -202,12 +240,12 @@ export class PeerTraffic {
     return this.#node.peers.connected(hello.replica)?.peer.connection === connection;
   }
 
-  #forwarded(peer: Peer, id: number, command: Uint8Array): void {
+  #forwarded(peer: Peer, lane: Lane, id: number, command: Uint8Array): void {
     const { disk } = this.#node;
     try {
       if (disk.isRestricting && !disk.isPaused) disk.admit(decodeCommand(command).body);
     } catch (error) {
-      this.#answersOf(peer).give(id, {
+      this.#answersOf(peer, lane).give(id, {
         ok: false,
         index: 0,
         error: asQuorliteError(error, 'not-applied'),
@@ -224,13 +262,13 @@ export class PeerTraffic {
         const answer = isEarly
           ? failedOutcome('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
           : outcome;
-        this.#answersOf(peer).give(id, answer);
+        this.#answersOf(peer, lane).give(id, answer);
       },
       peer.hello.replica,
     );
   }
 
-  #call(peer: Peer, id: number, call: LeaderCall): void {
+  #call(peer: Peer, lane: Lane, id: number, call: LeaderCall): void {
     const node = this.#node;
     const { replica } = peer.hello;
     if (call.op === 'abandon') {
@@ -245,41 +283,45 @@ export class PeerTraffic {
         },
       };
       reads = new FollowerReads(node, client, (of, outcome) => {
-        if (this.#isSameConnection(peer)) this.#answersOf(peer).give(of, outcome);
+        if (this.#isSameConnection(peer)) this.#answersOf(peer, lane).give(of, outcome);
       });
       this.#served.set(replica, reads);
     }
     reads.serve(id, call);
   }
 
-  #answersOf(peer: Peer): OutcomeChannel {
+  #answersOf(peer: Peer, lane: Lane): OutcomeChannel {
     const node = this.#node;
     const { replica } = peer.hello;
-    let answers = this.#answers.get(replica);
+    const channels = lane === EXPRESS_LANE ? this.#expressAnswers : this.#answers;
+    let answers = channels.get(replica);
     if (answers === undefined) {
       answers = new OutcomeChannel(node.options.platform, {
         isOpen: () => this.#isSameConnection(peer),
         // A stopped node does not retry.
         send: (frame) =>
-          node.options.transport.send(replica, Lane.bulk, [frame]) || node.replica.stopped,
+          node.options.transport.send(replica, isLongOutcomes(frame) ? Lane.bulk : lane, [frame]) ||
+          node.replica.stopped,
         heard: (id, outcome) =>
           id < FIRST_CALL_ID
             ? node.replica.proposals.forwardedOutcome(id, outcome)
             : this.leaderReads.answered(id, outcome),
         failed: (error) => this.#refused(peer, error),
       });
-      this.#answers.set(replica, answers);
+      channels.set(replica, answers);
     }
     return answers;
   }
 
   flushOutcomes(): void {
     for (const answers of this.#answers.values()) answers.flush();
+    for (const answers of this.#expressAnswers.values()) answers.flush();
   }
 
   /** The peer resends its writes after it reconnects. */
   lost(peer: ReplicaId): void {
     this.#answers.delete(peer);
+    this.#expressAnswers.delete(peer);
     this.#served.get(peer)?.close();
     this.#served.delete(peer);
     this.leaderReads.lost(peer);

@@ -6,6 +6,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 import type { PeerError, PeerRequest } from './frames.ts';
+import { SILENCE_ROUND_TRIPS } from './link-timeouts.ts';
 
 interface Open {
   readonly to: ReplicaId;
@@ -20,20 +21,24 @@ export class PeerRequests {
   readonly #open = new Map<number, Open>();
   readonly #send: Send;
   readonly #now: () => number;
+  readonly #rttMs: (to: ReplicaId) => number;
   #nextId = 1;
 
-  constructor(send: Send, now: () => number) {
+  constructor(send: Send, now: () => number, rttMs: (to: ReplicaId) => number = () => 0) {
+    this.#rttMs = rttMs;
     this.#send = send;
     this.#now = now;
   }
 
+  /** `timeoutMs` is the time for the peer's work. The time on the link is added. */
   ask(to: ReplicaId, request: PeerRequest, timeoutMs: number, done: Callback<unknown>): void {
     const id = this.#nextId++;
     if (!this.#send(to, id, request)) {
       done(new QuorliteError('NOT_LEADER', 'the peer is not connected'), null);
       return;
     }
-    this.#open.set(id, { to, deadline: this.#now() + timeoutMs, done });
+    const deadline = this.#now() + timeoutMs + SILENCE_ROUND_TRIPS * this.#rttMs(to);
+    this.#open.set(id, { to, deadline, done });
   }
 
   answered(from: ReplicaId, id: number, error: PeerError | null, result: unknown): void {

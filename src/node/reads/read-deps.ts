@@ -10,6 +10,8 @@ import type { ThreadPool } from './thread-pool.ts';
 export interface ReadDeps {
   readonly limits: NodeLimits;
   readonly electionMs: number;
+  /** The timeout of a quorum round. Default: `electionMs`. */
+  readonly timeouts?: { readonly requestMs: number };
   readonly applyWaiters: ApplyWaiters;
   /** Threads for long reads, if the runtime has any. */
   readonly threads?: ThreadPool | undefined;
@@ -24,7 +26,7 @@ export interface ReadDeps {
   history(): string;
   /** Whether this is a single-node database, where no other node could serve the read. */
   isAlone?(): boolean;
-  /** Whether a long entry is being applied, so that reads of newer data would wait for it. */
+  /** Whether a long entry is being applied or received, so that reads of newer data would wait for it. */
   isStalled?(): boolean;
   /** Another node that can run a read that has waited here for `waitedMs`, or null. */
   elsewhere?(waitedMs: number): Pick<NodeService, 'query' | 'stream'> | null;

@@ -25,6 +25,7 @@ import type {
 } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { ADMIN, SharedPool } from '../pools.ts';
+import { slowLinkTimeout } from '../writes/write-errors.ts';
 import { InlineReads } from './inline-reads.ts';
 import { LongReads } from './long-reads.ts';
 import {
@@ -54,7 +55,7 @@ interface Waiting {
   readonly owner: string;
   readonly since: number;
   deadline: number;
-  /** The timeout that restarts while a long entry is applied, or 0. */
+  /** The timeout that restarts while a long entry is applied or transferred, or 0. */
   readonly restartMs: number;
   readonly detour: Detour | undefined;
   /** Cancels the read on the other node; null if it does not run there. */
@@ -71,7 +72,8 @@ interface Waiting {
 function nothing(): void {}
 
 /** The error of a read that timed out. */
-export function readTimeout(leaderKnown: boolean): QuorliteError {
+export function readTimeout(leaderKnown: boolean, slowLink: string = ''): QuorliteError {
+  if (slowLink !== '') return slowLinkTimeout('read', slowLink, 'not-applied');
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the read timed out')
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable');
@@ -218,7 +220,9 @@ export class ReadGate {
     const maxLagMs = typeof consistency === 'object' ? consistency.maxLagMs : Infinity;
     const isFresh = maxLagMs === Infinity || this.#refuseLag(maxLagMs) === null;
     // A quorum round establishes the lag, but only helps if it takes less than the bound.
-    const maxWaitMs = isFresh ? Infinity : Math.min(maxLagMs, this.#deps.electionMs);
+    const maxWaitMs = isFresh
+      ? Infinity
+      : Math.min(maxLagMs, deps.timeouts?.requestMs ?? deps.electionMs);
     const since = deps.now();
     // A `maxLagMs` read is about this node's own state.
     const mayWaitLong = maxLagMs === Infinity;
@@ -461,15 +465,20 @@ export class ReadGate {
     for (const context of [...this.#rounds.keys()]) this.dropped(context);
   }
 
-  expire(leaderKnown: boolean): void {
+  expire(leaderKnown: boolean, slowLink: string = ''): void {
     this.streams.expire();
     this.#long.expire();
     const now = this.#deps.now();
     this.#isStalled = leaderKnown && this.#deps.isStalled?.() === true;
+    const isExtended = this.#isStalled || slowLink !== '';
     for (const waiting of this.#waiting) {
-      if (this.#isStalled && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
+      if (isExtended && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
       if (waiting.deadline > now) this.#tryElsewhere(waiting, now);
-      else this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown));
+      else
+        this.#settle(
+          waiting,
+          this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown, slowLink),
+        );
     }
     this.nextRound = this.nextRound.filter((waiting) => waiting.pass !== null);
   }

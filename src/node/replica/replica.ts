@@ -50,6 +50,7 @@ export interface ReplicaOptions {
   readonly platform: Platform;
   readonly limits: NodeLimits;
   readonly timing: Timing;
+  readonly timeouts: ProposalsOptions['timeouts'];
   readonly monitor?: Probes | undefined;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
@@ -63,6 +64,9 @@ export interface ReplicaOptions {
 export interface ReplicaHooks extends Required<Pick<ProposalsOptions, 'forward' | 'openGate'>> {
   send(message: Message): void;
   lagMs(): number | null;
+  /** See `TransferWatch`. */
+  slowLink(): string;
+  isBehind(): boolean;
   /** The cluster id as clients see it. */
   history(): string;
   /** Whether this is a single-node database. */
@@ -151,12 +155,12 @@ export class Replica {
       validate: (body) => this.stateMachine.validate(body),
       level: () => this.stateMachine.level,
       maxEntryBytes: () => this.stateMachine.settings()['entryBytes'] ?? Number.POSITIVE_INFINITY,
-      electionMs: timing.electionMs,
+      timeouts: options.timeouts,
       forward: hooks.forward,
       whenApplied: (index, run) => void this.applyWaiters.wait(index, run),
       long: {
         isRunning: () => this.awaitsLongWrite,
-        isStalled: () => this.isStalled,
+        isStalled: () => this.isHeldUp,
         answeredEarly: (index) => this.reads.saw(index),
         abandoned: hooks.abandoned,
       },
@@ -164,6 +168,7 @@ export class Replica {
     this.reads = new ReadGate({
       limits,
       electionMs: timing.electionMs,
+      timeouts: options.timeouts,
       applyWaiters: this.applyWaiters,
       threads: options.threads,
       stateMachine: () => this.stateMachine,
@@ -174,8 +179,8 @@ export class Replica {
       lagMs: hooks.lagMs,
       history: hooks.history,
       isAlone: hooks.isAlone,
-      isStalled: () => this.isStalled,
-      elsewhere: () => (this.isStalled ? hooks.leaderReads() : null),
+      isStalled: () => this.isHeldUp,
+      elsewhere: () => (this.isHeldUp ? hooks.leaderReads() : null),
     });
   }
 
@@ -212,10 +217,25 @@ export class Replica {
     return this.#applyQueue.isStalled;
   }
 
-  /** Whether writes are held up by a long write, here or on the leader, and not by an unavailable cluster. */
+  /** Whether a committed entry takes long to apply or to arrive, so that requests should not wait for it. */
+  get isHeldUp(): boolean {
+    return this.isStalled || this.#options.hooks.isBehind();
+  }
+
+  /** Whether this node itself is busy with a long write. */
+  get runsLongWrite(): boolean {
+    return this.hasLongWrite || this.isStalled;
+  }
+
+  /** Describes the slow link that requests are waiting for, or is ''. */
+  get slowLink(): string {
+    return this.raft.leader === 0 ? '' : this.#options.hooks.slowLink();
+  }
+
+  /** Whether writes are held up by a long write or a slow link, here or on the leader, and not by an unavailable cluster. */
   get awaitsLongWrite(): boolean {
     if (this.raft.leader === 0) return false;
-    if (this.hasLongWrite || this.isStalled) return true;
+    if (this.runsLongWrite || this.slowLink !== '') return true;
     return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
   }
 
@@ -343,8 +363,8 @@ export class Replica {
     const isSuspended = this.awaitsSlow && this.raft.role !== 'leader';
     if (!isSuspended) for (let i = 0; i < ticks; i++) this.raft.tick();
     const leaderKnown = this.raft.leader !== 0;
-    this.proposals.expire(leaderKnown);
-    this.reads.expire(leaderKnown);
+    this.proposals.expire(leaderKnown, this.slowLink);
+    this.reads.expire(leaderKnown, this.slowLink);
   }
 
   /** Executes effects and applies entries until nothing is left, or the time slice for applying is used up. */

@@ -9,6 +9,7 @@ import type { NodeParts } from '../parts.ts';
 import { ownNote } from '../peers/hello.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import { formatId } from './format-id.ts';
+import { linkReport } from './link-report.ts';
 
 type RoleName = MemberStatus['role'];
 
@@ -54,6 +55,9 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
   const voter = raft.membership.voters.includes(replica);
   const progress = leading ? raft.progress().find((one) => one.replica === replica) : undefined;
   const now = node.now();
+  const link = node.options.transport.link(replica);
+  const leaderPriority = (self ? node.options : node.peers.connected(replica)?.peer.hello)
+    ?.leaderPriority;
   return {
     id,
     replica: formatId(replica),
@@ -63,6 +67,8 @@ function memberStatus(node: NodeParts, { replica, node: id, url }: MemberInfo): 
     matchIndex: self ? raft.lastIndex : (progress?.match ?? null),
     lagMs: wholeMs(self ? node.lagMs() : leading ? node.lag.peerSilence(now, replica) : null),
     reachable: self || node.peers.connected(replica) !== undefined,
+    ...(link && { link: linkReport(link, node.options.limits) }),
+    ...(leaderPriority && { leaderPriority }),
     ...(node.sleepers.has(replica) && { asleep: true }),
     ...(node.disk.isFullAt(replica) && { diskFull: true }),
     ...noteOf(node, replica),

@@ -5,7 +5,7 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { CheckpointCut } from '../../storage/contract.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
@@ -38,6 +38,8 @@ type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 
 /** Writes checkpoints serially, then compacts the log entries they cover. */
 export class Checkpointer {
+  /** The index of the snapshot that each follower is receiving. It needs the later entries, also after a reconnect. */
+  readonly snapshotsInTransit: Map<ReplicaId, LogIndex> = new Map();
   readonly #node: NodeInside;
   #running = false;
   #stopWriting: (reason: QuorliteError) => void = () => {};
@@ -315,7 +317,11 @@ export class Checkpointer {
     const { raft } = this.#node.replica;
     let floor = snapshots.previousIndex;
     if (log.bytes < FOLLOWER_BUDGET_BYTES) {
-      for (const { match, active } of raft.progress()) if (active) floor = Math.min(floor, match);
+      floor = Math.min(floor, ...this.snapshotsInTransit.values());
+      for (const { replica, match, active } of raft.progress()) {
+        // Each quorum check clears `active` until the next response.
+        if (active || this.#node.timeouts.movingLink(replica)) floor = Math.min(floor, match);
+      }
     }
     const term = floor >= raft.firstIndex ? raft.termAt(floor) : null;
     if (term === null) return;

@@ -10,15 +10,19 @@ import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
+import { REQUEST_ROUND_TRIPS } from '../peers/link-timeouts.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
+import { hasQueuedChunks, needsChunk } from './chunk-window.ts';
 
-/** Maximum chunks in flight to one follower. */
+/** Chunks in flight to a near follower. */
 const WINDOW = 4;
 /** Without an acknowledgement for this long, the transfer restarts from the follower's position. */
 const RETRY_MS = 2000;
 /** After this many restarts the transfer fails, and Raft probes the follower again. */
 const MAX_RETRIES = 5;
+/** A transfer waits this long for a disconnected follower. A later one may have to start over, with a newer checkpoint. */
+const RECONNECT_MS = 60_000;
 /** Backoff after a follower refuses a snapshot. It doubles each time. */
 const PAUSE_MS = 1000;
 const PAUSE_MAX_MS = 60_000;
@@ -36,6 +40,7 @@ interface Transfer {
   readonly id: number;
   readonly to: ReplicaId;
   readonly reader: SnapshotReader;
+  /** The next chunk to send. Null until the follower has reported its position. */
   cursor: Position | null;
   inFlight: number;
   lastAck: number;
@@ -96,10 +101,18 @@ export class SnapshotSender {
       retries: 0,
     };
     this.#transfers.set(to, transfer);
+    this.#node.checkpointer.snapshotsInTransit.set(to, reader.meta.index);
     this.#begin(transfer);
   }
 
+  /** Continues a transfer on a new connection, from the follower's position. */
+  resume(to: ReplicaId): void {
+    const transfer = this.#transfers.get(to);
+    if (transfer) this.#begin(transfer);
+  }
+
   #begin(transfer: Transfer): void {
+    transfer.lastAck = this.#node.now();
     transfer.cursor = null;
     transfer.inFlight = 0;
     this.#send(transfer.to, [
@@ -186,7 +199,8 @@ export class SnapshotSender {
   #pump(transfer: Transfer): void {
     const { reader, to, id } = transfer;
     const { snapshotChunkBytes } = this.#node.options.limits;
-    while (transfer.cursor && transfer.inFlight < WINDOW) {
+    while (transfer.cursor && transfer.cursor.file < reader.files.length) {
+      if (transfer.inFlight >= WINDOW && !needsChunk(this.#node, to, transfer.inFlight)) return;
       const { file, offset } = transfer.cursor;
       const { bytes: size } = reader.files[file]!;
       const bytes = this.#read(transfer, file, offset, Math.min(snapshotChunkBytes, size - offset));
@@ -194,9 +208,7 @@ export class SnapshotSender {
       transfer.inFlight++;
       this.sentBytes += bytes.length;
       const end = offset + bytes.length;
-      if (end < size) transfer.cursor = { file, offset: end };
-      else if (file + 1 < reader.files.length) transfer.cursor = { file: file + 1, offset: 0 };
-      else return;
+      transfer.cursor = end < size ? { file, offset: end } : { file: file + 1, offset: 0 };
     }
   }
 
@@ -212,6 +224,7 @@ export class SnapshotSender {
 
   #end(transfer: Transfer, ok: boolean): void {
     this.#transfers.delete(transfer.to);
+    this.#node.checkpointer.snapshotsInTransit.delete(transfer.to);
     transfer.reader.close();
     this.#report(transfer.to, transfer.reader.meta.index, ok);
   }
@@ -224,18 +237,26 @@ export class SnapshotSender {
       pause.wanted = false;
       this.start(to);
     }
-    for (const transfer of this.#transfers.values()) {
-      if (now - transfer.lastAck < RETRY_MS) continue;
-      transfer.lastAck = now;
-      if (++transfer.retries > MAX_RETRIES) this.#end(transfer, false);
-      else this.#begin(transfer);
-    }
+    for (const transfer of this.#transfers.values()) this.#watch(transfer, now);
+  }
+
+  #watch(transfer: Transfer, now: number): void {
+    const { peers, timeouts } = this.#node;
+    const { to } = transfer;
+    if (hasQueuedChunks(this.#node, to)) transfer.lastAck = now;
+    const silentMs = now - transfer.lastAck;
+    if (!peers.connected(to)) {
+      if (silentMs >= RECONNECT_MS) this.#end(transfer, false);
+    } else if (silentMs < RETRY_MS + REQUEST_ROUND_TRIPS * timeouts.rttMs(to)) this.#pump(transfer);
+    else if (++transfer.retries > MAX_RETRIES) this.#end(transfer, false);
+    else this.#begin(transfer);
   }
 
   /** Aborts all transfers when leadership is lost. */
   stop(): void {
     for (const transfer of this.#transfers.values()) transfer.reader.close();
     this.#transfers.clear();
+    this.#node.checkpointer.snapshotsInTransit.clear();
     this.#pauses.clear();
   }
 }

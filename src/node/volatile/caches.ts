@@ -65,6 +65,10 @@ export class VolatileCaches implements VolatilePart {
     return this.group.replica.pending;
   }
 
+  get slowLink(): string {
+    return this.group.replica.watch.slowLink;
+  }
+
   get waiting(): string {
     return this.#arrivesBy > 0 ? 'waiting for a replica of the volatile caches' : '';
   }
@@ -122,7 +126,8 @@ export class VolatileCaches implements VolatilePart {
       throw overloaded('too many reads are waiting on this node', 'maxPendingReads');
     } else {
       replica.wake();
-      stop = replica.reads.add(replica.clock.now() + request.timeoutMs, (refused) => {
+      const restartMs = request.waitForLongWrites ? request.timeoutMs : 0;
+      stop = replica.reads.add(replica.clock.now() + request.timeoutMs, restartMs, (refused) => {
         if (refused) done(refused, null);
         else stop = this.#read(request, answer);
       });
@@ -173,8 +178,11 @@ export class VolatileCaches implements VolatilePart {
     const now = this.#node.now();
     const leaderKnown = replica.raft.leader !== 0;
     this.group.tick(count);
-    replica.proposals.expire(leaderKnown);
-    replica.reads.refuse(now, () => readTimeout(leaderKnown));
+    // Both groups share the links.
+    const { slowLink } = this.#node.replica;
+    replica.proposals.expire(leaderKnown, slowLink);
+    if (slowLink !== '') replica.reads.restartTimeouts(now);
+    replica.reads.refuse(now, () => readTimeout(leaderKnown, slowLink));
     if (this.#arrivesBy > 0 && (now > this.#arrivesBy || this.group.hasArrived)) {
       this.#arrivesBy = 0;
       this.#node.watchers.changed();

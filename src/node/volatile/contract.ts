@@ -9,6 +9,8 @@ export interface VolatilePart extends Required<Pick<NodeService, 'write' | 'quer
   readonly pending: number;
   /** Why a starting node is not ready yet, or ''. */
   readonly waiting: string;
+  /** See `TransferWatch`. */
+  readonly slowLink: string;
   /** Receives connection events and frames. */
   readonly group: {
     met(peer: Peer): void;

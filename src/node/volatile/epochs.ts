@@ -104,7 +104,7 @@ export class EpochWatch {
       return null;
     }
     const timeoutTicks =
-      links.epoch === 0 ? 0 : TIMEOUT_ELECTIONS[best]! * this.#node.timing.electionTicks;
+      links.epoch === 0 ? 0 : TIMEOUT_ELECTIONS[best]! * this.#node.timeouts.requestTicks;
     if (this.#ticks - this.#since < timeoutTicks) return null;
     // A disconnected voter still counts towards the majority, under an id that no volatile replica
     // has.

@@ -120,18 +120,21 @@ export class VolatileGroup {
    * that succeeded.
    */
   #confirm(done: (isConfirmed: boolean) => void): void {
-    const { replica: main, timing, features } = this.#node;
-    main.reads.whenFresh({ consistency: 'linearizable', timeoutMs: timing.electionMs }, (error) => {
-      if (error === null && main.stateMachine.level < EPOCH.since) {
-        this.#phase = 'refused';
-        const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
-        this.replica.refuseAll(features.explain(new QuorliteError('NOT_SUPPORTED', message)));
-      } else if (error === null) {
-        this.#phase = 'runs';
-        this.#enterEpoch();
-      }
-      done(error === null && this.#phase === 'runs');
-    });
+    const { replica: main, timeouts, features } = this.#node;
+    main.reads.whenFresh(
+      { consistency: 'linearizable', timeoutMs: timeouts.requestMs },
+      (error) => {
+        if (error === null && main.stateMachine.level < EPOCH.since) {
+          this.#phase = 'refused';
+          const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
+          this.replica.refuseAll(features.explain(new QuorliteError('NOT_SUPPORTED', message)));
+        } else if (error === null) {
+          this.#phase = 'runs';
+          this.#enterEpoch();
+        }
+        done(error === null && this.#phase === 'runs');
+      },
+    );
   }
 
   #enterEpoch(): void {
@@ -161,8 +164,9 @@ export class VolatileGroup {
     replica.tick(count);
     this.#watch.tick();
     this.#maintain();
-    if (++this.#ticks % this.#node.timing.electionTicks === 0)
-      this.#committed = replica.raft.commit;
+    if (++this.#ticks < this.#node.timeouts.requestTicks) return;
+    this.#ticks = 0;
+    this.#committed = replica.raft.commit;
   }
 
   #maintain(): void {
@@ -198,13 +202,13 @@ export class VolatileGroup {
   /** Proposes an operation to the main group. A failure is retried on the next tick. */
   #proposeToMain({ code }: ModuleOperation, params: readonly number[]): void {
     if (this.#isAsking) return;
-    const { session, timing } = this.#node;
+    const { session, timeouts } = this.#node;
     this.#isAsking = true;
     try {
       session.write(
         {
           operation: (out) => writeOperation(out, { op: 'call', code, params }),
-          timeoutMs: timing.electionMs,
+          timeoutMs: timeouts.requestMs,
         },
         () =>
           this.#confirm(() => {

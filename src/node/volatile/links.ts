@@ -48,11 +48,12 @@ export class Links {
 
   /** Whether a volatile replica is this one or connected. */
   reaches(replica: ReplicaId): boolean {
-    return replica === this.self || this.#mainOf(replica) !== 0;
+    return replica === this.self || this.mainOf(replica) !== 0;
   }
 
   /** The inverse of `volatileIdOf`, for peers. */
-  #mainOf(replica: ReplicaId): ReplicaId {
+  mainOf(replica: ReplicaId): ReplicaId {
+    if (replica === 0 || replica === this.self) return 0;
     const known = this.#mains.get(replica);
     if (known !== undefined && this.volatileIdOf(known) === replica) return known;
     this.#mains = new Map(
@@ -81,7 +82,7 @@ export class Links {
     rest: readonly Uint8Array[] = [],
     hasChecksums: boolean = false,
   ): boolean {
-    const main = this.#mainOf(to);
+    const main = this.mainOf(to);
     const { transport } = this.#node.options;
     return main !== 0 && transport.send(main, lane, [this.#head.view(), ...rest], !hasChecksums);
   }

@@ -102,8 +102,8 @@ function readList(input: ByteReader): readonly BoundValue[] {
 
 /** A point-in-time copy of the state. */
 export interface FrozenMachine {
-  /** Appends parts until `out` has `bytes` bytes or the snapshot is complete. */
-  write(out: ByteWriter, bytes: number): void;
+  /** Appends parts until `out` has `bytes` bytes or the snapshot is complete. Returns whether parts remain. */
+  write(out: ByteWriter, bytes: number): boolean;
 }
 
 export class VolatileMachine {
@@ -196,6 +196,7 @@ export class VolatileMachine {
         out.f64(now);
         out.uint(version);
         while (writePart(out) && out.length < bytes);
+        return written <= entries.segments.length;
       },
     };
   }

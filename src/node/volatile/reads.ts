@@ -6,7 +6,9 @@ import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 
 interface Waiting {
-  readonly deadline: number;
+  deadline: number;
+  /** The timeout that restarts during a slow transfer, or 0. */
+  readonly restartMs: number;
   readonly pass: (error: QuorliteError | null) => void;
   /** 0 until a round is requested. */
   round: number;
@@ -25,8 +27,8 @@ export class VolatileReads {
   }
 
   /** Returns a cancel function. */
-  add(deadline: number, pass: Waiting['pass']): () => void {
-    const waiting: Waiting = { deadline, pass, round: 0, index: Infinity };
+  add(deadline: number, restartMs: number, pass: Waiting['pass']): () => void {
+    const waiting: Waiting = { deadline, restartMs, pass, round: 0, index: Infinity };
     this.#waiting.add(waiting);
     this.#wantsRound = true;
     return () => void this.#waiting.delete(waiting);
@@ -66,6 +68,11 @@ export class VolatileReads {
   startOver(): void {
     for (const waiting of this.#waiting) waiting.index = Infinity;
     this.askAgain();
+  }
+
+  restartTimeouts(now: number): void {
+    for (const waiting of this.#waiting)
+      if (waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
   }
 
   /** Fails the reads whose deadline is at or before `now`. */

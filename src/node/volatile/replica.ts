@@ -16,7 +16,8 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 import { type Message, writeMessage } from '../../wire/message.ts';
 import type { NodeInside } from '../inside.ts';
-import { writesFrame } from '../peers/frames.ts';
+import { laneOf, writesFrame } from '../peers/frames.ts';
+import { TransferWatch } from '../peers/transfer-watch.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { CachedClock } from '../replica/cached-clock.ts';
 import { Pacer } from '../replica/pacer.ts';
@@ -53,6 +54,7 @@ export class VolatileReplica implements TransferReplica {
   readonly proposals: Proposals;
   readonly reads: VolatileReads = new VolatileReads();
   readonly transfers: Transfers;
+  readonly watch: TransferWatch;
   readonly clock: CachedClock;
   evictions = 0;
   snapshots = 0;
@@ -75,7 +77,8 @@ export class VolatileReplica implements TransferReplica {
     this.clock = new CachedClock(platform.clock);
     this.machine = new VolatileMachine(links.self);
     this.raft = this.#coreOf(NO_EPOCH);
-    this.transfers = new Transfers(this, links, limits.snapshotChunkBytes);
+    this.transfers = new Transfers(this, links, node);
+    this.watch = new TransferWatch(node, (replica) => links.mainOf(replica));
     this.#pacer = new Pacer({
       limits,
       timers: platform.timers,
@@ -86,7 +89,7 @@ export class VolatileReplica implements TransferReplica {
     });
     this.proposals = new Proposals({
       limits,
-      electionMs: node.timing.electionMs,
+      timeouts: node.timeouts,
       clock: this.clock,
       forward(leader, writes) {
         links.begin(FrameKind.calls);
@@ -167,8 +170,10 @@ export class VolatileReplica implements TransferReplica {
 
   tick(count: number): void {
     const { raft } = this;
+    this.#node.timeouts.adjust(raft, this.#links.mainOf(raft.leader));
+    this.watch.tick(raft);
     for (let i = 0; i < count; i++) raft.tick();
-    this.transfers.tick(this.#node.timing.electionTicks);
+    this.transfers.tick();
     const connected = raft.progress().filter(({ replica }) => this.#links.reaches(replica));
     this.retention.compact(raft, Math.min(...connected.map(({ match }) => match)));
     this.wake();
@@ -240,10 +245,9 @@ export class VolatileReplica implements TransferReplica {
 
   readonly #send = (message: Message): void => {
     const { to, entries } = message;
-    const lane = entries.length > 0 ? Lane.bulk : Lane.control;
     writeMessage(this.#links.begin(FrameKind.raft), message, { withEntries: false });
     const records = entries.map(({ bytes }) => bytes);
-    if (!this.#links.send(to, lane, records, true) && lane === Lane.bulk) this.raft.unreachable(to);
+    this.#links.send(to, laneOf(message), records, true);
   };
 
   #roleChanged(): void {
@@ -251,7 +255,7 @@ export class VolatileReplica implements TransferReplica {
     this.#pacer.flush();
     this.proposals.leaderChanged();
     this.reads.askAgain();
-    this.transfers.endAll();
+    this.transfers.roleChanged();
     if (raft.role === 'leader') {
       const last = {
         applied: { index: this.applied, term: 0 },

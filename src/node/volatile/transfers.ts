@@ -1,14 +1,16 @@
 /**
- * Snapshot transfers of the volatile group. The leader sends one chunk at a time from memory, and
- * resends it after an election timeout without a response. The receiver builds the new state next
+ * Snapshot transfers of the volatile group. The leader sends a window of chunks from memory, and
+ * resends them after an election timeout without a response. The receiver builds the new state next
  * to its old one.
  */
 import type { Raft } from '../../raft/contract.ts';
 import type { InstalledSnapshot } from '../../raft/follower.ts';
 import { Lane } from '../../transport/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
+import type { LogIndex, ReplicaId, Term } from '../../wire/entry.ts';
 import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
+import type { NodeInside } from '../inside.ts';
+import { hasQueuedChunks, needsChunk } from '../snapshots/chunk-window.ts';
 import { FrameKind, type Links } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
 
@@ -23,18 +25,23 @@ export interface TransferReplica {
 /** The receiver's response to a chunk. */
 const Taken = { more: 0, all: 1, refused: 2 } as const;
 
+/** Election timeouts for which a transfer waits for a disconnected replica. */
+const RECONNECT_ELECTIONS = 10;
+
 interface Outgoing {
   readonly id: number;
   readonly index: LogIndex;
   readonly frozen: FrozenMachine;
-  /** The chunk in flight. `ordinal` counts from 1. */
-  chunk: ByteWriter;
-  ordinal: number;
+  /** The chunks in flight. Chunks are numbered from 1, and these follow number `acknowledged`. */
+  readonly chunks: Uint8Array[];
+  acknowledged: number;
+  hasMore: boolean;
   silentTicks: number;
 }
 
 interface Incoming {
   readonly id: number;
+  readonly term: Term;
   readonly snapshot: InstalledSnapshot;
   /** Null once the snapshot is installed. */
   machine: VolatileMachine | null;
@@ -44,15 +51,15 @@ interface Incoming {
 export class Transfers {
   readonly #replica: TransferReplica;
   readonly #links: Links;
-  readonly #chunkBytes: number;
+  readonly #node: NodeInside;
   readonly #outgoing = new Map<ReplicaId, Outgoing>();
   #incoming: Incoming | null = null;
   #begun = 0;
 
-  constructor(replica: TransferReplica, links: Links, chunkBytes: number) {
+  constructor(replica: TransferReplica, links: Links, node: NodeInside) {
     this.#replica = replica;
     this.#links = links;
-    this.#chunkBytes = chunkBytes;
+    this.#node = node;
   }
 
   start(to: ReplicaId): void {
@@ -65,40 +72,59 @@ export class Transfers {
       id: ++this.#begun,
       index,
       frozen: machine.freeze(),
-      chunk,
-      ordinal: 0,
+      chunks: [],
+      acknowledged: 0,
+      hasMore: true,
       silentTicks: 0,
     };
     this.#outgoing.set(to, transfer);
-    this.#sendNext(to, transfer);
+    this.#sendNext(to, transfer, chunk);
   }
 
-  #sendNext(to: ReplicaId, transfer: Outgoing): void {
-    if (transfer.ordinal++ > 0) transfer.chunk = new ByteWriter(this.#chunkBytes + 1024);
-    transfer.frozen.write(transfer.chunk, this.#chunkBytes);
-    this.#send(to, transfer);
+  #pump(to: ReplicaId, transfer: Outgoing): void {
+    const { chunks } = transfer;
+    const main = this.#links.mainOf(to);
+    while (
+      transfer.hasMore &&
+      (chunks.length === 0 || needsChunk(this.#node, main, chunks.length))
+    ) {
+      const chunk = new ByteWriter(this.#node.options.limits.snapshotChunkBytes + 1024);
+      this.#sendNext(to, transfer, chunk);
+    }
   }
 
-  #send(to: ReplicaId, transfer: Outgoing): void {
+  #sendNext(to: ReplicaId, transfer: Outgoing, chunk: ByteWriter): void {
+    transfer.hasMore = transfer.frozen.write(chunk, this.#node.options.limits.snapshotChunkBytes);
+    this.#send(to, transfer, transfer.chunks.push(chunk.view()) - 1);
+  }
+
+  #send(to: ReplicaId, transfer: Outgoing, at: number): void {
     const out = this.#links.begin(FrameKind.chunk);
     out.uint(transfer.id);
-    out.uint(transfer.ordinal);
+    out.uint(transfer.acknowledged + at + 1);
     transfer.silentTicks = 0;
-    this.#links.send(to, Lane.snapshot, [transfer.chunk.view()]);
+    this.#links.send(to, Lane.snapshot, [transfer.chunks[at]!]);
   }
 
-  /** Handles the response to a chunk. */
+  /** Handles the response to a chunk, which also acknowledges the earlier ones. */
   taken(from: ReplicaId, input: ByteReader): void {
     const transfer = this.#outgoing.get(from);
-    if (transfer?.id !== input.uint() || transfer.ordinal !== input.uint()) return;
+    if (transfer?.id !== input.uint()) return;
+    const count = input.uint() - transfer.acknowledged;
     const taken = input.u8();
-    if (taken === Taken.more) this.#sendNext(from, transfer);
+    // A later chunk is refused if one before it was lost. Both are resent.
+    if (count <= 0 || (taken === Taken.refused && count > 1)) return;
+    transfer.acknowledged += transfer.chunks.splice(0, count).length;
+    transfer.silentTicks = 0;
+    if (taken === Taken.more) this.#pump(from, transfer);
     else this.#end(from, transfer, taken === Taken.all);
   }
 
   /** Receives a chunk. */
   take(from: ReplicaId, input: ByteReader): void {
     const [id, ordinal] = [input.uint(), input.uint()];
+    // After a reconnect, a chunk may arrive before the first heartbeat. A refusal would end the transfer.
+    if (this.#replica.raft.leader === 0) return;
     const taken =
       from === this.#replica.raft.leader ? this.#restore(id, ordinal, input) : Taken.refused;
     const out = this.#links.begin(FrameKind.chunkTaken);
@@ -113,7 +139,14 @@ export class Transfers {
         term: input.uint(),
         membership: decodeMembership(input.blob()),
       };
-      this.#incoming = { id, snapshot, machine: new VolatileMachine(this.#links.self), ordinal: 0 };
+      const { term } = this.#replica.raft;
+      this.#incoming = {
+        id,
+        term,
+        snapshot,
+        machine: new VolatileMachine(this.#links.self),
+        ordinal: 0,
+      };
     }
     const incoming = this.#incoming;
     if (incoming?.id !== id || ordinal > incoming.ordinal + 1) return Taken.refused;
@@ -127,15 +160,24 @@ export class Transfers {
     return Taken.all;
   }
 
-  tick(electionTicks: number): void {
+  tick(): void {
+    const { requestTicks } = this.#node.timeouts;
     for (const [to, transfer] of this.#outgoing) {
       const isMember = this.#replica.raft.membership.members.some(({ replica }) => replica === to);
-      if (!isMember || !this.#links.reaches(to)) this.#end(to, transfer, false);
-      else if (++transfer.silentTicks >= electionTicks) this.#send(to, transfer);
+      const main = this.#links.mainOf(to);
+      transfer.silentTicks = hasQueuedChunks(this.#node, main) ? 0 : transfer.silentTicks + 1;
+      if (!isMember || transfer.silentTicks >= RECONNECT_ELECTIONS * requestTicks)
+        this.#end(to, transfer, false);
+      else if (transfer.silentTicks < requestTicks) this.#pump(to, transfer);
+      else if (main !== 0) for (const at of transfer.chunks.keys()) this.#send(to, transfer, at);
     }
   }
 
-  /** Called when the leader, term or epoch changes. */
+  /** A term has only one leader, so an incoming transfer resumes when that leader is connected again. */
+  roleChanged(): void {
+    if (this.#incoming?.term !== this.#replica.raft.term) this.endAll();
+  }
+
   endAll(): void {
     for (const [to, transfer] of this.#outgoing) this.#end(to, transfer, false);
     this.#incoming = null;

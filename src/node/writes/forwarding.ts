@@ -4,6 +4,7 @@
  * C3).
  */
 import type { ReplicaId } from '../../wire/entry.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 const MAX_FRAME_WRITES = 512;
@@ -14,10 +15,14 @@ const RESEND_ELECTIONS = 2;
 const MAX_DOUBLINGS = 5;
 
 export interface ForwardingOptions {
-  readonly electionMs: number;
+  readonly timeouts: Pick<LinkTimeouts, 'requestMs' | 'quorumRttMs'>;
   readonly clock: { now(): number };
   /** Sends commands to the leader. Returns false if there is no connection, or its buffer is full. */
-  forward(leader: ReplicaId, writes: readonly { id: number; command: Uint8Array }[]): boolean;
+  forward(
+    leader: ReplicaId,
+    writes: readonly { id: number; command: Uint8Array }[],
+    areRenewals: boolean,
+  ): boolean;
 }
 
 export class Forwarding {
@@ -31,8 +36,15 @@ export class Forwarding {
     this.#options = options;
   }
 
-  /** Sends writes in order; returns those that could not be sent. */
+  /** Sends the lease renewals, then the other writes, each in order. Returns those that could not be sent. */
   send(leader: ReplicaId, writes: readonly PendingWrite[]): PendingWrite[] {
+    const renewals = writes.filter(({ isRenewal }) => isRenewal);
+    if (renewals.length === 0) return this.#sendInOrder(leader, writes);
+    const others = writes.filter(({ isRenewal }) => !isRenewal);
+    return [...this.#sendInOrder(leader, renewals), ...this.#sendInOrder(leader, others)];
+  }
+
+  #sendInOrder(leader: ReplicaId, writes: readonly PendingWrite[]): PendingWrite[] {
     for (let from = 0; from < writes.length; ) {
       const to = frameEnd(writes, from);
       if (!this.#sendFrame(leader, writes.slice(from, to))) return writes.slice(from);
@@ -43,7 +55,7 @@ export class Forwarding {
 
   #sendFrame(leader: ReplicaId, writes: readonly PendingWrite[]): boolean {
     const items = writes.map((write) => ({ id: this.#nextId++, command: commandBytes(write) }));
-    if (!this.#options.forward(leader, items)) return false;
+    if (!this.#options.forward(leader, items, writes[0]!.isRenewal)) return false;
     const now = this.#options.clock.now();
     writes.forEach((write, i) => {
       write.attempts++;
@@ -55,7 +67,11 @@ export class Forwarding {
   }
 
   #resendDelay({ attempts }: PendingWrite): number {
-    return RESEND_ELECTIONS * this.#options.electionMs * 2 ** Math.min(attempts - 1, MAX_DOUBLINGS);
+    return (
+      RESEND_ELECTIONS *
+      this.#options.timeouts.requestMs *
+      2 ** Math.min(attempts - 1, MAX_DOUBLINGS)
+    );
   }
 
   /** Removes and returns the pending write whose newest attempt has this id. */
@@ -77,7 +93,7 @@ export class Forwarding {
     write.forwardedAs = 0;
   }
 
-  /** Postpones all resends. The leader holds writes back during a long write, and every copy would join its queue. */
+  /** Postpones all resends. During a long write or a slow transfer, every copy would only join the queue. */
   postpone(): void {
     const now = this.#options.clock.now();
     for (const write of this.#sent.values()) write.resendAt = now + this.#resendDelay(write);

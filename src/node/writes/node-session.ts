@@ -135,7 +135,9 @@ export class NodeSession {
     const expired = this.#waiting.filter(({ deadline }) => deadline <= now);
     if (expired.length === 0) return;
     this.#waiting = this.#waiting.filter(({ deadline }) => deadline > now);
-    for (const { done } of expired) done(refused(writeTimeout(leaderKnown, 'not-applied')));
+    const { slowLink } = this.#node.replica;
+    for (const { done } of expired)
+      done(refused(writeTimeout(leaderKnown, 'not-applied', slowLink)));
   }
 
   /** Aborts a write. The outcome passed to `error` says whether it may still take effect. */

@@ -37,7 +37,7 @@ class Stage {
     this.proposals = new Proposals({
       limits: { ...DEFAULT_LIMITS, ...limits },
       clock: { now: () => this.now },
-      electionMs: 500,
+      timeouts: { requestMs: 500, quorumRttMs: 0 },
       seed: () => new Uint8Array(32),
       wake: () => {},
       needsOwnEntry: () => false,

@@ -10,6 +10,8 @@
  */
 
 import type { NodeLimits } from '../../config/limits.ts';
+import { RENEW } from '../../modules/locks/operations.ts';
+import { DEFER } from '../../modules/topics/group-operations.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { isDeferred, isPostponed } from '../../state-machine/deferral.ts';
 import { malformed } from '../../wire/bytes.ts';
@@ -62,6 +64,8 @@ import {
 
 /** With this many entries in flight, new writes accumulate in the next batch (group commit). */
 const MAX_BATCHES_IN_FLIGHT = 4;
+/** A distant quorum gets one more entry per `ms` of its round trip, or writes would wait for two round trips. */
+const EXTRA_BATCHES = { ms: 2, max: 124 };
 
 type Done = (outcome: CommandOutcome) => void;
 
@@ -85,7 +89,7 @@ export interface ProposalsOptions extends ForwardingOptions {
   readonly long?: {
     /** Whether there is fresh evidence that a long write runs, or is being applied here. */
     isRunning(): boolean;
-    /** Whether this node is held up by the entry that it is applying. */
+    /** Whether this node is held up by the entry that it is applying or receiving. */
     isStalled(): boolean;
     /** A caller gets an outcome before this node has applied its entry. */
     answeredEarly(index: LogIndex): void;
@@ -149,7 +153,12 @@ export class Proposals {
   /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
     const hasBatch = this.#isLeader && !this.#wasRejected && this.#batches.queue.length > 0;
-    return hasBatch && this.#inFlight < MAX_BATCHES_IN_FLIGHT;
+    return hasBatch && this.#inFlight < this.#maxInFlight;
+  }
+
+  get #maxInFlight(): number {
+    const extra = Math.floor(this.#options.timeouts.quorumRttMs / EXTRA_BATCHES.ms);
+    return MAX_BATCHES_IN_FLIGHT + Math.min(extra, EXTRA_BATCHES.max);
   }
 
   /** Whether writes are queued for the next entry. */
@@ -213,6 +222,7 @@ export class Proposals {
       const write = this.#addPending(done, deadline, own, header.sequence, bytes);
       if (own) own.sequence++;
       if (request.waitForLongWrites) write.restartMs = request.timeoutMs;
+      write.isRenewal = code === RENEW.code || code === DEFER.code;
       write.builder = builder;
       write.start = start;
       write.end = builder.bytes;
@@ -290,6 +300,7 @@ export class Proposals {
       deadline,
       isApplying: false,
       restartMs: 0,
+      isRenewal: false,
       origin: 0,
       held: null,
       own,
@@ -409,7 +420,7 @@ export class Proposals {
     if (this.#isLeader) {
       this.#wasRejected = false;
       if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
-      while (!this.#wasRejected && this.#inFlight < MAX_BATCHES_IN_FLIGHT) {
+      while (!this.#wasRejected && this.#inFlight < this.#maxInFlight) {
         const batch = this.#batches.next();
         if (!batch) break;
         this.#wasRejected = !this.#propose(raft, batch);
@@ -657,15 +668,16 @@ export class Proposals {
   }
 
   /** Fails writes that have passed their deadline, and queues forwarded writes that may be lost for resending. */
-  expire(leaderKnown: boolean): void {
+  expire(leaderKnown: boolean, slowLink: string = ''): void {
     const now = this.#options.clock.now();
-    const isExtended = this.#head !== null && this.#options.long?.isRunning() === true;
+    const isExtended =
+      this.#head !== null && (slowLink !== '' || this.#options.long?.isRunning() === true);
     for (let write = this.#head; write; ) {
       const { next } = write;
       if (isExtended && write.restartMs > 0) write.deadline = now + write.restartMs;
       this.#answerEarly(write, write.deadline <= now);
       if (write.deadline <= now && !write.isApplying)
-        this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome));
+        this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome, slowLink));
       write = next;
     }
     if (this.#hasAbandoned) this.#unsent = this.#takeUnsent();

@@ -8,12 +8,28 @@ export function failedOutcome(code: ErrorCode, message: string, outcome: Outcome
 }
 
 /** The error of a write that timed out. */
-export function writeTimeout(leaderKnown: boolean, outcome: Outcome): QuorliteError {
+export function writeTimeout(
+  leaderKnown: boolean,
+  outcome: Outcome,
+  slowLink: string = '',
+): QuorliteError {
+  if (slowLink !== '') return slowLinkTimeout('write', slowLink, outcome);
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the write timed out', { outcome })
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable', {
         outcome,
       });
+}
+
+export function slowLinkTimeout(
+  call: 'read' | 'write',
+  link: string,
+  outcome: Outcome,
+): QuorliteError {
+  return new QuorliteError('TIMEOUT', `the ${call} timed out while data was moving over ${link}`, {
+    outcome,
+    hint: 'raise timeoutMs, or omit it: the default timeout does not expire during a transfer',
+  });
 }
 
 export function tooLarge(bytes: number): QuorliteError {
