@@ -120,7 +120,7 @@ const clusterSchema = described('ClusterStatus', {
     backup: { type: 'object', description: 'Backup status, if backups are configured' },
     longWrite: {
       type: 'boolean',
-      description: 'Present while a long write runs or is being applied',
+      description: 'Present while writes wait for a long write or a slow link between nodes',
     },
     features: {
       type: 'object',
@@ -170,6 +170,16 @@ const clusterSchema = described('ClusterStatus', {
           },
           lagMs: { type: ['number', 'null'] },
           reachable: { type: 'boolean' },
+          link: {
+            type: 'object',
+            description: 'Link from the reporting node to this member, while they are connected',
+            properties: {
+              rttMs: { type: 'number' },
+              bytesPerSecond: { type: ['number', 'null'] },
+              advice: { type: 'array', items: { type: 'string' } },
+            },
+          },
+          leaderPriority: { type: 'integer' },
           asleep: { type: 'boolean' },
           diskFull: { type: 'boolean' },
           note: {

@@ -16,6 +16,8 @@ export const TRUST_MS = 10_000;
  */
 const ROUND_MS = 2000;
 const PAUSE_MS = 5;
+/** Round trips to a majority that are added to that timeout. */
+const ROUND_TRIPS = 4;
 const MAX_WAITING = 10_000;
 
 type Done = (error: QuorliteError | null) => void;
@@ -85,8 +87,9 @@ export class TokenTable {
       const failure = error && cannotVerify(error);
       for (const done of waiting) done(failure);
     };
-    if (this.#node.confirmTokens?.(ROUND_MS, finish)) return;
-    this.#service.whenFresh({ consistency: 'linearizable', timeoutMs: ROUND_MS }, finish);
+    const timeoutMs = ROUND_MS + ROUND_TRIPS * (this.#node.timeouts?.quorumRttMs ?? 0);
+    if (this.#node.confirmTokens?.(timeoutMs, finish)) return;
+    this.#service.whenFresh({ consistency: 'linearizable', timeoutMs }, finish);
   }
 }
 
