@@ -25,6 +25,7 @@ import { compareReplicas } from './invariants/replicas.ts';
 import { Invariants } from './invariants/safety.ts';
 import { LivenessFailure, type RunResult } from './result.ts';
 import { Run } from './run.ts';
+import { SlowLinkDrill } from './slow-links.ts';
 import { drawSwarm, type Swarm } from './swarm.ts';
 import { WorkloadRunner } from './workload-runner.ts';
 import { WORKLOADS } from './workloads/registry.ts';
@@ -137,6 +138,7 @@ class Scenario {
     await this.#withTimeout('the checks do not finish', load.check());
     if (swarm.backups) await this.#restore();
     await this.#withTimeout('not every node serves', this.#serve());
+    if (swarm.slowLinks) await new SlowLinkDrill(this.#cluster, load).execute();
     await this.#waitFor('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
   }

@@ -35,6 +35,8 @@ export interface Swarm {
   readonly access: 'open' | 'secret' | 'token';
   /** An observer follows the cluster and serves some clients. */
   readonly observer: boolean;
+  /** At the end, large values must cross links that stay slow. */
+  readonly slowLinks: boolean;
   /** The nodes that have an apply thread. With `some`, those with odd ids. */
   readonly threads: 'all' | 'some' | 'none';
   readonly electionMs: number;
@@ -97,6 +99,7 @@ export function drawSwarm(
     backups: random.chance(0.15),
     access: needsSecret && access === 'open' ? 'secret' : access,
     observer: random.split('observer').chance(0.25),
+    slowLinks: random.split('slow links').chance(0.1),
     threads: random.split('threads').pick(['all', 'all', 'some', 'none']),
     electionMs,
     latencyMs: [0.1, random.pick([0.5, 2, 10, electionMs / 20])],

@@ -52,6 +52,7 @@ export interface VirtualClusterOptions {
   readonly large?: readonly number[];
   /** Learners that hibernate when shut down, and their minimum sleep time. */
   readonly wakeMs?: { readonly [node: number]: number };
+  readonly leaderPriority?: { readonly [node: number]: number };
   readonly expectExisting?: { readonly [node: number]: boolean };
   /** Maximum feature level by node, as of each start. */
   readonly featureLevel?: { readonly [node: number]: number };
@@ -133,6 +134,7 @@ export class VirtualCluster {
         featureLevel: given.featureLevel?.[id],
         limits: { ...DEFAULT_LIMITS, ...given.limits },
         engineBytes: given.engineBytes?.[id],
+        leaderPriority: given.leaderPriority?.[id],
         cpuMs: given.cpuMs?.[id],
         large: given.large?.includes(id),
         wakeMs: given.wakeMs?.[id],

@@ -1,5 +1,6 @@
 /** All mutants, by the field that they are in. */
 import { CORE } from './fields/core.ts';
+import { LINKS } from './fields/links.ts';
 import { LOG } from './fields/log.ts';
 import { LONG_WRITES } from './fields/long-writes.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
@@ -29,6 +30,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   observers: OBSERVERS,
   offline: OFFLINE,
   upgrades: UPGRADES,
+  links: LINKS,
 };
 
 /** All of them, each with its field before its name. */

@@ -199,7 +199,7 @@ describe('checkpoints', () => {
     for (const ms of [500, 100, 2000]) {
       const from = cluster.world.nowMs;
       member.service.checkpoint((error) => {
-        answers.push([Math.floor(cluster.world.nowMs - from), error?.code ?? null]);
+        answers.push([Math.round(cluster.world.nowMs - from), error?.code ?? null]);
       }, ms);
     }
     cluster.world.run(3000);

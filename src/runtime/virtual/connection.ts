@@ -90,7 +90,7 @@ class Pipe {
     const size = item.type === 'message' ? item.bytes.length : 0;
     const leavesAt = this.#sender.incarnation.now;
     const wire =
-      Math.max(leavesAt, this.#wireFreeAt) + Math.floor(size / options.bytesPerMs) * 1000;
+      Math.max(leavesAt, this.#wireFreeAt) + Math.ceil((size * 1000) / options.bytesPerMs);
     this.#wireFreeAt = wire;
     const arrivesAt = Math.max(this.#lastArrival, wire + this.#path.latency());
     this.#lastArrival = arrivesAt;

@@ -6,6 +6,7 @@
  */
 import type { ProgressView, Raft, RaftLimits } from '../../../raft/contract.ts';
 import { isVoter } from '../../../raft/quorum.ts';
+import { MAX_REPEATED_BYTES } from '../../../raft/replication.ts';
 import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
 import { demand } from '../../contract.ts';
@@ -25,6 +26,8 @@ class FollowerModel {
   next: LogIndex;
   /** A probe is outstanding: nothing may be sent until the follower responds. */
   waiting: boolean = false;
+  /** The index after which the last probe started, or -1. */
+  probed: LogIndex = -1;
   /** The highest commit index sent. */
   sentCommit: LogIndex = 0;
   /** Ticks since the last periodic heartbeat. */
@@ -47,6 +50,7 @@ class FollowerModel {
   observe(view: ProgressView): void {
     if (this.view.state !== view.state) {
       this.window = [];
+      this.probed = -1;
       this.next = view.match + 1;
       this.emptyAppendDue = false;
       this.snapshotRequested = false;
@@ -326,6 +330,11 @@ function checkAppend(
   if (state === 'probe') {
     demand(!model.waiting, () => `${id} sends ${to} a second probe before a response (rule R4)`);
     demand(index === next - 1, () => `${id} probes ${to} at ${index}, not at ${next - 1}`);
+    demand(
+      bytes <= MAX_REPEATED_BYTES || index !== model.probed,
+      () => `${id} repeats the entries of a probe to ${to} (rule R15)`,
+    );
+    model.probed = index;
     model.waiting = true;
   } else if (entries.length === 0) {
     demand(model.emptyAppendDue, () => `${id} sends ${to} a needless empty append`);

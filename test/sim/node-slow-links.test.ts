@@ -1,0 +1,320 @@
+/** Tests clusters on slow and distant links. All durations are virtual. */
+import { describe, expect, test } from 'vitest';
+import { checkLinks } from '../../src/cli/doctor/links.ts';
+import { ACQUIRE, RENEW } from '../../src/modules/locks/operations.ts';
+import type { WriteRequest } from '../../src/node/contract.ts';
+import { simulate } from '../../src/simulator/simulate.ts';
+import type { Transport } from '../../src/transport/contract.ts';
+import { writeOperation } from '../../src/wire/operation.ts';
+import { administer, founded, others, type Started, startWrite } from '../kit/cluster-setup.ts';
+import { engineUnderTest } from '../kit/engine.ts';
+import { VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
+import { change, changeRequest, gauges, rowOf } from '../kit/volatile.ts';
+
+const MB = 1_000_000;
+const SMALL = 'INSERT INTO t (v) VALUES (1)';
+
+function path(rttMs: number, bytesPerMs = Infinity) {
+  return { latencyMs: [rttMs / 2, rttMs / 2], bytesPerMs } as const;
+}
+
+/** A cluster that has bootstrapped on such links. */
+function distant(rttMs: number, bytesPerMs: number, options: VirtualClusterOptions = {}) {
+  const transports = new Map<number, Transport>();
+  const cluster = new VirtualCluster(1, {
+    ...options,
+    world: { path: path(rttMs, bytesPerMs) },
+    transport: (transport, id) => transports.set(id, transport).get(id)!,
+  });
+  const leader = cluster.elect(30_000).id;
+  cluster.execute(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v)');
+  cluster.world.run(5000);
+  const sentMb = (id: number): number => transports.get(id)!.stats.bytesSent / MB;
+  const { term } = cluster.status(leader);
+  return { cluster, leader, follower: others(cluster, leader)[0]!, term, sentMb };
+}
+
+function setLinks(cluster: VirtualCluster, id: number, rttMs: number, bytesPerMs?: number): void {
+  for (const { process } of cluster.members) {
+    cluster.world.network.setPath(`n${id}`, process.name, path(rttMs, bytesPerMs));
+    cluster.world.network.setPath(process.name, `n${id}`, path(rttMs, bytesPerMs));
+  }
+}
+
+/** Starts a write of 1 MB with the default timeout. */
+function startLarge(
+  cluster: VirtualCluster,
+  id: number,
+  more: Partial<WriteRequest> = {},
+): Started {
+  const sql = 'INSERT INTO t (v) VALUES (?)';
+  return startWrite(cluster, cluster.member(id).service, sql, {
+    operation: (out) => writeOperation(out, { op: 'execute', sql, params: [new Uint8Array(MB)] }),
+    waitForLongWrites: true,
+    ...more,
+  });
+}
+
+function finish(cluster: VirtualCluster, ...writes: Started[]): void {
+  cluster.until(() => writes.every(({ answers }) => answers > 0), 120_000, 'no outcome');
+  for (const { outcome } of writes) if (!outcome!.ok) throw outcome!.error;
+}
+
+function snapshotMb(cluster: VirtualCluster, id: number, way: 'sent' | 'received'): number {
+  const metrics = cluster.opened(id).service.metrics();
+  return metrics.find(({ name }) => name.includes(`snapshot_${way}_bytes`))!.value / MB;
+}
+
+/** Checks `holds` less often than `until`, for conditions that are expensive. */
+function poll(cluster: VirtualCluster, holds: () => boolean): number {
+  for (let i = 0; i < 1200 && !holds(); i++) cluster.world.run(100);
+  expect(holds()).toBe(true);
+  return cluster.world.nowMs;
+}
+
+describe('large writes', { timeout: 120_000 }, () => {
+  test.each([false, true])('a forwarded write crosses each link once; volatile: %s', (volatile) => {
+    const { cluster, leader, follower, term, sentMb } = distant(400, 50);
+    if (volatile) change(cluster, follower, { key: 'k', set: 1 });
+    const request = changeRequest({ key: 'k', set: 'x'.repeat(MB) }, 10_000);
+    finish(cluster, startLarge(cluster, follower, volatile ? request : {}));
+    expect(sentMb(follower)).toBeLessThan(1.5);
+    expect(sentMb(leader)).toBeLessThan(2.5);
+    expect(cluster.status(leader).term).toBe(term);
+  });
+
+  test('an explicit timeout is a deadline, and its error names the link', () => {
+    const { cluster, leader } = distant(100, 50);
+    const write = startLarge(cluster, leader, { waitForLongWrites: false });
+    expect(() => finish(cluster, write)).toThrow(/slow link between nodes \d and \d \(\d+ kbit/);
+    expect(write.outcome).toMatchObject({ error: { code: 'TIMEOUT', outcome: 'unknown' } });
+  });
+
+  test('a default timeout expires when the transfer stops', () => {
+    const { cluster, leader } = distant(100, 50);
+    const write = startLarge(cluster, leader);
+    cluster.world.run(12_000);
+    expect(write.answers).toBe(0);
+    cluster.world.network.isolate(`n${leader}`);
+    cluster.world.run(14_000);
+    expect(write.outcome).toMatchObject({ error: { code: 'NO_QUORUM' } });
+  });
+
+  test('a link that suddenly slows down causes no election', () => {
+    const { cluster, leader, term } = distant(40, 5000);
+    finish(cluster, startLarge(cluster, leader), startLarge(cluster, leader));
+    cluster.world.network.setAllPaths({ bytesPerMs: 100 });
+    finish(cluster, startLarge(cluster, leader));
+    expect(cluster.status(leader).term).toBe(term);
+  });
+
+  test('renewals and reads at a slow follower overtake a large write in both directions', () => {
+    const { cluster, leader, follower } = distant(20, Infinity);
+    setLinks(cluster, follower, 20, 100);
+    const call = (code: number, ...params: (string | number)[]) =>
+      rowOf(cluster.write(follower, { op: 'call', code, params }, 1500));
+    const [token] = call(ACQUIRE.code, 'lock', 3000);
+    const write = startLarge(cluster, follower);
+    while (write.answers === 0) {
+      cluster.world.run(1000);
+      call(RENEW.code, 'lock', token!);
+      expect(cluster.write(leader, { op: 'execute', sql: SMALL }, 100).ok).toBe(true);
+      const count = 'SELECT count(*) FROM t WHERE v = 1';
+      const rows = cluster.rows(leader, count);
+      expect(cluster.query(follower, count, 'linearizable', 1500)).toMatchObject({ rows });
+    }
+    finish(cluster, write);
+  });
+
+  test('replication uses 0.8 of 20 Mbit/s at 700 ms', () => {
+    const { cluster, leader } = distant(700, 2500);
+    const writes = Array.from({ length: 16 }, () => startLarge(cluster, leader));
+    finish(cluster, ...writes);
+    expect((10 * MB) / (writes[15]!.at - writes[5]!.at)).toBeGreaterThan(2000);
+  });
+
+  test('each of many overlapping writes commits in one round trip', () => {
+    const { cluster, leader } = distant(80, 6250);
+    const from = cluster.world.nowMs;
+    const writes = Array.from({ length: 40 }, () => {
+      cluster.world.run(4);
+      return startWrite(cluster, cluster.member(leader).service, SMALL);
+    });
+    finish(cluster, ...writes);
+    expect(Math.max(...writes.map(({ at }, i) => at - from - 4 * (i + 1)))).toBeLessThan(96);
+  });
+});
+
+describe('snapshots', { timeout: 120_000 }, () => {
+  /** Starts node 4, which needs a snapshot of `mb`. */
+  function joining(mb: number, rttMs: number, bytesPerMs: number) {
+    const cluster = founded(1, {
+      checkpoint: { bytes: 1, ms: 300 },
+      configured: { 4: [1, 2, 3, 4] },
+    });
+    const leader = cluster.leader()!.id;
+    for (let i = 0; i < mb; i++)
+      cluster.execute(leader, `INSERT INTO t (v) VALUES (zeroblob(${MB}))`);
+    function checkpoint(): void {
+      for (let i = 0; i < 4; i++) {
+        cluster.execute(leader, SMALL);
+        cluster.world.run(5000);
+      }
+    }
+    checkpoint();
+    setLinks(cluster, 4, rttMs, bytesPerMs);
+    cluster.start(4);
+    const received = (least: number) =>
+      poll(cluster, () => snapshotMb(cluster, 4, 'received') >= least);
+    return { cluster, leader, received, checkpoint };
+  }
+
+  test('a snapshot uses 0.8 of 20 Mbit/s at 700 ms', () => {
+    const { received } = joining(16, 700, 2500);
+    const from = received(5);
+    expect((10 * MB) / (received(15) - from)).toBeGreaterThan(2000);
+  });
+
+  test('each chunk crosses a slow link once', () => {
+    const { cluster, leader } = joining(2, 400, 50);
+    poll(cluster, () => cluster.status(4).role === 'follower' && cluster.status(4).index > 0);
+    expect(snapshotMb(cluster, 4, 'received')).toBeGreaterThan(2);
+    expect(snapshotMb(cluster, leader, 'sent')).toBe(snapshotMb(cluster, 4, 'received'));
+  });
+
+  test('a snapshot resumes after an outage in which the leader wrote checkpoints', () => {
+    const { cluster, received, checkpoint } = joining(3, 100, 200);
+    received(2);
+    cluster.world.network.isolate('n4');
+    checkpoint();
+    cluster.world.network.healAll();
+    poll(cluster, () => cluster.status(4).members.some(({ id, voter }) => id === 4 && voter));
+    expect(snapshotMb(cluster, 4, 'received')).toBeLessThan(3.5);
+  });
+
+  test('a snapshot of volatile caches arrives although the connection keeps dropping', () => {
+    const { cluster, leader, follower } = distant(2, Infinity);
+    for (let i = 0; i < 60; i++)
+      change(cluster, leader, { key: `k${i}`, set: 'x'.repeat(100_000) });
+    cluster.member(follower).process.kill();
+    setLinks(cluster, follower, 200, 400);
+    cluster.member(follower).process.restart();
+    for (let i = 0; i < 6; i++) {
+      cluster.world.run(10_000);
+      cluster.world.network.reset(`n${leader}`, `n${follower}`);
+    }
+    expect(gauges(cluster, 'entries')).toEqual([60, 60, 60]);
+  });
+});
+
+describe('timeouts', { timeout: 120_000 }, () => {
+  test('at 800 ms, a cluster reads, transfers leadership, adds a voter and fails over', () => {
+    const { cluster, leader, follower } = distant(800, 2500, { configured: { 4: [1, 2, 3, 4] } });
+    expect(cluster.rows(follower, 'SELECT 1')).toEqual([[1]]);
+    expect(administer(cluster, leader, { op: 'transfer', to: follower })).toBeNull();
+    cluster.start(4);
+    poll(cluster, () => cluster.status(4).members.some(({ id, voter }) => id === 4 && voter));
+    expect(administer(cluster, leader, { op: 'demote', id: 4 }, 10_000)).toBeNull();
+    cluster.world.network.isolate(`n${follower}`);
+    expect(cluster.write(leader, { op: 'execute', sql: SMALL }, 20_000).ok).toBe(true);
+  });
+
+  test('a distant learner is promoted under steady load', () => {
+    const cluster = founded(1, { configured: { 4: [1, 2, 3, 4] } });
+    const leader = cluster.leader()!.id;
+    setLinks(cluster, 4, 800);
+    cluster.start(4);
+    const votes = () => cluster.status(leader).members[3]?.voter === true;
+    for (let i = 0; i < 3000 && !votes(); i++) {
+      startWrite(cluster, cluster.member(leader).service, SMALL);
+      cluster.world.run(7);
+    }
+    expect(votes()).toBe(true);
+  });
+
+  test.each([3, 5])(
+    'one distant voter of %i does not delay the detection of a dead leader',
+    (size) => {
+      const { cluster, leader, follower, term } = distant(1, Infinity, { size });
+      setLinks(cluster, follower, 800);
+      cluster.world.run(25_000);
+      expect(cluster.status(leader).term).toBe(term);
+      cluster.world.network.isolate(`n${leader}`);
+      // Among three, the pre-vote and the vote each need the distant voter.
+      cluster.world.run(2100 + (size === 3 ? 1600 : 0));
+      expect(cluster.leader()!.id).not.toBe(leader);
+    },
+  );
+});
+
+describe('leader priority', { timeout: 120_000 }, () => {
+  test('leadership moves to the highest priority, returns after a failure, and then stays', () => {
+    const { cluster } = distant(80, 6250, { leaderPriority: { 2: 1, 3: 2 } });
+    poll(cluster, () => cluster.leader()?.id === 3);
+    cluster.member(3).process.kill();
+    poll(cluster, () => cluster.leader()?.id === 2);
+    cluster.member(3).process.restart();
+    poll(cluster, () => cluster.execute(1, SMALL).ok && cluster.leader()?.id === 3);
+    const { term, members } = cluster.status(3);
+    expect(members.map((one) => one.leaderPriority)).toEqual([undefined, 1, 2]);
+    cluster.world.run(60_000);
+    expect(cluster.status(3).term).toBe(term);
+  });
+
+  test('an equal priority, a learner and a voter that keeps restarting cause no transfer', () => {
+    const { cluster, leader, term } = distant(1, Infinity, {
+      leaderPriority: { 1: 1, 2: 1, 3: 2, 4: 3 },
+      roles: { 4: 'learner' },
+      configured: { 4: [1, 2, 3, 4] },
+    });
+    cluster.start(4);
+    for (let i = 0; i < 6; i++) {
+      cluster.member(3).process.kill();
+      cluster.member(3).process.restart();
+      cluster.world.run(7000);
+    }
+    expect(cluster.status(leader)).toMatchObject({ leader, term });
+  });
+
+  test('a voter that keeps losing the leadership is tried less and less often', () => {
+    const { cluster } = distant(1, Infinity, { leaderPriority: { 3: 1 } });
+    let returns = 0;
+    while (cluster.world.nowMs < 120_000) {
+      cluster.world.run(1000);
+      if (cluster.leader()?.id !== 3) continue;
+      returns++;
+      administer(cluster, 3, { op: 'transfer', to: 1 });
+    }
+    expect(returns).toBe(3);
+  });
+});
+
+test('the doctor reports round trips, unsuitable settings and a better leader', () => {
+  const { cluster, leader } = distant(10, Infinity, { limits: { transactionIdleMs: 500 } });
+  const findings = () => checkLinks([1, 2, 3].map((id) => cluster.status(id)));
+  expect(findings()).toMatchObject([{ detail: 'round trips: 1-2 10 ms, 1-3 10 ms, 2-3 10 ms' }]);
+  setLinks(cluster, leader, 200);
+  cluster.world.run(25_000);
+  const [summary, ...warnings] = findings();
+  expect(summary!.detail).toContain('takes 200 ms, and would take 10 ms with a leaderPriority');
+  expect(warnings).toHaveLength(4);
+  expect(warnings[0]!.fix).toContain('raise limits.transactionIdleMs from 500');
+});
+
+test.each([1, 2, 3])(
+  'seed %i of the simulator progresses on slow links',
+  { timeout: 300_000 },
+  async (seed) => {
+    const swarm = { slowLinks: true, voters: 3, faultsMs: 100, upgrade: false, backups: false };
+    const options = {
+      engine: engineUnderTest(),
+      kind: 'node',
+      faults: [],
+      workloads: [],
+      swarm,
+    } as const;
+    const { failure, counts } = await simulate(seed, options);
+    expect(failure).toBeNull();
+    expect(counts['cluster transfers on slow links']).toBe(1);
+  },
+);
