@@ -79,24 +79,24 @@ export class SlowLinkDrill {
     const value = new Uint8Array(TRANSFER_MS * this.#bytesPerMs);
     this.#random.fill(value);
     const client = this.#connect(machine);
-    await this.#require('a small write', 2 * TRANSFER_MS, client.execute('CREATE TABLE slow (v)'));
+    await this.#succeed('a small write', 2 * TRANSFER_MS, client.execute('CREATE TABLE slow (v)'));
     let isWritten = false;
     const write = client.execute('INSERT INTO slow VALUES (?)', [value]);
-    const written = this.#require('a large write', 1.5 * HOPS * TRANSFER_MS, write).then(() => {
+    const written = this.#succeed('a large write', 1.5 * HOPS * TRANSFER_MS, write).then(() => {
       isWritten = true;
     });
     while (!isWritten) {
-      await this.#require('a small read', QUEUED_MS + 10 * this.#rttMs, client.query('SELECT 1'));
+      await this.#succeed('a small read', QUEUED_MS + 10 * this.#rttMs, client.query('SELECT 1'));
       await Promise.race([written, run.sleep(2000)]);
     }
     const read = client.query<{ v: Uint8Array }>('SELECT v FROM slow');
-    const rows = await this.#require('a large read', 2 * TRANSFER_MS, read);
+    const rows = await this.#succeed('a large read', 2 * TRANSFER_MS, read);
     demand(rows.length === 1 && equalBytes(rows[0]!.v, value), () => 'a large value has changed');
     await client.close();
   }
 
   /** Fails the run immediately if `call` fails or takes longer than `maxMs`. */
-  #require<T>(what: string, maxMs: number, call: Promise<T>): Promise<T> {
+  #succeed<T>(what: string, maxMs: number, call: Promise<T>): Promise<T> {
     const { run } = this.#cluster;
     return new Promise((resolve) => {
       run

@@ -1,4 +1,4 @@
-/** Tests clusters on slow and distant links. All durations are virtual. */
+/** Tests clusters on slow and distant links (rules R15, T7, T8, T9). All durations are virtual. */
 import { describe, expect, test } from 'vitest';
 import { checkLinks } from '../../src/cli/doctor/links.ts';
 import { ACQUIRE, RENEW } from '../../src/modules/locks/operations.ts';

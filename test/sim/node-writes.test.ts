@@ -108,7 +108,7 @@ describe('with a leader', () => {
   });
 
   test('frames lost between follower and leader are resent', () => {
-    const cluster = founded(11);
+    const cluster = founded(15);
     const leader = cluster.leader()!;
     const follower = cluster.member(others(cluster, leader.id)[0]!);
     cluster.execute(follower.id, 'INSERT INTO t (id) VALUES (0)');

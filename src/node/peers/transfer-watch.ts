@@ -7,8 +7,7 @@ import type { Raft } from '../../raft/contract.ts';
 import { voteResult } from '../../raft/quorum.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
-import { nodeIdOf } from '../reports/role-log.ts';
+import type { LinkedNode } from './link-timeouts.ts';
 
 /** A shorter wait for a link is ordinary load. */
 const SLOW_MS = 250;
@@ -33,7 +32,7 @@ class Backlog {
 export class TransferWatch {
   /** Whether this follower is still receiving entries that the others committed a while ago. */
   isBehind = false;
-  readonly #node: NodeInside;
+  readonly #node: LinkedNode;
   readonly #mainOf: (replica: ReplicaId) => ReplicaId;
   readonly #backlog = new Backlog();
   /** A leader's commit index on its recent ticks, oldest first. */
@@ -45,7 +44,7 @@ export class TransferWatch {
   #slowUntil = 0;
 
   /** `mainOf` maps the group's replica ids to those that the transport knows. */
-  constructor(node: NodeInside, mainOf: (replica: ReplicaId) => ReplicaId = (replica) => replica) {
+  constructor(node: LinkedNode, mainOf: (replica: ReplicaId) => ReplicaId = (replica) => replica) {
     this.#node = node;
     this.#mainOf = mainOf;
   }
@@ -102,7 +101,7 @@ export class TransferWatch {
 
   #reportLink(peer: ReplicaId): void {
     const { node, transport } = this.#node.options;
-    const ends = `nodes ${node} and ${nodeIdOf(this.#node, peer)}`;
+    const ends = `nodes ${node} and ${this.#node.peers.connected(peer)?.peer.hello.node}`;
     this.#report(`the slow link between ${ends} (${describeLink(transport.link(peer)!)})`);
   }
 

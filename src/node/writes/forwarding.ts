@@ -4,7 +4,6 @@
  * C3).
  */
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 const MAX_FRAME_WRITES = 512;
@@ -15,7 +14,8 @@ const RESEND_ELECTIONS = 2;
 const MAX_DOUBLINGS = 5;
 
 export interface ForwardingOptions {
-  readonly timeouts: Pick<LinkTimeouts, 'requestMs' | 'quorumRttMs'>;
+  /** See `LinkTimeouts`. */
+  readonly timeouts: { readonly requestMs: number; readonly quorumRttMs: number };
   readonly clock: { now(): number };
   /** Sends commands to the leader. Returns false if there is no connection, or its buffer is full. */
   forward(
