@@ -46,6 +46,8 @@ export interface DriverQuery extends Freshness {
   readonly tables: boolean;
   /** See `ModuleOperation`. */
   readonly listens?: true | undefined;
+  /** The timeout of this long poll is the caller's own, so no transfer extends it. */
+  readonly hasDeadline?: boolean | undefined;
   readonly cache?: CacheChoice | undefined;
 }
 

@@ -110,6 +110,16 @@ test('a transaction is not idle while its statement is in transit', async () => 
   expect(await db.query('SELECT length(b) AS n FROM t')).toEqual([{ n: BLOB.length }]);
 });
 
+test('a listener receives an update that takes longer than its poll', async () => {
+  const { db, link, node } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 1.5e6 });
+  const live = db.live('SELECT b FROM t', [], { timeoutMs: 1500 });
+  await live.next();
+  await node.client.execute(INSERT, [BLOB]);
+  expect((await live.next()).value).toHaveLength(1);
+  expect(link.bytesDown).toBeLessThan(1.2 * BLOB.length);
+  await live.return?.();
+});
+
 test('text is compressed in both directions', async () => {
   const { db, link } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 1e6 });
   const text = Array.from({ length: 30_000 }, (_, i) => `order ${i} is paid`).join();

@@ -133,7 +133,7 @@ function poll(
   return new Promise((resolve, reject) => {
     const read = { sql: LIVE, call: true, params, consistency, minIndex, tables: false };
     driver.query(
-      { ...read, listens: true },
+      { ...read, listens: true, hasDeadline: version === '' && !waitForLongWrites },
       { signal, timeoutMs, waitForLongWrites },
       (error, result) => (result ? resolve(result) : reject(explainOldNode(error!, LIVE))),
     );

@@ -59,6 +59,8 @@ export abstract class Call implements RetryState {
   deadline = 0;
   /** The timeout that restarts while a long write runs or a transfer progresses, or 0. */
   restartMs = 0;
+  /** Without `restartMs`: a timeout that restarts only while a transfer progresses, or 0. */
+  transferMs = 0;
   /** Connections in a row that were lost without finishing or resuming a transfer. */
   setbacks = 0;
   /** Attempts that a node responded to with an error. */

@@ -1,5 +1,6 @@
 /** The remote driver: encodes each operation as a `Call` and submits it to the dispatcher. */
 
+import { POLL_MARGIN_MS } from '../../modules/retry-wait.ts';
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
@@ -103,6 +104,7 @@ export function createRemoteDriver(
     query(query, limits, done) {
       const call = new ReadCall(readBody(query, false), done);
       call.listens = query.listens === true;
+      if (call.listens && !query.hasDeadline) call.transferMs = POLL_MARGIN_MS;
       dispatcher.submit(call, limits);
     },
     async stream(query, limits) {

@@ -16,11 +16,12 @@ const RUNNING_MS = 250;
 
 /** A call is part of its connection's transfer, or waits for it. Otherwise the node's own timeout ends the call. */
 export function restartAtProgress(call: Call, { progressAt }: LinkStatus): void {
-  if (call.restartMs === 0 || progressAt + call.restartMs <= call.deadline) return;
+  const timeoutMs = call.restartMs || call.transferMs;
+  if (timeoutMs === 0 || progressAt + timeoutMs <= call.deadline) return;
   call.refusalsAtRestart = Math.min(call.refusalsAtRestart, call.refusals);
   if (call.setbacks >= MAX_SETBACKS || call.refusals > call.refusalsAtRestart + MAX_REFUSALS)
     return;
-  call.deadline = progressAt + call.restartMs;
+  call.deadline = progressAt + timeoutMs;
 }
 
 export function noteLostTransfer(call: Call, connection: ClientConnection): void {
