@@ -7,8 +7,8 @@ import type { SqlValue } from '../../wire/value.ts';
 import {
   type Columns,
   columnsOf,
-  readSchema,
   counterStatements,
+  readSchema,
   type SchemaObject,
 } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
