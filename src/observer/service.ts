@@ -44,6 +44,7 @@ import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { knownNumberBinding } from '../wire/number-binding.ts';
+import { codeOf } from '../node/writes/encode-command.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import { ClusterClient } from './cluster-client.ts';
@@ -267,8 +268,7 @@ class Service implements ObserverService, ObserverDeps {
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     // A step is not logged: its index only orders later `session` reads.
-    const { operation, code } = request;
-    const isStep = (typeof operation === 'function' ? code : operation[0]) === STEP_CODE;
+    const isStep = codeOf(request) === STEP_CODE;
     const deadline = this.#now + deadlineMs(request);
     return this.#cluster.write(request, (outcome) => {
       this.#saw(outcome.index);

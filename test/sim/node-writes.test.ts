@@ -107,8 +107,8 @@ describe('with a leader', () => {
     expect(second.outcome).toMatchObject({ ok: true, result: { result: { rows: [[2]] } } });
   });
 
-  test('frames lost between follower and leader are resent', () => {
-    const cluster = founded(15);
+  test.each([11, 12, 13, 14])('lost frames of forwarded writes are resent (seed %i)', (seed) => {
+    const cluster = founded(seed);
     const leader = cluster.leader()!;
     const follower = cluster.member(others(cluster, leader.id)[0]!);
     cluster.execute(follower.id, 'INSERT INTO t (id) VALUES (0)');
@@ -121,6 +121,11 @@ describe('with a leader', () => {
       const sql = `INSERT INTO t (v) VALUES ('lossy ${i}')`;
       return startWrite(cluster, follower.service, sql, { timeoutMs: 120_000 });
     });
+    // Under lasting loss, chance would decide whether five attempts suffice.
+    cluster.world.run(3000);
+    expect(writes.some(({ answers }) => answers === 0)).toBe(true);
+    network.setPath(follower.process.name, leader.process.name, { loss: 0 });
+    network.setPath(leader.process.name, follower.process.name, { loss: 0 });
     cluster.until(() => writes.every(({ answers }) => answers > 0), 60_000, 'not answered');
     expect(writes.every(({ outcome }) => outcome!.ok)).toBe(true);
     expect(cluster.rows(leader.id, "SELECT count(*) FROM t WHERE v LIKE 'lossy%'")).toEqual([[20]]);

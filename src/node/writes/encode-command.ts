@@ -24,3 +24,8 @@ export function operationBytes(operation: WriteRequest['operation']): Uint8Array
   operation(out);
   return out.take();
 }
+
+/** The operation code of a request, or 0 if it is unknown until the request is encoded. */
+export function codeOf({ operation, code }: WriteRequest): number {
+  return code ?? (typeof operation === 'function' ? 0 : operation[0]!);
+}

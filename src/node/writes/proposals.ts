@@ -40,7 +40,7 @@ import { NAME_WORK_MIN_LENGTH } from '../../wire/sql-cost.ts';
 import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches } from './batches.ts';
-import { encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
+import { codeOf, encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
 import { Forwarding, type ForwardingOptions } from './forwarding.ts';
 import {
   bodyOf,
@@ -104,11 +104,6 @@ interface Proposed {
   readonly writes: PendingWrite[];
   /** The leadership that proposed it has ended, so its writes were also queued for the next leader. */
   requeued: boolean;
-}
-
-/** The operation code of a request, or 0 if it is unknown until the request is encoded. */
-export function codeOf({ operation, code }: WriteRequest): number {
-  return code ?? (typeof operation === 'function' ? 0 : operation[0]!);
 }
 
 export class Proposals {
@@ -511,13 +506,6 @@ export class Proposals {
     const latest = this.#forwarding.takeCurrent(id);
     const write = latest ?? this.#forwarding.takeSuperseded(id);
     if (!write) return;
-    const mayBeStep = write.done !== null && outcome.ok && outcome.result.type === 'statements';
-    if (mayBeStep && bodyOf(write)[0] === STEP_CODE) {
-      // Its transaction may hold the write lock, so only later `session` reads wait for the index.
-      this.#options.long?.answeredEarly(outcome.index);
-      this.answer(write, outcome);
-      return;
-    }
     if (outcome.ok || outcome.index > 0) {
       write.held = outcome;
       this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
@@ -534,11 +522,14 @@ export class Proposals {
 
   /**
    * Completes a write whose entry is stuck after a long one on this follower. A SQL write does so only instead of
-   * timing out. The others, such as lease renewals, must continue.
+   * timing out. The others, such as lease renewals, must continue. A transaction step never waits, because it may hold
+   * the write lock.
    */
   #answerEarly(write: PendingWrite, isDue: boolean): void {
     const { long } = this.#options;
-    if (!write.done || write.held === null || !long?.isStalled()) return;
+    if (!write.done || write.held === null || !long) return;
+    const mayBeStep = write.held.ok && write.held.result.type === 'statements';
+    if (!long.isStalled() && !(mayBeStep && bodyOf(write)[0] === STEP_CODE)) return;
     const code = bodyOf(write)[0]!;
     if (!isDue && (runsSql(code) || code === COMMIT_CODE)) return;
     long.answeredEarly(write.held.index);
