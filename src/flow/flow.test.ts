@@ -77,6 +77,19 @@ test('a transfer recovers when the round trip rises', () => {
   expect(b.messages).toHaveLength(1);
 });
 
+test('the window of a fast link is not reused after a pause', () => {
+  const world = new FlowWorld();
+  const link = { kbit: 8e6, rttMs: 0.1 };
+  const [a, b] = world.connect(link);
+  a.flow.sender.send(1, [noise(4e6)]);
+  world.runFor(3000);
+  link.kbit = 400;
+  a.flow.sender.send(1, [noise(700_000)]);
+  a.flow.sender.send(0, [Uint8Array.of(9)]);
+  world.runFor(1000);
+  expect(b.messages.map(({ length }) => length)).toEqual([4e6, 1]);
+});
+
 test('busy processes are not taken for a slow link', () => {
   const world = new FlowWorld();
   const [a, b] = world.connect({ kbit: 8e6, rttMs: 0.1, tickMs: 100 });

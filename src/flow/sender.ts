@@ -99,6 +99,7 @@ export class FlowSender {
       ticket?.done();
       return;
     }
+    if (this.queuedBytes === 0) this.window.expire();
     queue.waiting.push({
       id: ++this.#lastId,
       pieces,

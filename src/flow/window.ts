@@ -11,6 +11,8 @@ const FIRST_BYTES = 32 * 1024;
 /** Added to every estimate, so that connections that share a link converge on equal windows. */
 const SHARE_BYTES = 4 * 1024;
 const MAX_GROWTH = 4;
+/** A window that was not used for this long, plus its horizon, may describe an earlier link. */
+const UNUSED_MS = 1_000;
 /** Covers the scheduling delays of both processes. */
 const SLACK_MS = 40;
 /** Transmission time of a fragment. */
@@ -50,6 +52,7 @@ export class SendWindow {
   readonly #marks: Mark[] = [];
   #idleRtts: number[];
   #idleAt = 0;
+  #usedAt = 0;
   #isDraining = false;
   /** The delay that remained after the last drain. */
   #foreignMs = 0;
@@ -92,6 +95,12 @@ export class SendWindow {
   /** The time that the link needs for a full window. */
   get #horizonMs(): number {
     return Math.max(2 * this.rttMs + SLACK_MS, FOREIGN_GAIN * this.#foreignMs);
+  }
+
+  /** Call it before a backlog begins. Like TCP, it starts small again after a pause. */
+  expire(): void {
+    if (this.#size > FIRST_BYTES && this.#now() - this.#usedAt > UNUSED_MS + this.#horizonMs)
+      this.#size = FIRST_BYTES;
   }
 
   count(bytes: number): void {
@@ -150,6 +159,7 @@ export class SendWindow {
     if (isQueued) this.bottleneckRate = rate;
     else if (rate > 2 * this.bottleneckRate) this.bottleneckRate = 0;
     if (size > this.#size || (isQueued && delayMs > this.#horizonMs)) this.#size = size;
+    if (isBulk || 2 * size > this.#size) this.#usedAt = now;
     if (!isBulk) return;
     this.progressAt = now;
     if (this.#size < FIRST_BYTES && now - this.#idleAt > DRAIN_HORIZONS * this.#horizonMs)

@@ -165,6 +165,17 @@ test('no HTTP requests are sent when upgrades succeed', async () => {
   expect(proxy.seen).toEqual({ upgrades: 1, posts: 0 });
 });
 
+test('one failed upgrade does not move a client from its WebSocket to HTTP', async () => {
+  const { proxy, db } = await behind('pass');
+  await db.query('SELECT 1');
+  Object.defineProperty(proxy, 'upgrades', {
+    get: () => (proxy.seen.upgrades === 2 ? 'refuse' : 'pass'),
+  });
+  proxy.cut();
+  await uses(db, 'over_again');
+  expect(proxy.seen).toEqual({ upgrades: 3, posts: 1 });
+});
+
 test('webSocket: false sends no upgrades', async () => {
   const { proxy, db } = await behind('pass', { webSocket: false });
   await uses(db, 'over_none');

@@ -120,6 +120,16 @@ test('a listener receives an update that takes longer than its poll', async () =
   await live.return?.();
 });
 
+test('a slow handshake does not use up the default timeout', async () => {
+  const { node } = await open(ROUTES.direct, {});
+  const far = new SlowLink({ rttMs: 600 });
+  const db = connect(await far.relay(node.url!));
+  onTestFinished(() => db.close().then(() => far.close()));
+  // Four round trips to log in, and one each for the session and the write.
+  const written = await db.execute(INSERT, [1], { ...RESTARTING, timeoutMs: 3500 });
+  expect(written.rowsAffected).toBe(1);
+});
+
 test('text is compressed in both directions', async () => {
   const { db, link } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 1e6 });
   const text = Array.from({ length: 30_000 }, (_, i) => `order ${i} is paid`).join();

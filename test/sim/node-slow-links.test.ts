@@ -8,6 +8,7 @@ import type { Transport } from '../../src/transport/contract.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import { administer, founded, others, type Started, startWrite } from '../kit/cluster-setup.ts';
 import { engineUnderTest } from '../kit/engine.ts';
+import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 import { VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 import { change, changeRequest, gauges, rowOf } from '../kit/volatile.ts';
 
@@ -318,3 +319,17 @@ test.each([1, 2, 3])(
     expect(counts['cluster transfers on slow links']).toBe(1);
   },
 );
+
+test('a transaction at a follower is not idle while a statement or result is in transit', async () => {
+  const cluster = new ServedCluster(1);
+  const { world } = cluster;
+  const leader = cluster.elect().id;
+  const follower = others(cluster, leader)[0]!;
+  cluster.execute(leader, 'CREATE TABLE t (v)');
+  setLinks(cluster, follower, 300, 50);
+  const tx = await drive(world, cluster.embedded(follower).begin());
+  await drive(world, tx.execute('INSERT INTO t VALUES (?)', [new Uint8Array(400_000)]));
+  await drive(world, tx.query('SELECT v FROM t'));
+  await drive(world, tx.commit());
+  expect(cluster.rows(leader, 'SELECT length(v) FROM t')).toEqual([[400_000]]);
+});

@@ -63,6 +63,8 @@ export abstract class Call implements RetryState {
   transferMs = 0;
   /** Connections in a row that were lost without finishing or resuming a transfer. */
   setbacks = 0;
+  /** A slow handshake has restarted the timeout since the last transfer. */
+  hasConnected = false;
   /** Attempts that a node responded to with an error. */
   refusals = 0;
   /** `refusals` when a transfer first restarted the timeout. */

@@ -241,7 +241,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#flush();
   }
 
-  fellBack(): void {
+  advanced(): void {
     if (this.#state === 'connecting') this.#startHandshakeTimer();
   }
 

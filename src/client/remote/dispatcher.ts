@@ -38,6 +38,7 @@ import { holderChanged, TokenSource } from './token-source.ts';
 import {
   LARGE_BYTES,
   noteLostTransfer,
+  restartAtHandshake,
   restartAtProgress,
   slowLinkError,
 } from './transfer-timeouts.ts';
@@ -318,7 +319,9 @@ export class Dispatcher implements Dispatching {
     return backoff(this.limits.retryMs, call.attempts, randomFraction(this.runtime.entropy));
   }
 
-  available(_connection: ClientConnection, welcome: StreamWelcome): void {
+  available({ link }: ClientConnection, welcome: StreamWelcome): void {
+    const now = this.runtime.monotonicMs();
+    for (const call of this.#calls.values()) restartAtHandshake(call, link, now);
     this.#sessions.window = welcome.sessionWindow;
     this.#pump();
   }

@@ -28,8 +28,8 @@ export interface ClientLinkEvents extends LinkEvents {
   refused?(problem: NodeProblem): void;
   /** The runtime threw an exception that is not a network error. If present, it is called instead of `closed`. */
   threw?(error: unknown): void;
-  /** The WebSocket upgrade was refused, and the handshake starts over with HTTP requests. */
-  fellBack?(): void;
+  /** A step before the handshake has finished, such as fetching a pinned CA or a refused WebSocket upgrade. */
+  advanced?(): void;
 }
 
 export interface ClientClock {

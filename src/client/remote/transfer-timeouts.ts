@@ -13,6 +13,7 @@ const MAX_SETBACKS = 3;
 const MAX_REFUSALS = 1;
 /** A transfer counts as running for this long after its last progress, plus two round trips. */
 const RUNNING_MS = 250;
+const SLOW_HANDSHAKE_RTT_MS = 200;
 
 /** A call is part of its connection's transfer, or waits for it. Otherwise the node's own timeout ends the call. */
 export function restartAtProgress(call: Call, { progressAt }: LinkStatus): void {
@@ -24,11 +25,19 @@ export function restartAtProgress(call: Call, { progressAt }: LinkStatus): void 
   call.deadline = progressAt + timeoutMs;
 }
 
+/** A handshake takes up to seven round trips. It counts as progress once, so that reconnecting cannot last forever. */
+export function restartAtHandshake(call: Call, link: LinkStatus, now: number): void {
+  if (link.rttMs < SLOW_HANDSHAKE_RTT_MS || call.hasConnected || call.refusals > 0) return;
+  call.hasConnected = true;
+  restartAtProgress(call, { ...link, progressAt: now });
+}
+
 export function noteLostTransfer(call: Call, connection: ClientConnection): void {
   const { link, hasResumed, hasTransferred } = connection;
   if (link.progressAt === -Infinity) return;
   call.setbacks = hasResumed || hasTransferred ? 0 : call.setbacks + 1;
   call.lostLink = link;
+  call.hasConnected = false;
 }
 
 /** The error for an expired call, if a transfer on a slow link delayed it. */

@@ -27,6 +27,8 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     return (url, events, token) => dialHttp(url, { fetch, timers, token }, events);
   /** For each address, the time until which WebSockets are not tried. */
   const refused = new Map<string, number>();
+  /** The addresses whose latest connection was a WebSocket. */
+  const upgraded = new Set<string>();
 
   return (url, events, token) => {
     const http = { fetch, timers, token };
@@ -77,6 +79,12 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       link = dialHttp(url, http, {
         opened: () => events.opened(),
         message(bytes) {
+          // A cut or a restart may have hit only the upgrade. Transfers over HTTP do not resume.
+          if (!hasResponded && upgraded.delete(url)) {
+            link.close();
+            fail(reason);
+            return;
+          }
           if (!hasResponded) {
             socket.close();
             refused.set(url, monotonicMs() + REFUSED_MS);
@@ -100,6 +108,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         if (link !== socket) link.close();
         link = socket;
         isOpen = true;
+        upgraded.add(url);
         events.opened();
       },
       message: (bytes) => events.message(bytes),
@@ -110,7 +119,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       threw: (error) => (maySendToken(token, url) ? overHttp('') : threw(error)),
       closed(reason) {
         if (isOpen) return events.closed(reason);
-        events.fellBack?.();
+        events.advanced?.();
         overHttp(reason);
       },
     });

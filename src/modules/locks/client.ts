@@ -15,7 +15,7 @@ import { DEFAULT_TTL_MS, isLoss, type Lease, renewUntilLost } from '../lease.ts'
 import { waitToRetry } from '../retry-wait.ts';
 import type { HeldLock } from './fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
-import { isHeld, waitInQueue } from './wait-in-queue.ts';
+import { isHeld, LEAVE_TIMEOUT_MS, waitInQueue } from './wait-in-queue.ts';
 
 /** How long closing a client waits for its locks to be released. */
 const CLOSE_MS = 1000;
@@ -157,7 +157,7 @@ async function acquire(
         : { operation: RENEW, params: [key, token, ttlMs] };
     if (signal?.aborted) throw aborted(signal, 'not-applied');
     const pending = calls.write(request, { timeoutMs });
-    const { rows, index } = await unlessAborted(signal, pending, (onOrphan) => {
+    const { rows, index } = await unlessAborted(clock, signal, pending, (onOrphan) => {
       void release(context, key, Number(onOrphan.rows[0]![0]));
     });
     const given = Number(rows[0]![0]);
@@ -180,20 +180,34 @@ async function acquire(
 }
 
 /**
- * Throws `ABORTED` if `signal` aborts first. `onOrphan` then receives the result when it arrives.
+ * After `signal` aborts, waits briefly for the result, so that the caller can undo it. Then throws `ABORTED`, and
+ * `onOrphan` receives the result when it arrives.
  */
 function unlessAborted<T>(
+  clock: LockContext['clock'],
   signal: AbortSignal | undefined,
   pending: Promise<T>,
   onOrphan: (value: T) => void,
 ): Promise<T> {
   if (signal === undefined) return pending;
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(aborted(signal, 'unknown'));
+    const settled = new AbortController();
+    let isOrphan = false;
+    function giveUp(): void {
+      isOrphan = true;
+      reject(aborted(signal!, 'unknown'));
+    }
+    const abort = (): void => void clock.pause(LEAVE_TIMEOUT_MS, settled.signal).then(giveUp, () => {});
     signal.addEventListener('abort', abort, { once: true });
     pending
-      .finally(() => signal.removeEventListener('abort', abort))
-      .then((value) => (signal.aborted ? onOrphan(value) : resolve(value)), reject);
+      .finally(() => {
+        signal.removeEventListener('abort', abort);
+        settled.abort();
+      })
+      .then(
+        (value) => (isOrphan ? onOrphan(value) : resolve(value)),
+        (error: QuorliteError) => reject(signal.aborted ? aborted(signal, error.outcome) : error),
+      );
   });
 }
 

@@ -3,6 +3,7 @@
  * it on failure.
  */
 
+import { aborted } from '../../client/abort.ts';
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
@@ -12,7 +13,7 @@ import { RELEASE, RENEW, TURN } from './operations.ts';
 
 /** Maximum duration of one long poll. */
 const MAX_POLL_MS = 5000;
-const LEAVE_TIMEOUT_MS = 1000;
+export const LEAVE_TIMEOUT_MS = 1000;
 
 type Rows = readonly (readonly unknown[])[];
 
@@ -55,6 +56,7 @@ export async function waitInQueue(
 ): Promise<number> {
   let leasedAt = askedAt;
   try {
+    if (signal?.aborted) throw aborted(signal, 'not-applied');
     for (let isMine = holds; !isMine; ) {
       const leftMs = Math.max(0, askedAt + waitMs - now());
       const pollMs = Math.ceil(Math.min(leftMs, ttlMs / 3, MAX_POLL_MS));

@@ -221,6 +221,7 @@ export class TransactionGate implements WriteGate {
     if (scope && action !== 'commit' && action !== 'rollback') {
       stateMachine.acting?.admitScope(scope, stateMachine.elapsed);
     }
+    if (transaction) transaction.origin = write.origin;
     if (step.flags & FLAG_KEEP_ALIVE) {
       if (transaction) transaction.idleSince = Math.max(transaction.idleSince, this.#usedAt);
       proposals.answer(write, outcomeOf(transaction, []));
@@ -311,6 +312,7 @@ export class TransactionGate implements WriteGate {
       arrivedAt: this.#usedAt,
       begunAt: Infinity,
       idleSince: Infinity,
+      origin: write.origin,
     };
     this.#byId.set(id, transaction);
     this.#open.begin(transaction);
@@ -420,6 +422,9 @@ export class TransactionGate implements WriteGate {
     const { options, replica, shuttingDown } = this.#node;
     const now = this.#node.now();
     for (const transaction of [...this.#byId.values()]) {
+      // Its statement or result may be crossing a slow link between nodes.
+      if (this.#node.timeouts.movingLink(transaction.origin)?.bytesPerSecond)
+        transaction.idleSince = Math.max(transaction.idleSince, now);
       const isDismissed = shuttingDown && transaction.begunAt < Infinity;
       const why = isDismissed
         ? transactionEnded('the leader is shutting down')

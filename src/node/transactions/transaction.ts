@@ -100,4 +100,6 @@ export interface Transaction {
    */
   begunAt: number;
   idleSince: number;
+  /** The follower that forwarded its latest step, or 0. */
+  origin: number;
 }

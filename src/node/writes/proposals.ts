@@ -337,7 +337,7 @@ export class Proposals {
         return;
       }
       this.#options.validate?.(body);
-      this.#submitEncoded(command, sequence, body, done).origin = origin;
+      this.#submitEncoded(command, sequence, body, done, origin);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
     }
@@ -366,11 +366,12 @@ export class Proposals {
     sequence: number,
     body: Uint8Array,
     done: Done,
-  ): PendingWrite {
+    origin: ReplicaId = 0,
+  ): void {
     const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, sequence, command.length);
     write.command = command;
+    write.origin = origin;
     this.route(write, body);
-    return write;
   }
 
   /** Sends a write that is in no batch to the leader, to the transaction gate, or into the next entry. */

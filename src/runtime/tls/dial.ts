@@ -42,6 +42,7 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
       const secure = tls.secureUrl(url);
       const options = await tls.optionsFor(secure, closed.signal);
       if (closed.signal.aborted) return;
+      events.advanced?.();
       link = dialWith(options)(secure, wrapped, token);
       link.limitIncoming?.(limit);
     }
@@ -56,6 +57,9 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
       },
       get carriesToken() {
         return link?.carriesToken;
+      },
+      get isUploading() {
+        return link?.isUploading;
       },
       limitIncoming(bytes) {
         limit = bytes;
@@ -100,6 +104,8 @@ function withHandshakeErrors(url: string, events: ClientLinkEvents): ClientLinkE
       events.message(bytes);
     },
     drained: () => events.drained?.(),
+    advanced: () => events.advanced?.(),
+    ...(events.receiving && { receiving: (bytes) => events.receiving!(bytes) }),
     refused,
     closed(reason) {
       const hint = hasReceived

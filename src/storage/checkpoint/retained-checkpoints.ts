@@ -73,12 +73,12 @@ export class RetainedCheckpoints {
       if (suspect !== undefined && suspect.number > manifest.sequence) {
         damage ||= this.#files.damagedManifest(suspect.number).message;
       }
-      const fellBack = damage !== '';
-      if (!fellBack) {
+      const advanced = damage !== '';
+      if (!advanced) {
         this.#removeUnused(true);
         this.#files.setSuspectsCorruption(false);
       }
-      return { content, fellBack, ...(fellBack && { damage }) };
+      return { content, advanced, ...(advanced && { damage }) };
     }
     if (damage !== '') throw new QuorliteError('CORRUPT', damage, { outcome: 'unknown' });
     if (suspect !== undefined) throw this.#files.damagedManifest(suspect.number);
