@@ -39,6 +39,8 @@ export interface LinkTransportOptions {
   readonly secret: string | null;
   readonly logger: Logger;
   readonly limits: TransportLimits;
+  /** False turns the flow layer off. Default: true. */
+  readonly flow?: boolean | undefined;
 }
 
 /**
@@ -66,6 +68,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     framesDropped: 0,
   };
   cluster = 0;
+  readonly #hasFlow: boolean;
   readonly #dialer: Dialer;
   readonly #logger: Logger;
   readonly #peers = new Map<ReplicaId, PeerLink>();
@@ -88,6 +91,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     this.platform = options.platform;
     this.key = handshakeKey(options.secret);
     this.partials = new PartialMessages(flowRuntime(this.platform), this.limits.frameBytes);
+    this.#hasFlow = options.flow ?? true;
     this.#dialer = options.dialer;
     this.#logger = options.logger;
   }
@@ -186,7 +190,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const self = must(this.#handler, 'a transport is started before it is used').hello();
     this.cluster = self.cluster;
     const { messageBytes } = this.limits;
-    return { flow: true, ...self, ...(messageBytes > 0 && { messageBytes }) };
+    return { ...self, flow: this.#hasFlow, ...(messageBytes > 0 && { messageBytes }) };
   }
 
   judge(pending: PendingLink, hello: Hello): Refusal | null {

@@ -26,8 +26,6 @@ function helloOf(node: number): Hello {
     protocol: [1, 1],
     nodes: [1, 2],
     role: 'voter',
-    // As in releases before 0.4.
-    flow: false,
   };
 }
 
@@ -42,6 +40,8 @@ test('large frames are fragmented and reassembled in order, only towards the lim
     const transport = createLinkTransport({
       platform,
       secret: null,
+      // As in releases before 0.4.
+      flow: node === 1,
       logger: silentLogger,
       limits: { ...TRANSPORT_LIMITS, messageBytes: node === 2 ? MESSAGE_BYTES : 0 },
       dialer: {

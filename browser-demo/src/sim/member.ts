@@ -101,6 +101,8 @@ export class Member {
     folder.lock();
     const logger = this.#logger();
     const transport = createLinkTransport({
+      // Visitors see, drop and duplicate whole Raft messages.
+      flow: false,
       dialer: wires.dialer(this.id, runtime.dialer),
       platform,
       secret: 'the page is its own secret',
