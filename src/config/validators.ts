@@ -61,7 +61,8 @@ export function recordOf(items: { readonly [name: string]: Check }): Check {
 
 /** Accepts unique URLs by node id. */
 export function checkNodes(value: unknown): string | null {
-  if (!isRecord(value)) return `must be 1=URL,2=URL,… with unique node IDs, not ${show(value)}; in code, pass { 1: URL, 2: URL }`;
+  if (!isRecord(value))
+    return `must be 1=URL,2=URL,… with unique node IDs, not ${show(value)}; in code, pass { 1: URL, 2: URL }`;
   const seen = new Map<string, string>();
   for (const [id, url] of Object.entries(value)) {
     if (!/^[1-9]\d{0,8}$/.test(id)) return `must have node IDs of 1 or more, not "${id}"`;

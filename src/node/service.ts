@@ -46,9 +46,8 @@ import { handOver, shutdownNode } from './shutdown.ts';
 import { Compaction } from './space/compaction.ts';
 import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
-import { operationBytes } from './writes/encode-command.ts';
+import { codeOf, operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
-import { codeOf } from './writes/encode-command.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
 export function openNode(options: NodeOptions): NodeService {

@@ -37,6 +37,7 @@ import {
 } from '../node/running-statements.ts';
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import { Watchers } from '../node/watchers.ts';
+import { codeOf } from '../node/writes/encode-command.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { knownDateForm } from '../wire/date-text.ts';
@@ -44,7 +45,6 @@ import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { knownNumberBinding } from '../wire/number-binding.ts';
-import { codeOf } from '../node/writes/encode-command.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import { ClusterClient } from './cluster-client.ts';

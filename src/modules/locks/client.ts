@@ -197,7 +197,8 @@ function unlessAborted<T>(
       isOrphan = true;
       reject(aborted(signal!, 'unknown'));
     }
-    const abort = (): void => void clock.pause(LEAVE_TIMEOUT_MS, settled.signal).then(giveUp, () => {});
+    const abort = (): void =>
+      void clock.pause(LEAVE_TIMEOUT_MS, settled.signal).then(giveUp, () => {});
     signal.addEventListener('abort', abort, { once: true });
     pending
       .finally(() => {

@@ -20,9 +20,8 @@ import { overloaded } from '../overloaded.ts';
 import { CacheTouches } from '../reads/cache-touches.ts';
 import { readTimeout } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
-import { NO_SESSION } from '../writes/encode-command.ts';
+import { codeOf, NO_SESSION } from '../writes/encode-command.ts';
 import { SessionSequence } from '../writes/node-session.ts';
-import { codeOf } from '../writes/encode-command.ts';
 import type { VolatilePart } from './contract.ts';
 import { VolatileGroup, type VolatileNode } from './group.ts';
 

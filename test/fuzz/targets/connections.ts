@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import type { Client } from '../../../src/client/contract.ts';
 import { connect } from '../../../src/client/remote/connect.ts';
 import type { ClientRuntime } from '../../../src/client/remote/runtime.ts';
+import { isFlowMessage } from '../../../src/flow/messages.ts';
 import { frameOf } from '../../../src/proxy/stream/frames.ts';
 import {
   FrameKind,
@@ -27,13 +28,13 @@ import { ServedNode } from '../inputs/served-node.ts';
 import * as any from '../inputs/values.ts';
 
 /** Approximate number of messages per direction in one conversation. */
-const MESSAGES = 6;
+const MESSAGES = 7;
 
 type Direction = 'to-node' | 'to-client';
 
 /** Usually mutates the body of one frame and keeps its length valid. */
 const IN_FRAME: Mutator = (valid, random) => {
-  if (random.chance(0.2)) return mutateBytes(valid, random);
+  if (isFlowMessage(valid) || random.chance(0.2)) return mutateBytes(valid, random);
   const { type, request, from, body, end } = random.pick(framesOf(valid));
   const frame = frameOf(type as FrameType, request, (out) =>
     out.raw(mutateBytes(valid.subarray(body, end), random)),
