@@ -24,8 +24,9 @@ export const URGENT_LANE = 0;
 
 /** The most that a compressed block may expand to. */
 export const BLOCK_BYTES: number = 64 * 1024;
-/** With its header, a fragment fits the smallest message limit of any runtime, which is 64 KiB. */
-export const MAX_FRAGMENT_BYTES: number = BLOCK_BYTES - 64;
+/** The largest fragment, with its header, unless the peer has a lower limit on messages. */
+export const MAX_FRAGMENT_BYTES: number = 1024 * 1024;
+export const FRAGMENT_HEADER_BYTES = 64;
 export const MAX_WINDOW_BYTES: number = 8 * 1024 * 1024;
 /** The node's own limits bound a response. This is the largest array of every runtime. */
 export const MAX_RESPONSE_BYTES: number = 2 ** 31 - 1;

@@ -84,7 +84,9 @@ export class FlowSender {
   /** Sends a small message if nothing is queued. Returns false if the message needs a lane. */
   trySend(message: Uint8Array): boolean {
     const { window } = this;
-    if (this.queuedBytes > 0 || message.length > window.fragmentBytes) return false;
+    if (this.queuedBytes > 0) return false;
+    if (message.length >= MIN_DEFLATE_BYTES) window.expire();
+    if (message.length > window.fragmentBytes) return false;
     if (!window.isOpen || this.#shouldDeflate(message.length)) return false;
     this.#sendWhole(message, false);
     return true;

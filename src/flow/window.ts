@@ -5,7 +5,7 @@
  * al., 2016).
  */
 import { malformed } from '../wire/bytes.ts';
-import { MAX_FRAGMENT_BYTES, MAX_WINDOW_BYTES } from './messages.ts';
+import { FRAGMENT_HEADER_BYTES, MAX_FRAGMENT_BYTES, MAX_WINDOW_BYTES } from './messages.ts';
 
 const FIRST_BYTES = 32 * 1024;
 /** Added to every estimate, so that connections that share a link converge on equal windows. */
@@ -48,6 +48,8 @@ export class SendWindow {
   /** Bytes per millisecond when a queue last formed on the link, or 0. */
   bottleneckRate = 0;
   progressAt: number = -Infinity;
+  /** The peer's limit on messages. */
+  messageBytes: number = MAX_FRAGMENT_BYTES;
   readonly #now: () => number;
   readonly #marks: Mark[] = [];
   #idleRtts: number[];
@@ -85,7 +87,7 @@ export class SendWindow {
 
   get fragmentBytes(): number {
     const bytes = Math.floor(this.rate * FRAGMENT_MS);
-    return Math.min(Math.max(bytes, MIN_FRAGMENT_BYTES), MAX_FRAGMENT_BYTES);
+    return Math.max(Math.min(bytes, this.messageBytes - FRAGMENT_HEADER_BYTES), MIN_FRAGMENT_BYTES);
   }
 
   get needsMark(): boolean {

@@ -108,6 +108,8 @@ export class PeerLink {
     this.peer = { hello, connection };
     this.#template = this.#newTemplate(self.cluster);
     this.#flow = self.flow && hello.flow ? this.#startFlow() : null;
+    if (this.#flow && hello.messageBytes)
+      this.#flow.sender.window.messageBytes = hello.messageBytes;
   }
 
   #startFlow(): Flow {
