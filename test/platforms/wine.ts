@@ -69,7 +69,17 @@ export class Wine {
   constructor() {
     ensureBuilt();
     // `dist` is copied last, so that it counts as newer than the sources.
-    for (const name of ['package.json', 'src', 'wasm', 'bench', 'ui', 'scripts', 'test', 'dist']) {
+    for (const name of [
+      'package.json',
+      'src',
+      'wasm',
+      'bench',
+      'docs',
+      'ui',
+      'scripts',
+      'test',
+      'dist',
+    ]) {
       const filter = (path: string): boolean => basename(path) !== 'node_modules';
       cpSync(join(ROOT, name), join(this.project, name), { recursive: true, filter });
     }
