@@ -1,6 +1,6 @@
 /**
  * Runs one Vitest file in this process: `node run-test-file.mjs FILE`. Vitest's own command needs native tools that do
- * not start under Wine 8, so Node.js strips the types, and this script stands in for Vitest's worker.
+ * not start under Wine 8, so Node.js strips the types, and this script replaces Vitest's worker.
  */
 import { pathToFileURL } from 'node:url';
 import { startTests } from '@vitest/runner';

@@ -7,7 +7,7 @@
  * whose pong marks its arrival. Until then, any response of the node counts as progress.
  */
 
-import { URGENT_LANE } from '../../flow/messages.ts';
+import { lengthOf, URGENT_LANE } from '../../flow/messages.ts';
 import { laneOf } from '../../flow/stream-flow.ts';
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import {
@@ -336,10 +336,6 @@ class HttpLink implements ClientLink {
     this.#closed = true;
     for (const post of this.#posts) this.#abort(post);
   }
-}
-
-function lengthOf(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
