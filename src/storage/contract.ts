@@ -226,9 +226,9 @@ export interface SnapshotStore {
   prepare?(slice: (work: () => void) => void, done: (error: Error | null) => void): void;
   /**
    * Opens the newest valid checkpoint, or returns null if there is none. If a newer one was
-   * corrupt, `advanced` is true and `damage` describes the problem.
+   * corrupt, `fellBack` is true and `damage` describes the problem.
    */
-  open(): { content: CheckpointContent; advanced: boolean; damage?: string | undefined } | null;
+  open(): { content: CheckpointContent; fellBack: boolean; damage?: string | undefined } | null;
   /** Index of the previous checkpoint, or 0. The log after it must be retained (rule S6). */
   readonly previousIndex: LogIndex;
   /**

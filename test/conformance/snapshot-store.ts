@@ -169,7 +169,7 @@ export function transfer(
 }
 
 /** Opens the store and expects it to hold `world`. */
-export function expectHolds(store: SnapshotStore, world: World): { advanced: boolean } {
+export function expectHolds(store: SnapshotStore, world: World): { fellBack: boolean } {
   const found = store.open()!;
   expect(found).not.toBeNull();
   world.expectIn(found.content);

@@ -164,7 +164,7 @@ export function expectSafe(run: Run): void {
   expect(number).toBeGreaterThanOrEqual(Math.max(1, run.durable));
   const world = run.worlds[number - 1]!.copy();
   world.expectIn(found.content);
-  expect(found.advanced).toBe(false);
+  expect(found.fellBack).toBe(false);
   found.content.close();
   const store = opened(run.folder);
   change(world, 9);

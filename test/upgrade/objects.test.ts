@@ -62,7 +62,7 @@ test.each(RELEASES)(
     for (let page = 1; page <= 300; page++) world.page(page, page % 251);
     world.set('section', 'key', 'value');
     await checkpoint(createSnapshotStore({ folder }), world);
-    expect(expectHolds(released.createSnapshotStore({ folder }), world).advanced).toBe(false);
+    expect(expectHolds(released.createSnapshotStore({ folder }), world).fellBack).toBe(false);
   },
   300_000,
 );

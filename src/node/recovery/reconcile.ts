@@ -50,8 +50,8 @@ function openCheckpoint(
 ): { readonly content: CheckpointContent | null; readonly damage: string } {
   try {
     const newest = snapshots.open();
-    const { advanced = false, damage = '' } = newest ?? {};
-    if (advanced) {
+    const { fellBack = false, damage = '' } = newest ?? {};
+    if (fellBack) {
       logger.warn('newest checkpoint is damaged, using the previous one', { error: damage });
     }
     return { content: newest?.content ?? null, damage };

@@ -104,7 +104,7 @@ describe('background merges', () => {
         finishMerge();
         expect(ended.every((error) => error === null)).toBe(true);
         expectHolds(store, world);
-        expect(expectHolds(opened(folder, LEVEL_BYTES), world).advanced).toBe(false);
+        expect(expectHolds(opened(folder, LEVEL_BYTES), world).fellBack).toBe(false);
       }),
       { numRuns: 20, endOnFailure: true },
     );

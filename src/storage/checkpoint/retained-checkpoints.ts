@@ -73,12 +73,12 @@ export class RetainedCheckpoints {
       if (suspect !== undefined && suspect.number > manifest.sequence) {
         damage ||= this.#files.damagedManifest(suspect.number).message;
       }
-      const advanced = damage !== '';
-      if (!advanced) {
+      const fellBack = damage !== '';
+      if (!fellBack) {
         this.#removeUnused(true);
         this.#files.setSuspectsCorruption(false);
       }
-      return { content, advanced, ...(advanced && { damage }) };
+      return { content, fellBack, ...(fellBack && { damage }) };
     }
     if (damage !== '') throw new QuorliteError('CORRUPT', damage, { outcome: 'unknown' });
     if (suspect !== undefined) throw this.#files.damagedManifest(suspect.number);

@@ -69,14 +69,14 @@ function spoil(number: number, where: 'image' | 'index'): void {
 describe('deferred checkpoint checks', () => {
   it('pass on intact files', () => {
     const store = open();
-    expect(expectHolds(store, world).advanced).toBe(false);
+    expect(expectHolds(store, world).fellBack).toBe(false);
     expect(checkRest(store)).toBeNull();
     expect(checkRest(store)).toBeNull();
   });
 
   it('exclude the index, whose corruption is found at startup', () => {
     spoil(2, 'index');
-    expect(expectHolds(open(), first).advanced).toBe(true);
+    expect(expectHolds(open(), first).fellBack).toBe(true);
   });
 
   it('prepare runs the startup checks in slices, and open does not repeat them', () => {
@@ -105,33 +105,33 @@ describe('deferred checkpoint checks', () => {
     const store = open();
     store.prepare!(later.push, (error) => expect(error).toBeNull());
     later.drain();
-    expect(expectHolds(store, first).advanced).toBe(true);
+    expect(expectHolds(store, first).fellBack).toBe(true);
   });
 
   it('find a corrupt page, and the next start falls back past the checkpoints that depend on it', () => {
     spoil(2, 'image');
     const store = open();
-    expect(store.open()!.advanced).toBe(false);
+    expect(store.open()!.fellBack).toBe(false);
     world.page(1, 7);
     checkpoint(store);
     expect([store.newest?.index, store.previousIndex]).toEqual([3, 1]);
     expect(checkRest(store)).toMatchObject({ code: 'CORRUPT' });
     store.doubt!();
     const restarted = open();
-    expect(expectHolds(restarted, first).advanced).toBe(true);
+    expect(expectHolds(restarted, first).fellBack).toBe(true);
     // Until there is a newer one, every start must fall back.
-    expect(expectHolds(open(), first).advanced).toBe(true);
+    expect(expectHolds(open(), first).fellBack).toBe(true);
     world = first.copy();
     world.index = 5;
     world.page(3, 9);
     checkpoint(restarted);
-    expect(expectHolds(open(), world).advanced).toBe(false);
+    expect(expectHolds(open(), world).fellBack).toBe(false);
   });
 
   it('find a corrupt page in the base, which has no fallback', () => {
     spoil(1, 'image');
     const store = open();
-    expect(store.open()!.advanced).toBe(false);
+    expect(store.open()!.fellBack).toBe(false);
     expect(checkRest(store)).toMatchObject({ code: 'CORRUPT' });
     store.doubt!();
     expect(() => open().open()).toThrow(expect.objectContaining({ code: 'CORRUPT' }));

@@ -168,7 +168,7 @@ describe('corrupt checkpoints', () => {
       const number = run.worlds.findIndex((world) => world.index === found.content.meta.index);
       run.worlds[number]!.expectIn(found.content);
       found.content.close();
-      return `${number + 1}${found.advanced ? ' fell back' : ''}`;
+      return `${number + 1}${found.fellBack ? ' fell back' : ''}`;
     } catch (error) {
       return (error as { code?: string }).code ?? String(error);
     }
@@ -207,7 +207,7 @@ describe('corrupt checkpoints', () => {
         return kind === 'read' && file === name ? { type: 'error', kind: 'io' } : null;
       });
       const found = createSnapshotStore({ folder: unreadable }).open()!;
-      expect([found.content.meta.index, found.advanced]).toEqual([1, true]);
+      expect([found.content.meta.index, found.fellBack]).toEqual([1, true]);
     }
     const run = twoCheckpoints();
     run.folder.remove('checkpoint-2.data');

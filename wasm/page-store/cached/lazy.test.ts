@@ -114,14 +114,14 @@ class Database {
   restart(): boolean {
     this.store.close();
     this.snapshots = this.#snapshots();
-    const { content, advanced } = this.snapshots.open()!;
+    const { content, fellBack } = this.snapshots.open()!;
     expect([...content.entries('s')]).toEqual([SECTION]);
     content.close();
     const images = this.snapshots.images!()!;
     const { pageCount, pageHash } = images.meta;
     this.store = openCachedPageStore({ ...images, pageCount, hash: pageHash }, this.#options());
     this.#epoch = this.store.epoch;
-    return advanced;
+    return fellBack;
   }
 
   /** Flips a bit of data file `number`. A negative offset counts from its end. */
@@ -256,17 +256,17 @@ describe.each([
     for (let offset = 3 * PAGE_SIZE; offset < bytes; offset++) {
       database.flip(2, offset);
       let seen: number[] | undefined;
-      let advanced = database.restart();
+      let fellBack = database.restart();
       try {
         seen = [1, 3, 4].map((page) => database.get(page));
       } catch (error) {
         expect(error).toBeInstanceOf(QuorliteError);
         expect(database.store.failure).toBe(error);
-        advanced = database.restart();
-        expect(advanced).toBe(true);
+        fellBack = database.restart();
+        expect(fellBack).toBe(true);
       }
-      if (seen) expect(seen, `offset ${offset}`).toEqual(advanced ? [7, 7, 7] : [8, 8, 7]);
-      if (advanced) detected++;
+      if (seen) expect(seen, `offset ${offset}`).toEqual(fellBack ? [7, 7, 7] : [8, 8, 7]);
+      if (fellBack) detected++;
       database.flip(2, offset);
     }
     expect(detected).toBe(bytes - 3 * PAGE_SIZE);
