@@ -6,6 +6,7 @@ import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import type { ConnectOptions } from '../../src/client/remote/connect.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
@@ -174,6 +175,19 @@ test('one failed upgrade does not move a client from its WebSocket to HTTP', asy
   proxy.cut();
   await uses(db, 'over_again');
   expect(proxy.seen).toEqual({ upgrades: 3, posts: 1 });
+});
+
+test('a node that starts between the upgrade and the first request gets a WebSocket', async () => {
+  const [closed] = await freePorts(1);
+  let dials = 0;
+  class RefusedOnce extends WebSocket {
+    constructor(url: string) {
+      super(dials++ === 0 ? `ws://127.0.0.1:${closed}` : url);
+    }
+  }
+  const { proxy, db } = await behind('pass', { webSocket: RefusedOnce });
+  await uses(db, 'over_start');
+  expect(proxy.seen).toEqual({ upgrades: 1, posts: 1 });
 });
 
 test('webSocket: false sends no upgrades', async () => {

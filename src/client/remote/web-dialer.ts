@@ -80,7 +80,9 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         opened: () => events.opened(),
         message(bytes) {
           // A cut or a restart may have hit only the upgrade. Transfers over HTTP do not resume.
-          if (!hasResponded && upgraded.delete(url)) {
+          const wasStarting = /refused/i.test(reason) && !refused.has(url);
+          if (!hasResponded && (upgraded.delete(url) || wasStarting)) {
+            refused.set(url, 0);
             link.close();
             fail(reason);
             return;
