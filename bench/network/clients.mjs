@@ -128,24 +128,28 @@ export async function loopback(baseline, scale) {
     const child = serve(['--listen', `127.0.0.1:${port}`], {
       main: resolve(root, 'dist/node/quorlite.js'),
     });
-    const db = (await import(pathToFileURL(resolve(root, 'dist/node/index.js')))).connect(
-      urlOf(port),
-    );
-    await db.execute('CREATE TABLE t (v)', [], { timeoutMs: 60_000 });
-    builds.push({ child, db });
+    const build = await import(pathToFileURL(resolve(root, 'dist/node/index.js')));
+    // A client of an earlier release may fall back to HTTP if it connects during the start.
+    const first = build.connect(urlOf(port));
+    await first.execute('CREATE TABLE t (v)', [], { timeoutMs: 60_000 });
+    await first.close();
+    builds.push({ child, db: build.connect(urlOf(port)) });
   }
-  const value = randomBytes(1e6);
+  const write = (value) => (db) => db.execute('REPLACE INTO t (rowid, v) VALUES (1, ?)', [value]);
+  const read = (db) => db.query('SELECT v FROM t LIMIT 1');
   const loads = [
-    ['1 MB writes', 1, 15, (db) => db.execute('REPLACE INTO t (rowid, v) VALUES (1, ?)', [value])],
-    ['1 MB reads', 1, 50, (db) => db.query('SELECT v FROM t LIMIT 1')],
-    ['small writes', 64, 100, (db) => db.execute(INSERT, [1])],
-    ['small reads', 64, 200, (db) => db.query('SELECT 1')],
-    ['sequential reads', 1, 2000, (db) => db.query('SELECT 1')],
+    ['4 MB writes', 1, 2, write(randomBytes(4e6))],
+    ['4 MB reads', 1, 6, read],
+    ['1 MB writes', 1, 8, write(randomBytes(1e6))],
+    ['1 MB reads', 1, 25, read],
+    ['small writes', 64, 50, (db) => db.execute(INSERT, [1])],
+    ['small reads', 64, 100, (db) => db.query('SELECT 1')],
+    ['sequential reads', 1, 1000, (db) => db.query('SELECT 1')],
   ];
   for (const [what, callers, fullCalls, call] of loads) {
     const calls = Math.ceil(fullCalls * scale);
     const times = builds.map(() => []);
-    for (let round = 0; round < 7; round++) {
+    for (let round = 0; round < 21; round++) {
       for (const [at, { db }] of builds.entries()) {
         async function caller() {
           for (let i = 0; i < calls; i++) await call(db);

@@ -194,7 +194,9 @@ export class FlowSender {
       this.#deflateBlock(message);
       return 0;
     }
-    const end = Math.min(offset + this.window.fragmentBytes, length);
+    const { wholeBytes, fragmentBytes } = this.window;
+    const isWhole = offset === 0 && length <= wholeBytes;
+    const end = isWhole ? length : Math.min(offset + fragmentBytes, length);
     if (end - offset < length) {
       this.#sendFragment(lane, message, Coding.plain, rangeOf(pieces, offset, end));
     } else {

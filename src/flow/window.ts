@@ -90,6 +90,11 @@ export class SendWindow {
     return Math.max(Math.min(bytes, this.messageBytes - FRAGMENT_HEADER_BYTES), MIN_FRAGMENT_BYTES);
   }
 
+  /** Fragments cost a copy on each side, so a message of up to two fragments is sent whole. */
+  get wholeBytes(): number {
+    return Math.min(2 * this.fragmentBytes, this.messageBytes);
+  }
+
   get needsMark(): boolean {
     return this.#sent - this.#marked >= this.fragmentBytes;
   }

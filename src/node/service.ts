@@ -68,8 +68,6 @@ export function openInspectedNode(options: NodeOptions): {
 
 class Service implements NodeService {
   readonly #node: Node;
-  /** Cached because every HTTP response includes the cluster id, and formatting 53 bits is slow. */
-  #cluster = { id: 0, text: '' };
   /** Callbacks that wait for the shutdown. */
   readonly #ending: ((error: Error | null) => void)[] = [];
   /** The result of the shutdown; undefined until it completes. */
@@ -296,9 +294,7 @@ class Service implements NodeService {
   summary(): ClusterSummary {
     const { raft } = this.#node.replica;
     const leader = raft.membership.members.find(({ replica }) => replica === raft.leader);
-    const { cluster: id } = this.#node.identity;
-    if (id !== this.#cluster.id) this.#cluster = { id, text: formatId(id) };
-    return { clusterId: this.#cluster.text, leader: leader?.node ?? null };
+    return { clusterId: formatId(this.#node.identity.cluster), leader: leader?.node ?? null };
   }
 
   leaderStatus(timeoutMs: number, done: (status: ClusterStatus | null) => void): void {

@@ -24,7 +24,7 @@ export const STREAM_MEDIA_TYPE = 'application/octet-stream';
 export type FrameType = (typeof StreamFrame)[keyof typeof StreamFrame];
 
 /** A buffer that grew beyond this size is not reused. */
-const MAX_REUSED_CAPACITY = 1024 * 1024;
+const MAX_REUSED_CAPACITY = 256 * 1024;
 
 /**
  * Gathers frames into one message.
