@@ -14,9 +14,9 @@ function tests(patterns: string): string[] {
 /** Unit tests that take too long for `npm test`, or need a tool other than Node.js. */
 const SLOW_UNIT_TESTS = `
   src/adapters/limited-writes
-  src/modules/cache/get-or-set
-  src/modules/changes/rebuild
-  src/state-machine/{fuel,observed,poison-limits}
+  src/client/modules/cache/get-or-set
+  src/state-machine/modules/changes/rebuild
+  src/state-machine/{database/fuel,observed,database/poison-limits}
   src/storage/checkpoint/snapshot-store.faults
   test/unit/{endless-reads,read-fairness,reader-thread-bounds,cluster-recover}
   wasm/sqljs/engine

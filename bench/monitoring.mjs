@@ -8,8 +8,8 @@
 import { parseArgs } from 'node:util';
 import { createEmbeddedClient } from '../dist/src/client/embedded.js';
 import { connect, startNode } from '../dist/src/exports/index.js';
+import { Monitor } from '../dist/src/node/metrics/monitor.js';
 import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
-import { Monitor } from '../dist/src/telemetry/monitor.js';
 import { median } from './closed-loop.mjs';
 
 const CONCURRENCY = 64;

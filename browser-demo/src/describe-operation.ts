@@ -1,4 +1,4 @@
-import { callName } from '../../src/modules/operations.ts';
+import { callName } from '../../src/wire/modules/operations.ts';
 import type { DecodedOperation } from '../../src/wire/operation.ts';
 import { describeOperation } from '../../ui/kit/describe-operation.ts';
 

@@ -11,7 +11,7 @@ export const PAGES = [
     title: 'Client API',
     summary: 'Connecting, queries, writes, transactions, values and errors.',
     entries: ['./client', './client/sql', './client/http'],
-    from: /^src\/(client\/|wire\/(?!grant|module-operation))/,
+    from: /^src\/(client\/(?!modules|import-contract)|runtime\/connect|util\/|wire\/(?!access\/grant|module))/,
   },
   {
     name: 'client-features',
@@ -19,7 +19,7 @@ export const PAGES = [
     summary:
       'Options and results of caches, counters, locks, topics, the change feed and webhooks.',
     entries: ['./client'],
-    from: /^src\/(modules\/(?!tokens)|wire\/module-operation)/,
+    from: /^src\/([\w-]+\/modules\/(?!tokens)|wire\/module-operation)/,
   },
   {
     name: 'client-admin',

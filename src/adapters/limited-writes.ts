@@ -3,8 +3,9 @@
  * feature level 3 do not parse. The result is SQLite's own translation: `WHERE _rowid_ IN (SELECT
  * _rowid_ … ORDER BY … LIMIT …)`.
  */
-import type { QuorliteError } from '../wire/error.ts';
-import { endOfToken, skipBlank } from '../wire/sql-tokenizer.ts';
+
+import { endOfToken, skipBlank } from '../sql/tokenizer.ts';
+import type { QuorliteError } from '../util/error.ts';
 
 const OTHER = /^(?:select|insert)/i;
 const LIMIT = /\blimit\b/i;

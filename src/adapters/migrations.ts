@@ -5,10 +5,10 @@
  */
 import { checkOptions } from '../client/call-options.ts';
 import type { CallOptions } from '../client/contract.ts';
-import { amendError, badRequest } from '../wire/error.ts';
-import { hexOf } from '../wire/hex.ts';
-import { sectionError, upSectionOf } from '../wire/migration-sections.ts';
-import { quotedName } from '../wire/sql-names.ts';
+import { sectionError, upSectionOf } from '../sql/migration-sections.ts';
+import { quotedName } from '../sql/names.ts';
+import { amendError, badRequest } from '../util/error.ts';
+import { hexOf } from '../util/hex.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { type AnyClient, requireMethod } from './connection.ts';
 import { isClientError } from './sqlite-error.ts';

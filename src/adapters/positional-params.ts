@@ -1,5 +1,5 @@
 /** Lets an array fill any kind of parameter, as it does in D1 and libSQL. */
-import { Tokens } from '../wire/sql-tokenizer.ts';
+import { Tokens } from '../sql/tokenizer.ts';
 
 const MAY_HAVE_NAMES = /[:@$#]|\?\d/;
 const NUMBERED = /^[?$]\d+$/;

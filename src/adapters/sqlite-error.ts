@@ -2,8 +2,8 @@
  * The error type that Drizzle and Kysely applications expect, with SQLite's error name as its
  * `code`.
  */
-import type { Constraint } from '../wire/constraint.ts';
-import type { Outcome, QuorliteError } from '../wire/error.ts';
+import type { Constraint } from '../util/constraint.ts';
+import type { Outcome, QuorliteError } from '../util/error.ts';
 
 const BUSY_SNAPSHOT = 517;
 

@@ -8,8 +8,8 @@ import {
   STATUS,
 } from '../../test/support/recorder-service.ts';
 import { DEFAULT_LIMITS } from '../config/limits.ts';
+import { QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type ApiOptions, ROUTES } from './app.ts';
 import { isBuffered } from './responses.ts';

@@ -5,11 +5,10 @@
 
 import { getPath } from 'hono/utils/url';
 import { DEFAULT_LIMITS, type NodeLimits } from '../config/limits.ts';
-import { moduleRoutes } from '../modules/routes.ts';
 import type { NodeService } from '../node/contract.ts';
-import { type Logger, silentLogger } from '../telemetry/logger.ts';
-import { Monitor, type ProtocolName } from '../telemetry/monitor.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { Monitor, type ProtocolName } from '../node/metrics/monitor.ts';
+import { type Logger, silentLogger } from '../platform/logger.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import type { Gate } from './access/contract.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
 import { createOriginPolicy, type OriginPolicy } from './access/origins.ts';
@@ -19,6 +18,7 @@ import { HranaEndpoint } from './hrana/endpoint.ts';
 import { hranaRefusal } from './hrana/error-response.ts';
 import { type ApiRequest, type ApiResponse, toResponse } from './http-types.ts';
 import { createBodyReader } from './json/body.ts';
+import { moduleRoutes } from './modules/routes.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
 import { loaderOf, type Protocol, protocolAt } from './protocols.ts';

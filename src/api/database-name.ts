@@ -1,5 +1,5 @@
 /** Database names in URLs (`/databases/main/v1/query`). A cluster has one database, `main`. */
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 
 export const MAIN = 'main';
 /** Optional prefix of every API path. */

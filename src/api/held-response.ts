@@ -1,6 +1,6 @@
 /** Ties a streamed HTTP response to its token: it counts towards the token's shares, and ends with the token. */
 import { ADMIN } from '../node/pools.ts';
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 import { memoryOf, type Rows } from '../wire/live.ts';
 import type { Call } from './context.ts';
 import { onHangUp } from './http-types.ts';

@@ -2,12 +2,13 @@
  * Encodes log entries for `GET /v1/log`. By default parameters appear only as types, because their
  * values are user data.
  */
-import { callName } from '../modules/operations.ts';
+
 import type { LogCommand, LogEntry } from '../node/contract.ts';
+import { jsonOf } from '../wire/json/values.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
+import { callName } from '../wire/modules/operations.ts';
 import type { DecodedOperation, DecodedStatement } from '../wire/operation.ts';
 import type { BoundValue, Params, Ref, SqlValue } from '../wire/value.ts';
-import { jsonOf } from './json/values.ts';
 
 /** Longer SQL is truncated. In UTF-16 code units. */
 const MAX_SQL = 2000;

@@ -1,10 +1,10 @@
 /**
- * HTTP error responses (`application/problem+json`, RFC 9457). `wire/error.ts` defines the status
+ * HTTP error responses (`application/problem+json`, RFC 9457). `util/error.ts` defines the status
  * of each error code.
  */
 
-import type { Constraint } from '../wire/constraint.ts';
-import { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
+import type { Constraint } from '../util/constraint.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
 import type { ApiRequest } from './http-types.ts';
 
 export const PROBLEM_TYPE = 'application/problem+json';

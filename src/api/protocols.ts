@@ -3,9 +3,9 @@
  * request. A Worker must enable it explicitly.
  */
 
+import type { ProtocolName } from '../node/metrics/monitor.ts';
 import type { Link, LinkEvents } from '../platform/links.ts';
-import type { ProtocolName } from '../telemetry/monitor.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { ApiContext, Call } from './context.ts';
 import type { HranaOffer } from './hrana/negotiation.ts';
 import type { ApiResponse } from './http-types.ts';

@@ -3,9 +3,9 @@
  */
 import type { Consistency } from '../node/contract.ts';
 import type { ExportRequest } from '../node/reads/fresh-export.ts';
+import { integer, isObject, object, oneOf, refuse, type Shape, text } from '../wire/json/shape.ts';
 import type { Call } from './context.ts';
 import { digits } from './responses.ts';
-import { integer, isObject, object, oneOf, refuse, type Shape, text } from './shape.ts';
 
 const LEVELS = ['linearizable', 'session', 'stale'] as const;
 const level = oneOf('Read consistency level', LEVELS);

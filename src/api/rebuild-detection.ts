@@ -2,9 +2,10 @@
  * Recognises a table rebuild whose statements arrive one at a time, outside any transaction or script. The rename cannot be
  * known when the DROP TABLE arrives, but the schema shows whether a copy of the table is waiting for it.
  */
-import { referencesQuery, replacementNames } from '../state-machine/rebuilds.ts';
-import { QuorliteError } from '../wire/error.ts';
-import { foldCase, quotedName, quotedText } from '../wire/sql-names.ts';
+
+import { foldCase, quotedName, quotedText } from '../sql/names.ts';
+import { referencesQuery, replacementNames } from '../sql/rebuilds.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { SqlValue } from '../wire/value.ts';
 
 /** How many of the newest tables, and how many rows of each, are compared with the dropped table. */

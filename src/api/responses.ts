@@ -4,11 +4,11 @@
  */
 import { NODE_LIMITS } from '../config/limits.ts';
 import type { ClusterSummary, WriteRequest } from '../node/contract.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
+import { described, integer, type JsonSchema, type Shape } from '../wire/json/shape.ts';
 import type { ApiContext, Call } from './context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
 import { bodyOf, type JsonText, joined } from './json/streaming.ts';
-import { described, integer, type JsonSchema, type Shape } from './shape.ts';
 
 /** The cluster id and leader, as currently known to this node. */
 export function summaryOf({ service }: ApiContext): ClusterSummary {

@@ -1,8 +1,8 @@
 /** Route metadata, used for routing, request validation and OpenAPI. */
-import type { QuorliteError } from '../wire/error.ts';
-import type { Right } from '../wire/grant.ts';
+import type { QuorliteError } from '../util/error.ts';
+import type { Right } from '../wire/access/grant.ts';
+import type { Shape } from '../wire/json/shape.ts';
 import type { ApiRequest } from './http-types.ts';
-import type { Shape } from './shape.ts';
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 

@@ -4,12 +4,13 @@
  */
 
 import { tryDecodeURIComponent } from 'hono/utils/url';
+import type { MeteredEndpoint } from '../node/metrics/monitor.ts';
 import { ADMIN, Claim } from '../node/pools.ts';
-import type { MeteredEndpoint } from '../telemetry/monitor.ts';
-import type { TraceParent } from '../telemetry/tracing/contract.ts';
-import { joinTrace } from '../telemetry/tracing/trace-context.ts';
-import { AssertionError } from '../wire/assert.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import type { TraceParent } from '../tracing/contract.ts';
+import { joinTrace } from '../tracing/trace-context.ts';
+import { AssertionError } from '../util/assert.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
+import { isObject, unknownField } from '../wire/json/shape.ts';
 import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
 import { bearerToken } from './access/credentials/bearer.ts';
@@ -22,7 +23,6 @@ import { HRANA, HRANA_1_FIELDS, loaderOf } from './protocols.ts';
 import { responseHeaders, setNodeHeaders } from './responses.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor, TICKET, takesTicket } from './route-description.ts';
-import { isObject, unknownField } from './shape.ts';
 import { runInSlices, TimeSlice } from './time-slice.ts';
 
 /** The context for each combination of caller and endpoint. */

@@ -3,7 +3,7 @@
  * ones, so a slow listener blocks nothing and buffers nothing.
  */
 
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { Call } from './context.ts';
 import { CHUNK, inPieces, type JsonText, takeChunk } from './json/streaming.ts';
 import { setNodeHeaders } from './responses.ts';

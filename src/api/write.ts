@@ -2,9 +2,9 @@
 
 import type { WriteRequest } from '../node/contract.ts';
 import { ADMIN } from '../node/pools.ts';
+import { QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { tablesOf } from './access/guard/writes.ts';

@@ -1,5 +1,5 @@
 /** Byte helpers for backup objects. */
-import { hexOf } from '../wire/hex.ts';
+import { hexOf } from '../util/hex.ts';
 import type { Bytes } from './stores/contract.ts';
 
 /** Limit for an object, stored or decompressed; above the largest configurable entry. */

@@ -5,7 +5,7 @@
  */
 import type { DeleteBackupsRequest, DeletedBackups } from '../node/backup-contract.ts';
 import { areRelated } from '../node/recovery/successor-cluster.ts';
-import { amendError, asQuorliteError, badRequest, QuorliteError } from '../wire/error.ts';
+import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import { type Base, storedBase } from './format/base.ts';
 import { type Chain, describeChain, listChains } from './format/catalog.ts';
 import { getHeader, unlessDamaged } from './format/object.ts';

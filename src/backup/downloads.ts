@@ -1,7 +1,7 @@
 /** Serves a backup as a tar file, one cursor-addressed result page per request. */
 import type { ArchivePage } from '../node/backup-contract.ts';
-import { encodeBase64 } from '../wire/base64.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { encodeBase64 } from '../util/base64.ts';
+import { QuorliteError } from '../util/error.ts';
 import { join } from './bytes.ts';
 import { storedBase } from './format/base.ts';
 import { readChain } from './format/catalog.ts';

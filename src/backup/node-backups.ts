@@ -2,16 +2,17 @@
  * The backup service of a node. The leader writes backups; followers poll its progress and spool
  * the log in case they take over. Also reports backup status and serves backup requests.
  */
-import { webhooks } from '../modules/webhooks/state.ts';
+
 import type { BackupPart, BackupRequest, BackupStatus } from '../node/backup-contract.ts';
 import type { ClusterStatus } from '../node/contract.ts';
 import type { NodeInside } from '../node/inside.ts';
 import type { NodeParts } from '../node/parts.ts';
 import type { PeerRequest } from '../node/peers/frames.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
-import { must } from '../wire/assert.ts';
+import { webhooks } from '../state-machine/modules/webhooks.ts';
+import { must } from '../util/assert.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, badRequest, QuorliteError } from '../wire/error.ts';
 import { within } from './async-helpers.ts';
 import { Downloads } from './downloads.ts';
 import { describeChain, listChains, readChain } from './format/catalog.ts';

@@ -1,7 +1,7 @@
 /** The public types that the bindings for React, Svelte and Vue share. */
 import type { Client, LiveOptions } from '../client/contract.ts';
 import type { Sync } from '../offline/contract.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { Params } from '../wire/value.ts';
 
 export type { SyncStatus } from '../offline/contract.ts';

@@ -4,7 +4,7 @@ import type { Client, Sql } from '../client/contract.ts';
 import type { LiveQuery } from '../client/live/contract.ts';
 import { compileOrmQuery, identityOf, isOrmQuery } from '../client/live/orm-query.ts';
 import { asClientError } from '../client/local-error.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { LiveQueryOptions, LiveState, QuorliteState } from './contract.ts';
 import { Store } from './store.ts';
 

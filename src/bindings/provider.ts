@@ -1,6 +1,6 @@
 /** Opens and closes the source of a provider, and reports its sync status. */
 import type { Client } from '../client/contract.ts';
-import { badRequest, QuorliteError } from '../wire/error.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 import type { ProvidedNode, QuorliteSource, QuorliteState, SyncStatus } from './contract.ts';
 import { watch } from './live-store.ts';
 import { type Readable, Store } from './store.ts';

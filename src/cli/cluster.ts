@@ -3,7 +3,7 @@ import type { CallOptions, Client, MemberOptions } from '../client/contract.ts';
 import { readNodes } from '../config/key-syntax.ts';
 import { checkNodes } from '../config/validators.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { healthLine } from './backup/report.ts';
 import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, type Target, targetOf, URL_DETAILS, withClient } from './connection.ts';

@@ -1,7 +1,7 @@
 /** `quorlite compact`: returns unused disk space to the operating system, on all members. */
 import { formatBytes } from '../config/units.ts';
 import type { CompactionReport, SizeChange } from '../node/space/contract.ts';
-import { amendError, asQuorliteError } from '../wire/error.ts';
+import { amendError, asQuorliteError } from '../util/error.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from './connection.ts';
 import type { Output } from './output.ts';

@@ -11,7 +11,7 @@ import type { Reloaded } from '../config/reload.ts';
 import { showConfig } from '../config/show.ts';
 import { configTemplate, type TemplateValues } from '../config/template.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
-import { amendError, QuorliteError } from '../wire/error.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import { type Command, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { AUTO_TLS_FLAG, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';

@@ -6,7 +6,7 @@ import { resolveTls } from '../config/tls.ts';
 import type { TlsConfig } from '../config/tls-config.ts';
 import { readSecret } from '../runtime/servers/config.ts';
 import type { Tls } from '../runtime/tls/tls.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { FlagSpecs, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 

@@ -1,5 +1,5 @@
 /** Prints the error of a failed command and maps it to an exit code. */
-import { type ErrorCode, QuorliteError } from '../wire/error.ts';
+import { type ErrorCode, QuorliteError } from '../util/error.ts';
 import { ExitCode } from './command.ts';
 import type { Output } from './output.ts';
 import { UsageError } from './usage.ts';

@@ -11,7 +11,7 @@ import {
   removeEntry,
   renameEntryAsync,
 } from '../runtime/servers/directory-entries.ts';
-import { amendError, QuorliteError } from '../wire/error.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import { FILE_MARK } from '../wire/export-format.ts';
 import type { Output } from './output.ts';
 import { UsageError } from './usage.ts';

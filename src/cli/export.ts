@@ -2,15 +2,15 @@
 
 import { extname } from 'node:path';
 import type { Client } from '../client/contract.ts';
-import { readForm } from '../export/options.ts';
+import { readForm } from '../dump/options.ts';
+import { foldCase } from '../sql/names.ts';
+import { isVectorIndex, VECTOR_INDEXES } from '../sql/vector-index.ts';
 import {
   EXPORT_FORMATS,
   type ExportForm,
   type ExportFormat,
   holdsOneTable,
 } from '../wire/export-format.ts';
-import { foldCase } from '../wire/sql-names.ts';
-import { isVectorIndex, VECTOR_INDEXES } from '../wire/vector-index.ts';
 import type { Command, Flags, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { printExport, saveExport } from './export-files.ts';

@@ -8,7 +8,7 @@ import type { NodeConfig } from '../config/node-config.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { readTextFile } from '../runtime/servers/text-file.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { quoted, UsageError } from './usage.ts';
 

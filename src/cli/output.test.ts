@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createLogger } from '../telemetry/logger.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { createLogger } from '../platform/logger.ts';
+import { QuorliteError } from '../util/error.ts';
 import { printError } from './errors.ts';
 import { controlSequence, outputTo } from './output.ts';
 import { Completer } from './shell/complete.ts';

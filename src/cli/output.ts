@@ -4,7 +4,7 @@
  * Names, values and error messages come from other users, so control characters are escaped here, for every command. Only
  * stdout in a pipe or file is exact, because it is data.
  */
-import { escapeControls } from '../wire/control-characters.ts';
+import { escapeControls } from '../util/control-characters.ts';
 
 const CSI = '\u001b[';
 /** Begins our own control sequences until they are written. It is random and never printed, so no data can contain it. */

@@ -1,5 +1,5 @@
 /** Strict argument parser. An unknown flag is an error that suggests the nearest known one. */
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { UsageError } from './usage.ts';
 

@@ -1,7 +1,7 @@
 /** Dispatches a command line to its command. */
 
-import { didYouMean } from '../wire/did-you-mean.ts';
-import { shownArgument } from '../wire/redact-url.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
+import { shownArgument } from '../util/redact-url.ts';
 import { COMMON_FLAGS, type Command, ExitCode } from './command.ts';
 import { exitCodeOf, printError } from './errors.ts';
 import { printHelp, usageLine } from './help.ts';

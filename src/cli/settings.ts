@@ -1,7 +1,7 @@
 /** `quorlite settings`: shows and changes cluster settings. */
 import { parseAmount, unitsHint } from '../config/units.ts';
-import { SETTINGS, type SettingName } from '../state-machine/settings.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { SETTINGS, type SettingName } from '../state-machine/settings/settings.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
 import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { renderTable } from './table.ts';

@@ -1,7 +1,7 @@
 /** `quorlite statements`: lists and cancels the running statements of a cluster. */
 
 import type { RunningStatement } from '../node/statements-contract.ts';
-import { oneLine } from '../wire/control-characters.ts';
+import { oneLine } from '../util/control-characters.ts';
 import { type Command, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { renderTable, type TableColumn } from './table.ts';

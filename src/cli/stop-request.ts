@@ -1,6 +1,6 @@
 /** Shutdown triggers of a server command: a signal, or the exit of its parent. */
 import { isatty } from 'node:tty';
-import type { Logger } from '../telemetry/logger.ts';
+import type { Logger } from '../platform/logger.ts';
 
 export class StopRequest {
   requested = false;

@@ -3,7 +3,7 @@ import { configError } from '../config/config-error.ts';
 import { resolveTls } from '../config/tls.ts';
 import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
 import { openTls } from '../runtime/tls/tls.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { type Command, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';

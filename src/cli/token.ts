@@ -1,9 +1,9 @@
 /** `quorlite token`: manages tokens. `create` prints only the token on stdout, for scripts. */
 
+import type { TokenEntry, TokenOptions } from '../client/modules/tokens.ts';
 import { flagName } from '../config/key-syntax.ts';
 import { parseAmount } from '../config/units.ts';
-import type { TokenEntry, TokenOptions } from '../modules/tokens/client.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import {
   BEGIN_MODES,
   RIGHTS,
@@ -11,7 +11,7 @@ import {
   SCOPES,
   TOKEN_LIMITS,
   type TokenLimits,
-} from '../wire/grant.ts';
+} from '../wire/access/grant.ts';
 import { type Command, entryOf, type FlagSpecs, type Flags, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { renderTable } from './table.ts';

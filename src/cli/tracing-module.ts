@@ -3,8 +3,8 @@ import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { configError } from '../config/config-error.ts';
 import type { NodeConfig } from '../config/node-config.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { Tracing } from '../telemetry/tracing/contract.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { Tracing } from '../tracing/contract.ts';
 
 const FLUSH_MS = 5000;
 

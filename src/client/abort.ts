@@ -1,5 +1,5 @@
 /** Abort signal handling, and the errors of cancelled calls. */
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 
 /** Returns a function that removes the listener. The signal must not be aborted yet. */
 export function onAbort(signal: AbortSignal, listener: () => void): () => void {

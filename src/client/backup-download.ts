@@ -1,6 +1,6 @@
 /** Downloads a backup in chunks, and closes the node's cursor if the caller stops early. */
 import type { ArchivePage, BackupRequest } from '../node/backup-contract.ts';
-import { decodeBase64 } from '../wire/base64.ts';
+import { decodeBase64 } from '../util/base64.ts';
 
 /** Yields the chunks of the backup's tar file. */
 export async function* download(

@@ -3,7 +3,7 @@
  * `BAD_REQUEST`.
  */
 import type { Consistency, MemberChangeFlags } from '../node/contract.ts';
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
 import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './statements.ts';

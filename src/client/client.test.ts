@@ -1,9 +1,9 @@
 /** The parts that embedded and remote clients share. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { QuorliteError } from '../wire/error.ts';
+import { type ConnectOptions, connect } from '../runtime/connect.ts';
+import { QuorliteError } from '../util/error.ts';
 import { ref } from './ref.ts';
-import { type ConnectOptions, connect } from './remote/connect.ts';
 import { backoff } from './remote/limits.ts';
 import type { ClientRuntime } from './remote/runtime.ts';
 import { WriteSession } from './remote/session.ts';

@@ -3,16 +3,9 @@
  * and `reads.ts`.
  */
 
-import { createCaches } from '../modules/cache/client.ts';
-import { createChanges } from '../modules/changes/client.ts';
-import { createCounterList, createCounters } from '../modules/counters/client.ts';
-import { createLocks } from '../modules/locks/client.ts';
-import { createTokens } from '../modules/tokens/client.ts';
-import { createTopics } from '../modules/topics/client.ts';
-import { createWebhooks } from '../modules/webhooks/client.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 import {
   checkAddress,
   checkMember,
@@ -29,6 +22,13 @@ import type { BeginOptions } from './interactive/contract.ts';
 import { createLiveQueries } from './live/client.ts';
 import { CachedReads } from './live/query-cache.ts';
 import { createModuleCalls } from './module-calls.ts';
+import { createCaches } from './modules/cache/client.ts';
+import { createChanges } from './modules/changes/client.ts';
+import { createCounterList, createCounters } from './modules/counters.ts';
+import { createLocks } from './modules/locks/client.ts';
+import { createTokens } from './modules/tokens.ts';
+import { createTopics } from './modules/topics/client.ts';
+import { createWebhooks } from './modules/webhooks.ts';
 import { createTransactions } from './optimistic-transaction.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';

@@ -2,8 +2,9 @@
  * The state of a SQLite connection, for a script or session that reaches the cluster as several commands. The cluster keeps
  * nothing between commands, so each command that needs this state starts with PRAGMAs that restore it.
  */
-import { amendError, QuorliteError } from '../wire/error.ts';
-import { firstTokens } from '../wire/sql-tokenizer.ts';
+
+import { firstTokens } from '../sql/tokenizer.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 
 /** Matches every call of the two functions. A false match only costs a PRAGMA. */
 const CALLS_COUNTER = /\b(?:last_insert_rowid|changes)["'`\]]?\s*(?:\(\s*(?:\)|\/\*|--)|\/\*|--)/i;

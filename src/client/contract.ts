@@ -1,15 +1,5 @@
 /** The public `Client` interface, which embedded and remote clients share. */
 
-import type { ImportInput, ImportOptions, ImportResult } from '../import/contract.ts';
-import type { Cache, CacheOptions } from '../modules/cache/client.ts';
-import type { ChangeFeed } from '../modules/changes/client.ts';
-import type { Counter, CounterEntry } from '../modules/counters/client.ts';
-import type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
-import type { HeldLock } from '../modules/locks/fencing.ts';
-import type { Tokens } from '../modules/tokens/client.ts';
-import type { Topics } from '../modules/topics/client.ts';
-import type { ModulePart } from '../modules/transaction-parts.ts';
-import type { Webhooks } from '../modules/webhooks/client.ts';
 import type {
   BackupEntry,
   BackupLogMatches,
@@ -29,11 +19,21 @@ import type {
 import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
+import type { HeldLock } from '../wire/modules/locks/fencing.ts';
+import type { ModulePart } from '../wire/modules/transaction-parts.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
+import type { ImportInput, ImportOptions, ImportResult } from './import-contract.ts';
 import type { BeginOptions, InteractiveTransaction } from './interactive/contract.ts';
 import type { FollowOptions, LiveQuery, OrmQuery, OrmRow, QueryCache } from './live/contract.ts';
+import type { Cache, CacheOptions } from './modules/cache/client.ts';
+import type { ChangeFeed } from './modules/changes/client.ts';
+import type { Counter, CounterEntry } from './modules/counters.ts';
+import type { LeadOptions, Lock, LockEntry, LockOptions } from './modules/locks/client.ts';
+import type { Tokens } from './modules/tokens.ts';
+import type { Topics } from './modules/topics/client.ts';
+import type { Webhooks } from './modules/webhooks.ts';
 import type {
   AsArrays,
   CallOptions,

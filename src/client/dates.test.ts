@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type DateForm, dateText } from '../wire/date-text.ts';
+import { type DateForm, dateText } from '../util/date-text.ts';
 import type { Params } from '../wire/value.ts';
 import { Dates } from './dates.ts';
 import type { CallLimits } from './driver.ts';

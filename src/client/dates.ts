@@ -2,7 +2,7 @@
  * Converts Date parameters to strings, in the format that was chosen when the cluster was
  * bootstrapped. The client fetches that format once, for the first Date.
  */
-import { type DateForm, dateText } from '../wire/date-text.ts';
+import { type DateForm, dateText } from '../util/date-text.ts';
 import type { Statement } from '../wire/operation.ts';
 import { holdsDate, mapParams, type Params } from '../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery } from './driver.ts';

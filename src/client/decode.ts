@@ -2,8 +2,8 @@
  * The `decode` option: converts values to Dates, parsed JSON, booleans and UUID strings by the
  * declared type of their column.
  */
-import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
-import { hexOf } from '../wire/hex.ts';
+import { badRequest, type Outcome, QuorliteError } from '../util/error.ts';
+import { hexOf } from '../util/hex.ts';
 import type { Column } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { toDate } from './to-date.ts';

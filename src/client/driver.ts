@@ -12,8 +12,8 @@ import type {
   NodeService,
 } from '../node/contract.ts';
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
-import type { QuorliteError } from '../wire/error.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';

@@ -2,7 +2,7 @@
  * The embedded driver. It calls the node directly, and encodes a write straight into the log entry.
  */
 
-import type { Export } from '../export/export.ts';
+import type { Export } from '../dump/export.ts';
 import { askBackups } from '../node/ask-backups.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
 import {
@@ -11,7 +11,7 @@ import {
   openFreshExport,
 } from '../node/reads/fresh-export.ts';
 import type { Platform } from '../platform/contract.ts';
-import { asQuorliteError, type Outcome, type QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, type Outcome, type QuorliteError } from '../util/error.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { aborted, clientClosed, onAbort } from './abort.ts';
@@ -107,7 +107,7 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
       if (!pages.hasVectorIndex) return pages;
       pages.close();
     }
-    const { openExport, readForm } = await import('../export/export.ts');
+    const { openExport, readForm } = await import('../dump/export.ts');
     return call<Export>(limits, 'not-applied', (finish) =>
       openExport(service, request, readForm(form), finish),
     );

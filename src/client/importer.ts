@@ -2,10 +2,11 @@
  * Registry for the code of `db.import`. The code is large, so each runtime supplies its own loader,
  * and a Worker must opt in.
  */
-import type { ImportFile } from '../import/contract.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import type { CallOptions, Client } from './contract.ts';
 import type { Driver } from './driver.ts';
+import type { ImportFile } from './import-contract.ts';
 
 /** Buffers a stream so that it can be read twice. */
 export type Spool = (

@@ -2,7 +2,7 @@
  * Exceptions of the client's own code or runtime. They say nothing about the cluster, and a retry would hit them again,
  * so they fail the call immediately.
  */
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 
 export class LocalError extends QuorliteError {
   constructor(cause: unknown, outcome: Outcome = 'not-applied') {

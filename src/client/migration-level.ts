@@ -3,8 +3,8 @@
  * ignores directives and rejects the id 0.
  */
 import type { ClusterStatus } from '../node/contract.ts';
-import { QuorliteError } from '../wire/error.ts';
-import { BASELINE, sectionError, upSectionOf } from '../wire/migration-sections.ts';
+import { BASELINE, sectionError, upSectionOf } from '../sql/migration-sections.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { Migration } from '../wire/operation.ts';
 import type { CallLimits, Driver } from './driver.ts';
 

@@ -1,5 +1,5 @@
 /** Sends the operations of modules, such as counters, caches and locks, through a driver. */
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import type { ListOptions, ModuleCall, ModuleOperation } from '../wire/module-operation.ts';
 import { writeOperation } from '../wire/operation.ts';

@@ -5,9 +5,10 @@
  * inconsistent reads also runs again. Writes are buffered, and a read of a table that they change
  * is rejected.
  */
-import { badRequest, QuorliteError } from '../wire/error.ts';
+
+import { Tokens } from '../sql/tokenizer.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
-import { Tokens } from '../wire/sql-tokenizer.ts';
 import type { Params } from '../wire/value.ts';
 import { aborted } from './abort.ts';
 import { type FillLimits, statementText } from './call-options.ts';

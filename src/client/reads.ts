@@ -1,5 +1,5 @@
 /** The read path of a client: `query` and its variants, and `stream`. */
-import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../util/error.ts';
 import { holdsDate, type Params, type SqlValue } from '../wire/value.ts';
 import { driverQuery, type FillLimits } from './call-options.ts';
 import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';

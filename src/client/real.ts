@@ -1,5 +1,5 @@
 /** `real()`: binds a whole number as REAL. */
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 import type { Real } from '../wire/value.ts';
 
 /**

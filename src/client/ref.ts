@@ -1,5 +1,5 @@
 /** References to what an earlier statement of the same transaction returned. */
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 import type { Ref } from '../wire/value.ts';
 
 /**

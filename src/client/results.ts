@@ -1,5 +1,5 @@
 /** Converts the results of operations to the types that client calls return. */
-import { badRequest, QuorliteError } from '../wire/error.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 import type { Column, OperationResult, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';

@@ -1,5 +1,5 @@
 /** Converts result rows: integer modes, and objects keyed by column name. */
-import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
+import { badRequest, type Outcome, QuorliteError } from '../util/error.ts';
 import { type Column, repeatedColumn } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { type Decode, decodeRows } from './decode.ts';

@@ -2,8 +2,9 @@
  * `db.run()`: tries a statement as a read, and runs it as a write if the node reports that it
  * writes.
  */
-import type { QuorliteError } from '../wire/error.ts';
-import { mayRead } from '../wire/may-read.ts';
+
+import { mayRead } from '../sql/may-read.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { Params } from '../wire/value.ts';
 import { statementText } from './call-options.ts';
 import type { Client, IntegerMode, Query, RunOptions } from './contract.ts';

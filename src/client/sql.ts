@@ -1,5 +1,5 @@
 /** The `sql` template tag, whose interpolated values become bound parameters. */
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 import { bytesOf, errorAtParameter } from '../wire/parameter-input.ts';
 import type { SqlInput } from '../wire/value.ts';
 import type { Sql, TypedSql } from './contract.ts';

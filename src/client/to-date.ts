@@ -1,5 +1,5 @@
 /** `toDate`: parses the time values that SQLite's date functions read. */
-import { badRequest } from '../wire/error.ts';
+import { badRequest } from '../util/error.ts';
 
 /** Years with a sign and six digits are not SQLite's, but a stored `Date` can have them. */
 const DATE = /^(-?\d{4}|[+-]\d{6})-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])[\sT]*/i;

@@ -2,11 +2,12 @@
  * The write path of a client: `execute`, `txn`, `batch`, `migrate` and settings. Each validates its
  * arguments, encodes one operation for the driver, and converts the result.
  */
-import { fencingStatement } from '../modules/locks/fencing.ts';
-import { callOfPart, type ModulePart } from '../modules/transaction-parts.ts';
+
+import { badRequest, QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
-import { badRequest, QuorliteError } from '../wire/error.ts';
 import { EXPECTATIONS } from '../wire/expectation.ts';
+import { fencingStatement } from '../wire/modules/locks/fencing.ts';
+import { callOfPart, type ModulePart } from '../wire/modules/transaction-parts.ts';
 import {
   type Guard,
   type Migration,

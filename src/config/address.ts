@@ -1,5 +1,5 @@
 /** Parsing and formatting of listen addresses and node URLs. */
-import { shownArgument } from '../wire/redact-url.ts';
+import { shownArgument } from '../util/redact-url.ts';
 
 /** A listen address. `host` has no brackets, and port 0 picks a free port. */
 export interface HostPort {

@@ -1,5 +1,5 @@
 /** Validation and defaults of the `backup` option. */
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
 import type { BackupConfig, ResolvedBackup } from './backup-config.ts';
 import { configError } from './config-error.ts';
 import type { ResolveContext } from './resolved-config.ts';

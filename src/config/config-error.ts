@@ -1,5 +1,5 @@
 /** Builds configuration errors that name the key, the problem and the value's origin. */
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 
 /**
  * The origin of each key's value, such as `flag --sync`, `environment QUORLITE_SYNC` or

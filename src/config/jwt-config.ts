@@ -1,6 +1,6 @@
 /** Types of the `jwt` option. */
-import type { Logger } from '../telemetry/logger.ts';
-import type { Right } from '../wire/grant.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { Right } from '../wire/access/grant.ts';
 
 /** An identity provider whose JSON Web Tokens (JWTs) a node accepts. */
 export interface JwtConfig {

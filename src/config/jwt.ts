@@ -1,7 +1,7 @@
 /** Validation and defaults of the `jwt` option. */
 
-import { didYouMean } from '../wire/did-you-mean.ts';
-import { RIGHTS, type Right } from '../wire/grant.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
+import { RIGHTS, type Right } from '../wire/access/grant.ts';
 import { isLoopback } from './address.ts';
 import { configError } from './config-error.ts';
 import type { JwtConfig, ResolvedJwt, VerifyJwt } from './jwt-config.ts';

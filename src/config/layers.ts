@@ -3,9 +3,9 @@
  * defaults. Unknown keys and variables are rejected.
  */
 import { parse, TomlError } from 'smol-toml';
-import { didYouMean } from '../wire/did-you-mean.ts';
-import { QuorliteError } from '../wire/error.ts';
-import { lookalikeIn } from '../wire/lookalikes.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
+import { QuorliteError } from '../util/error.ts';
+import { lookalikeIn } from '../util/lookalikes.ts';
 import { configError, type Origins } from './config-error.ts';
 import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey, isConfigKey, KEY_CHECKS } from './keys.ts';

@@ -2,7 +2,7 @@
  * Defaults and ranges of the node limits. Limits may differ between nodes, so none may affect the
  * result of a write. Values that can are cluster settings (`SETTINGS`).
  */
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 
 export interface LimitSpec {
   readonly default: number;

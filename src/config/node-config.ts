@@ -1,9 +1,9 @@
 /** The configuration of a node: the same names in code, TOML, environment and flags. */
 
 import type { Engine, ReadFunctions } from '../../wasm/engine.ts';
-import type { Logger, LogLevel } from '../telemetry/logger.ts';
-import type { Tracing } from '../telemetry/tracing/contract.ts';
-import type { TokenFunction } from '../wire/token-format.ts';
+import type { Logger, LogLevel } from '../platform/logger.ts';
+import type { Tracing } from '../tracing/contract.ts';
+import type { TokenFunction } from '../wire/access/token-format.ts';
 import type { BackupConfig } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig } from './jwt-config.ts';

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { DEFAULT_LISTEN } from './address.ts';
 import { DEFAULT_LIMITS } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';

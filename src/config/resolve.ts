@@ -1,7 +1,7 @@
 /** Validates a node's configuration, fills in defaults, and collects warnings. */
 import type { SyncMode } from '../storage/contract.ts';
-import { didYouMean } from '../wire/did-you-mean.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
+import { QuorliteError } from '../util/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import {
   addressOfUrl,

@@ -1,10 +1,10 @@
 /** Types of a validated configuration. */
 
 import type { ReadFunctions } from '../../wasm/engine.ts';
+import type { Logger, LogLevel } from '../platform/logger.ts';
 import type { SyncMode } from '../storage/contract.ts';
-import type { Logger, LogLevel } from '../telemetry/logger.ts';
-import type { Tracing } from '../telemetry/tracing/contract.ts';
-import type { TokenFunction } from '../wire/token-format.ts';
+import type { Tracing } from '../tracing/contract.ts';
+import type { TokenFunction } from '../wire/access/token-format.ts';
 import type { HostPort } from './address.ts';
 import type { ResolvedBackup } from './backup-config.ts';
 import type { Origins } from './config-error.ts';

@@ -1,5 +1,5 @@
 /** Validation of the `tls` option, including its consistency with the node URLs. */
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
 import { configError } from './config-error.ts';
 import type { NodeConfig } from './node-config.ts';
 import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';

@@ -1,5 +1,5 @@
 /** Validators for configuration values. */
-import { didYouMean } from '../wire/did-you-mean.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
 import { parseHostPort, parseNodeUrl } from './address.ts';
 import { unitsHint } from './units.ts';
 

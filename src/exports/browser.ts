@@ -3,7 +3,6 @@
  * this.
  */
 
-export type { ConnectOptions } from '../client/remote/connect.ts';
 export type { BrowserNodeConfig } from '../runtime/browser/config.ts';
 export { connect } from '../runtime/browser/connect.ts';
 export type { BroughtLinks, OpenLinks } from '../runtime/browser/links/custom-links.ts';
@@ -18,4 +17,5 @@ export {
   removeBrowserStorage,
 } from '../runtime/browser/storage/locations.ts';
 export type { DatabaseHash } from '../runtime/browser/tabs/worker-messages.ts';
+export type { ConnectOptions } from '../runtime/connect.ts';
 export * from './shared-node.ts';

@@ -1,4 +1,4 @@
 /** `quorlite/client`: the remote client, without the database engine. */
 
-export { type ConnectOptions, connect } from '../client/remote/connect.ts';
+export { type ConnectOptions, connect } from '../runtime/connect.ts';
 export * from './shared-client.ts';

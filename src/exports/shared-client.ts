@@ -28,6 +28,14 @@ export type {
 } from '../client/contract.ts';
 export type { Decode, Decoder } from '../client/decode.ts';
 export type {
+  ImportFile,
+  ImportInput,
+  ImportOptions,
+  ImportPlan,
+  ImportProgress,
+  ImportResult,
+} from '../client/import-contract.ts';
+export type {
   BeginOptions,
   InteractiveTransaction,
   StatementOptions,
@@ -41,19 +49,6 @@ export type {
   QueryCacheOptions,
   QueryCacheStats,
 } from '../client/live/contract.ts';
-export { real } from '../client/real.ts';
-export { ref } from '../client/ref.ts';
-export { sql } from '../client/sql.ts';
-export { toDate } from '../client/to-date.ts';
-export { withDecoding } from '../client/with-decoding.ts';
-export type {
-  ImportFile,
-  ImportInput,
-  ImportOptions,
-  ImportPlan,
-  ImportProgress,
-  ImportResult,
-} from '../import/contract.ts';
 export type {
   Cache,
   CacheDeleteOptions,
@@ -61,36 +56,36 @@ export type {
   CacheOptions,
   CacheResult,
   CacheSetOptions,
-} from '../modules/cache/client.ts';
-export type { CacheChange, CacheCondition } from '../modules/cache/operations.ts';
-export type { Change, ChangeEvent, ChangeOptions } from '../modules/changes/client.ts';
-export type { EncodingOptions, ValueEncoding } from '../modules/content.ts';
+} from '../client/modules/cache/client.ts';
+export type { Change, ChangeEvent, ChangeOptions } from '../client/modules/changes/client.ts';
 export type {
   AddOptions,
   Counter,
   CounterEntry,
   CounterResult,
   SetOptions,
-} from '../modules/counters/client.ts';
-export type { CounterChange } from '../modules/counters/operations.ts';
-export type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
-export type { HeldLock } from '../modules/locks/fencing.ts';
-export type { TokenEntry, TokenOptions, Tokens } from '../modules/tokens/client.ts';
+} from '../client/modules/counters.ts';
+export type { LeadOptions, Lock, LockEntry, LockOptions } from '../client/modules/locks/client.ts';
+export type { TokenEntry, TokenOptions, Tokens } from '../client/modules/tokens.ts';
 export type {
   ListenOptions,
   NotifyOptions,
   TopicEntry,
   TopicEvent,
   Topics,
-} from '../modules/topics/client.ts';
-export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
-export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
+} from '../client/modules/topics/client.ts';
+export type { ConsumeOptions, GroupEntry, GroupEvent } from '../client/modules/topics/consume.ts';
 export type {
   WebhookEntry,
   Webhooks,
   WebhookTarget,
   WebhookUpdate,
-} from '../modules/webhooks/client.ts';
+} from '../client/modules/webhooks.ts';
+export { real } from '../client/real.ts';
+export { ref } from '../client/ref.ts';
+export { sql } from '../client/sql.ts';
+export { toDate } from '../client/to-date.ts';
+export { withDecoding } from '../client/with-decoding.ts';
 export type {
   BackupEntry,
   BackupLogMatches,
@@ -112,13 +107,18 @@ export type {
   VerifyRequest,
 } from '../node/restore-contract.ts';
 export type { RunningStatement, StatementList } from '../node/statements-contract.ts';
-export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
-export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
+export type { Constraint, ConstraintKind } from '../util/constraint.ts';
+export { type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
+export type { Grant, Right, TokenLimits } from '../wire/access/grant.ts';
+export type { TokenFunction } from '../wire/access/token-format.ts';
 export type { Expectation } from '../wire/expectation.ts';
-export type { Grant, Right, TokenLimits } from '../wire/grant.ts';
 export type { ListOptions } from '../wire/module-operation.ts';
+export type { CacheChange, CacheCondition } from '../wire/modules/cache.ts';
+export type { EncodingOptions, ValueEncoding } from '../wire/modules/content.ts';
+export type { CounterChange } from '../wire/modules/counters.ts';
+export type { HeldLock } from '../wire/modules/locks/fencing.ts';
+export type { TopicNotice, TopicReceipt } from '../wire/modules/topics/operations.ts';
 export type { Guard, Migration, Statement } from '../wire/operation.ts';
 export type { Column } from '../wire/result.ts';
-export type { TokenFunction } from '../wire/token-format.ts';
 export type { Params, Real, Ref, SqlInput, SqlValue } from '../wire/value.ts';
 export { toVector } from '../wire/vector-value.ts';

@@ -29,5 +29,5 @@ export type {
   Sync,
   SyncStatus,
 } from '../offline/contract.ts';
-export { createLogger, type Logger, type LogLevel } from '../telemetry/logger.ts';
+export { createLogger, type Logger, type LogLevel } from '../platform/logger.ts';
 export * from './shared-client.ts';

@@ -5,6 +5,6 @@ export type {
   TraceParent,
   Tracer,
   Tracing,
-} from '../telemetry/tracing/contract.ts';
-export { openTelemetry } from '../telemetry/tracing/open-telemetry.ts';
-export { tracingWith } from '../telemetry/tracing/tracing.ts';
+} from '../tracing/contract.ts';
+export { openTelemetry } from '../tracing/open-telemetry.ts';
+export { tracingWith } from '../tracing/tracing.ts';

@@ -1,7 +1,7 @@
 /** The receiving half of the flow layer: joins the fragments of each lane into messages. */
 import type { Link } from '../platform/links.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
 import { type ByteReader, ByteWriter, malformed } from '../wire/bytes.ts';
-import { equalBytes } from '../wire/equal-bytes.ts';
 import type { FlowRuntime } from './contract.ts';
 import {
   BLOCK_BYTES,

@@ -1,6 +1,6 @@
 /** Types of the flow layer. `flow.ts` describes the layer. */
 import type { Codec, Platform, Timers } from '../platform/contract.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { QuorliteError } from '../util/error.ts';
 
 /** Measurements of a connection. */
 export interface LinkStatus {

@@ -2,12 +2,12 @@
 import { deflateSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { FlowWorld, noise } from '../../test/kit/flow-pair.ts';
-import { RENEW } from '../modules/locks/operations.ts';
-import { framesOf } from '../wire/frame-splitter.ts';
+import { RENEW } from '../wire/modules/locks/operations.ts';
 import { Op } from '../wire/operation.ts';
-import { type FrameType, FrameWriter } from '../wire/stream.ts';
-import * as StreamFrame from '../wire/stream-frames.ts';
-import { writeWriteHeader } from '../wire/stream-requests.ts';
+import { framesOf } from '../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../wire/stream/frames.ts';
+import { writeWriteHeader } from '../wire/stream/requests.ts';
+import { type FrameType, FrameWriter } from '../wire/stream/stream.ts';
 import { BLOCK_BYTES, Coding, encodeFlowMessage, FlowMessage } from './messages.ts';
 import { PartialMessages } from './partial-messages.ts';
 import { webCodec } from './web-codec.ts';

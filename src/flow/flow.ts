@@ -7,9 +7,9 @@
  * where other lanes can overtake it. Small messages pass unchanged. See `docs/wire/flow.md`.
  */
 import type { TimerHandle } from '../platform/contract.ts';
+import { QuorliteError } from '../util/error.ts';
+import { Fifo } from '../util/fifo.ts';
 import { ByteReader, malformed } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
-import { Fifo } from '../wire/fifo.ts';
 import { Assembler, type AssemblerOptions, type Block } from './assembler.ts';
 import type { FlowEvents, LinkStatus } from './contract.ts';
 import {

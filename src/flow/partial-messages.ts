@@ -4,7 +4,7 @@
  * Two attempts are aligned at their ends, because their heads may differ in length.
  */
 import type { TimerHandle } from '../platform/contract.ts';
-import { equalBytes } from '../wire/equal-bytes.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
 import type { FlowRuntime } from './contract.ts';
 import { HEAD_BYTES } from './messages.ts';
 

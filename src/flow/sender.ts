@@ -1,9 +1,9 @@
 /** The sending half of the flow layer: queues, fragments and compresses messages. */
 import type { Codec } from '../platform/contract.ts';
 import type { Link } from '../platform/links.ts';
-import { equalBytes } from '../wire/equal-bytes.ts';
-import { Fifo } from '../wire/fifo.ts';
-import { concatBytes } from '../wire/frame-splitter.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
+import { Fifo } from '../util/fifo.ts';
+import { concatBytes } from '../wire/stream/frame-splitter.ts';
 import type { FlowRuntime, Ticket } from './contract.ts';
 import {
   BLOCK_BYTES,

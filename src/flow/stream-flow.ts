@@ -3,15 +3,15 @@
  * order, and so do writes. Everything else may overtake a larger frame.
  */
 
-import { RENEW } from '../modules/locks/operations.ts';
-import { DEFER } from '../modules/topics/group-operations.ts';
 import { ByteReader } from '../wire/bytes.ts';
-import { type FrameBounds, framesOf } from '../wire/frame-splitter.ts';
+import { RENEW } from '../wire/modules/locks/operations.ts';
+import { DEFER } from '../wire/modules/topics/group-operations.ts';
 import { isStep } from '../wire/operation.ts';
-import { readFrames } from '../wire/stream.ts';
-import * as StreamFrame from '../wire/stream-frames.ts';
-import { readLeader } from '../wire/stream-handshake.ts';
-import { TRACE_MARK } from '../wire/stream-requests.ts';
+import { type FrameBounds, framesOf } from '../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../wire/stream/frames.ts';
+import { readLeader } from '../wire/stream/handshake.ts';
+import { TRACE_MARK } from '../wire/stream/requests.ts';
+import { readFrames } from '../wire/stream/stream.ts';
 import { decodeStep, FLAG_KEEP_ALIVE } from '../wire/transaction-steps.ts';
 import { Flow } from './flow.ts';
 import { URGENT_LANE } from './messages.ts';

@@ -1,6 +1,6 @@
 /** Compression and hashing from web APIs, as far as the runtime has them. */
 import type { Codec, CodecCallback } from '../platform/contract.ts';
-import { concatBytes } from '../wire/frame-splitter.ts';
+import { concatBytes } from '../wire/stream/frame-splitter.ts';
 
 type Transform = ReadableWritablePair<Uint8Array, Uint8Array>;
 type Compression = Pick<Codec, 'deflate' | 'inflate'>;

@@ -1,8 +1,9 @@
 /** The cluster operations that an import uses, with timeouts and retries. */
 import type { Client } from '../client/contract.ts';
 import type { CallLimits, Driver } from '../client/driver.ts';
+import type { ImportOptions } from '../client/import-contract.ts';
 import { statementsOf } from '../client/results.ts';
-import { amendError, QuorliteError } from '../wire/error.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import {
   encodeImportRequest,
@@ -14,7 +15,6 @@ import {
 import { writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { ImportOptions } from './contract.ts';
 import type { LiveSchema } from './plan/survey.ts';
 import type { Target, TargetColumn } from './source.ts';
 import { classifyStatement } from './sql/statements.ts';

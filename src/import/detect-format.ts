@@ -1,6 +1,7 @@
 /** Detects the format of an input before it is parsed, and names the formats that cannot be imported. */
-import { QuorliteError } from '../wire/error.ts';
-import type { ImportFile, ImportFormat, ImportOptions } from './contract.ts';
+
+import type { ImportFile, ImportFormat, ImportOptions } from '../client/import-contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import { markedEncodingOf } from './csv/encoding.ts';
 import { misplacedOption } from './options.ts';
 import { piecesOf } from './source.ts';

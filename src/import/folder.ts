@@ -1,8 +1,9 @@
 /** Imports an exported directory: `schema.sql`, and one file of rows per table. */
-import { QuorliteError } from '../wire/error.ts';
+
+import type { ImportFile } from '../client/import-contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import { fileNameOf } from '../wire/export-format.ts';
 import type { Part } from './blocks.ts';
-import type { ImportFile } from './contract.ts';
 import { readLayout } from './csv/layout.ts';
 import { JsonGrid } from './json/source.ts';
 import type { Source, SourceRows } from './source.ts';

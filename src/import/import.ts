@@ -2,10 +2,16 @@
  * Entry point of an import (decision 0030). The phases are read, plan, stage, check, publish and
  * sweep. After a transient failure, staged data is retained so that the import can resume.
  */
+
+import type {
+  ImportFile,
+  ImportInput,
+  ImportOptions,
+  ImportResult,
+} from '../client/import-contract.ts';
 import type { ImportDeps } from '../client/importer.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
-import type { ImportFile, ImportInput, ImportOptions, ImportResult } from './contract.ts';
 import { Inputs } from './input.ts';
 import { Job } from './job.ts';
 import { identify, openInput, yieldingFile } from './open-source.ts';

@@ -1,7 +1,8 @@
 /** Converts an import's input to a file that can be read twice, by spooling streams. */
+
+import type { ImportFile, ImportInput } from '../client/import-contract.ts';
 import type { Spool } from '../client/importer.ts';
-import { QuorliteError } from '../wire/error.ts';
-import type { ImportFile, ImportInput } from './contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import { piecesOf } from './source.ts';
 
 /** A quarter of a Durable Object's memory. */

@@ -1,9 +1,15 @@
 /** The phases of one import, and its progress reports. */
-import { crc32c } from '../wire/crc32c.ts';
-import { amendError, asQuorliteError, type QuorliteError } from '../wire/error.ts';
+
+import type {
+  ImportOptions,
+  ImportPlan,
+  ImportProgress,
+  ImportResult,
+} from '../client/import-contract.ts';
+import { crc32c } from '../util/crc32c.ts';
+import { amendError, asQuorliteError, type QuorliteError } from '../util/error.ts';
 import { type Begin, objectKey, STAGED } from '../wire/import-steps.ts';
 import type { ClusterClient, UnfinishedImport } from './cluster-client.ts';
-import type { ImportOptions, ImportPlan, ImportProgress, ImportResult } from './contract.ts';
 import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
 import { probe } from './load/probe-views-and-triggers.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';

@@ -1,10 +1,10 @@
 /** Opens an input by format, identifies it for resuming, and detects changes between passes. */
 
-import { crc32c } from '../wire/crc32c.ts';
-import { badRequest, QuorliteError } from '../wire/error.ts';
+import type { ImportFile, ImportFormat, ImportOptions } from '../client/import-contract.ts';
+import { crc32c } from '../util/crc32c.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 import { blocksOf, type Part } from './blocks.ts';
 import type { ClusterClient } from './cluster-client.ts';
-import type { ImportFile, ImportFormat, ImportOptions } from './contract.ts';
 import { openCsv } from './csv/source.ts';
 import { formatOf } from './detect-format.ts';
 import { openFolder } from './folder.ts';

@@ -1,5 +1,5 @@
 /** Kinds and help text of the import options that flags and URL queries can set. */
-import type { ImportFormat, ImportOptions } from './contract.ts';
+import type { ImportFormat, ImportOptions } from '../client/import-contract.ts';
 
 /** `names` is a comma-separated list. */
 export interface OptionSpec {

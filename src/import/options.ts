@@ -1,8 +1,8 @@
 /** Validates import options. An ignored option would silently load wrong rows. */
 
-import { didYouMean } from '../wire/did-you-mean.ts';
-import { badRequest } from '../wire/error.ts';
-import type { ImportFormat, ImportOptions } from './contract.ts';
+import type { ImportFormat, ImportOptions } from '../client/import-contract.ts';
+import { didYouMean } from '../util/did-you-mean.ts';
+import { badRequest } from '../util/error.ts';
 import { FORMAT_OPTIONS, OPTION_SPECS, type OptionSpec, ROW_OPTIONS } from './option-specs.ts';
 
 /** The options that have no string form, with their `typeof`. */

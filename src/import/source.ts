@@ -1,6 +1,7 @@
 /** The interface of an import format: statements and rows, in the same order on every pass. */
+
+import type { ImportFile, ImportPreview } from '../client/import-contract.ts';
 import type { BoundValue } from '../wire/value.ts';
-import type { ImportFile, ImportPreview } from './contract.ts';
 
 const PIECE_BYTES = 65_536;
 

@@ -1,6 +1,6 @@
 /** Vector indexes in an input: libSQL's shadow tables, and the placeholders of Quorlite's exports. */
-import { foldCase } from '../wire/sql-names.ts';
-import { definitionIn, isVectorIndex } from '../wire/vector-index.ts';
+import { foldCase } from '../sql/names.ts';
+import { definitionIn, isVectorIndex } from '../sql/vector-index.ts';
 import type { SourceStatement } from './source.ts';
 import { classifyStatement } from './sql/statements.ts';
 

@@ -5,9 +5,9 @@
  */
 import type { Raft } from '../raft/contract.ts';
 import { bestSuccessor } from '../raft/successor.ts';
-import { selectsEngine } from '../state-machine/engines.ts';
+import { selectsEngine } from '../state-machine/database/engines.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import type { ReplicaId } from '../wire/entry.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { DEMOTES_FROM_LEVEL } from '../wire/membership.ts';
 import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
 import type { NodeInside } from './inside.ts';

@@ -1,5 +1,5 @@
 /** Passes backup requests to a node. */
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { BackupRequest } from './backup-contract.ts';
 import type { Callback, NodeService, WriteRequest } from './contract.ts';
 

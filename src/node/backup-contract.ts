@@ -2,8 +2,9 @@
  * The backup types shared by nodes, APIs and clients. `src/backup` itself is loaded only if backups
  * are configured.
  */
+
+import type { ErrorCode } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import type { ErrorCode } from '../wire/error.ts';
 import type { RestoreRequest, TableRestoreRequest, VerifyRequest } from './restore-contract.ts';
 
 /** The state of a cluster's backups. Times are ISO 8601 strings. */

@@ -4,12 +4,12 @@
  */
 
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
-import type { DatabaseExport } from '../state-machine/export.ts';
+import type { DatabaseExport } from '../state-machine/reads/export.ts';
+import type { DateForm } from '../util/date-text.ts';
+import type { ErrorCode, QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { IdempotencyKey } from '../wire/command.ts';
-import type { DateForm } from '../wire/date-text.ts';
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
-import type { ErrorCode, QuorliteError } from '../wire/error.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
 import type { NumberBinding } from '../wire/number-binding.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
@@ -47,7 +47,7 @@ export interface WriteRequest {
   readonly key?: IdempotencyKey | undefined;
   /** The caller's span, as a W3C `traceparent`, optionally followed by a space and a `tracestate`. */
   readonly trace?: string | undefined;
-  /** The caller's token and the tables that it may access (`wire/scope.ts`). */
+  /** The caller's token and the tables that it may access (`wire/access/scope.ts`). */
   readonly scope?: string | undefined;
   /** Lowers the step budget of the write's trial run, if it turns out to be long. */
   readonly maxSteps?: number | undefined;
@@ -99,7 +99,7 @@ export interface QueryRequest extends FreshRequest {
   readonly maxRows?: number | undefined;
   readonly maxBytes?: number | undefined;
   /**
-   * The tables that the query may access (`wire/scope.ts`). `deadlineMs` lowers the node's limit on
+   * The tables that the query may access (`wire/access/scope.ts`). `deadlineMs` lowers the node's limit on
    * engine time.
    */
   readonly scope?: string | undefined;

@@ -6,8 +6,8 @@
 import type { SoftState } from '../raft/contract.ts';
 import type { Identity } from '../storage/contract.ts';
 import { NODE_STOPPING, type Peer, REPLACED, SILENT } from '../transport/contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
 import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';

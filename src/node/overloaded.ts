@@ -1,6 +1,6 @@
 /** The `OVERLOADED` error for a node limit. */
 import type { LimitName } from '../config/limits.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 
 export function overloaded(what: string, limit: LimitName): QuorliteError {
   return new QuorliteError('OVERLOADED', `${what} (limit ${limit})`, {

@@ -6,10 +6,10 @@
 import type { ReadFunctions } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
+import type { Logger } from '../platform/logger.ts';
 import type { HeldEngines } from '../state-machine/contract.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { Probes } from '../telemetry/monitor.ts';
 import type { Transport } from '../transport/contract.ts';
+import type { Probes } from './metrics/monitor.ts';
 import type { OpenThreads } from './reads/thread-pool.ts';
 import type { NodeStorage } from './recovery/recover.ts';
 import type { OpenApplyThread } from './replica/apply-thread.ts';

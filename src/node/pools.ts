@@ -3,7 +3,7 @@
  * reserves on top of its size keep a full pool open to administration and to tokens that hold little.
  */
 import type { LimitName } from '../config/limits.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 
 /** The owner of what `secretApi`, admin tokens and embedded clients hold. It has no share. */
 export const ADMIN = '';

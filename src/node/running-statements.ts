@@ -3,13 +3,13 @@
  * the state that reads, transactions and writes keep anyway, and a statement gets its id when it is first listed.
  */
 import type { Platform } from '../platform/contract.ts';
-import { shapeOf } from '../telemetry/sql-shape.ts';
+import { shapeOf } from '../sql/shape.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
+import { hexOf } from '../util/hex.ts';
 import { ByteReader } from '../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../wire/entry.ts';
-import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
-import { hexOf } from '../wire/hex.ts';
 import type { Callback } from './contract.ts';
 import type { NodeInside } from './inside.ts';
 import { levelsOf } from './members/feature-levels.ts';

@@ -3,12 +3,12 @@
  * `writes/proposals.ts` and reads to `reads/read-gate.ts`.
  */
 
-import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../modules/cache/operations.ts';
-import type { DurableCaches } from '../modules/cache/state.ts';
 import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
+import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../wire/modules/cache.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { BackupPart } from './backup-contract.ts';

@@ -1,5 +1,5 @@
 /** The list of running statements, as operators see it. */
-import type { QuorliteError } from '../wire/error.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { TransactionMode } from '../wire/transaction-steps.ts';
 
 /** A statement or interactive transaction that is running on a node. */

@@ -5,9 +5,9 @@
 import { STALL_MS } from '../node/replica/timing.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
+import { Fifo } from '../util/fifo.ts';
 import { malformed } from '../wire/bytes.ts';
 import type { Entry, LogIndex } from '../wire/entry.ts';
-import { Fifo } from '../wire/fifo.ts';
 import { APPLY_SLICE_MS } from './limits.ts';
 
 export interface ApplierDeps {

@@ -23,17 +23,17 @@ import type {
   QueryStream,
   WriteRequest,
 } from '../node/contract.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type ByteReader, ByteWriter } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
-import type { FrameWriter } from '../wire/stream.ts';
 import {
   type StreamMethod,
   writeQueryStatement,
   writeWriteHeader,
-} from '../wire/stream-requests.ts';
+} from '../wire/stream/requests.ts';
+import type { FrameWriter } from '../wire/stream/stream.ts';
 import type { SqlValue } from '../wire/value.ts';
 
 type ClientSession = NonNullable<WriteRequest['session']>;

@@ -12,11 +12,11 @@ import type { OpenThreads, ThreadPool } from '../node/reads/thread-pool.ts';
 import type { NodeStorage } from '../node/recovery/recover.ts';
 import type { OpenApplyThread } from '../node/replica/apply-thread.ts';
 import type { Platform } from '../platform/contract.ts';
+import type { Logger } from '../platform/logger.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import type { Logger } from '../telemetry/logger.ts';
+import type { QuorliteError } from '../util/error.ts';
+import type { TokenFunction } from '../wire/access/token-format.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import type { QuorliteError } from '../wire/error.ts';
-import type { TokenFunction } from '../wire/token-format.ts';
 
 /**
  * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its

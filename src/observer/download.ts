@@ -5,8 +5,8 @@
  */
 import { describeLink, type LinkStatus } from '../flow/contract.ts';
 import type { Platform } from '../platform/contract.ts';
+import { REPORT_AFTER_MS, wholePercent } from '../util/progress.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { REPORT_AFTER_MS, wholePercent } from '../wire/progress.ts';
 import { MIN_CREDIT_BYTES, SLOW_BYTES_PER_SECOND, SLOW_RTT_MS } from './limits.ts';
 
 /** A transfer counts as moving for this long after its last progress, plus two round trips. */

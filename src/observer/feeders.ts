@@ -14,18 +14,18 @@ import { TokenSource } from '../client/remote/token-source.ts';
 import { type LinkStatus, plainLinkStatus } from '../flow/contract.ts';
 import { PartialMessages } from '../flow/partial-messages.ts';
 import type { TimerHandle } from '../platform/contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { readError } from '../wire/result.ts';
+import * as StreamFrame from '../wire/stream/frames.ts';
+import type { LeaderHint, StreamWelcome } from '../wire/stream/handshake.ts';
 import {
   FeedPart,
   type FeedPosition,
   type ObserveRequest,
   readPosition,
   writeObserve,
-} from '../wire/observe.ts';
-import { readError } from '../wire/result.ts';
-import * as StreamFrame from '../wire/stream-frames.ts';
-import type { LeaderHint, StreamWelcome } from '../wire/stream-handshake.ts';
+} from '../wire/stream/observe.ts';
 
 /** Attempts to return to the node of an interrupted download, before other nodes are tried. */
 const RESUME_ATTEMPTS = 2;

@@ -4,9 +4,9 @@
  */
 import type { FreshRequest } from '../node/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { QuorliteError } from '../wire/error.ts';
-import type { FeedPosition } from '../wire/observe.ts';
+import type { FeedPosition } from '../wire/stream/observe.ts';
 import { deadlineMs } from './download.ts';
 import { ASK_AGAIN_MS, POSITION_MS } from './limits.ts';
 import type { Observer } from './observer.ts';

@@ -6,11 +6,11 @@
 import { openMachine } from '../node/replica/open-machine.ts';
 import { randomId } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { engineOf } from '../state-machine/engines.ts';
+import { engineOf } from '../state-machine/database/engines.ts';
 import type { CheckpointContent, Identity } from '../storage/contract.ts';
 import { OBSERVER_MARKER } from '../storage/observer-marker.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { ObserverOptions } from './contract.ts';
 

@@ -8,13 +8,14 @@ import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
+import type { Logger } from '../platform/logger.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { exceedsCpu, isLongEntry } from '../state-machine/cpu-budget.ts';
-import { engineNames, engineOf, needsEngine } from '../state-machine/engines.ts';
-import type { Logger } from '../telemetry/logger.ts';
+import { engineNames, engineOf, needsEngine } from '../state-machine/database/engines.ts';
+import { exceedsCpu, isLongEntry } from '../state-machine/settings/cpu-budget.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import type { Entry, LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import type { LeaderHint } from '../wire/stream/handshake.ts';
 import {
   FeedPart,
   type FeedPosition,
@@ -24,8 +25,7 @@ import {
   readFeedPages,
   readFeedSection,
   readFeedSnapshot,
-} from '../wire/observe.ts';
-import type { LeaderHint } from '../wire/stream-handshake.ts';
+} from '../wire/stream/observe.ts';
 import { Applier, type ApplierDeps } from './applier.ts';
 import { CatchUp } from './catch-up.ts';
 import type { ObserverCounters, ObserverOptions } from './contract.ts';

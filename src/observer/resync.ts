@@ -5,18 +5,18 @@
  */
 
 import type { StateMachine } from '../state-machine/contract.ts';
-import { findEngine, missingEngine } from '../state-machine/engines.ts';
-import { OBSERVED_SECTIONS } from '../state-machine/modules.ts';
-import { must } from '../wire/assert.ts';
+import { findEngine, missingEngine } from '../state-machine/database/engines.ts';
+import { OBSERVED_SECTIONS } from '../state-machine/modules/dispatch.ts';
+import { must } from '../util/assert.ts';
+import { QuorliteError } from '../util/error.ts';
 import { malformed } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
 import {
   type FeedPage,
   type FeedSection,
   type FeedSnapshot,
   type ObserveRequest,
   sectionBit,
-} from '../wire/observe.ts';
+} from '../wire/stream/observe.ts';
 import type { ObserverOptions } from './contract.ts';
 import { HASHES_BYTES_MAX } from './limits.ts';
 import type { ObserverStore } from './observer-store.ts';

@@ -6,7 +6,6 @@
 import { LocalError } from '../client/local-error.ts';
 import { credentialsFor } from '../client/remote/credentials.ts';
 import { DEFAULT_REMOTE_LIMITS } from '../client/remote/limits.ts';
-import { isVolatile } from '../modules/cache/operations.ts';
 import type {
   AdminRequest,
   AppliedChange,
@@ -40,10 +39,11 @@ import { Watchers } from '../node/watchers.ts';
 import { codeOf } from '../node/writes/encode-command.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { knownDateForm } from '../wire/date-text.ts';
+import { knownDateForm } from '../util/date-text.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
+import { isVolatile } from '../wire/modules/cache.ts';
 import { knownNumberBinding } from '../wire/number-binding.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';

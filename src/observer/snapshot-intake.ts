@@ -4,10 +4,10 @@
  */
 import type { PageHasher } from '../../wasm/page-store.ts';
 import type { CheckpointCut, SectionDelta, SnapshotStore } from '../storage/contract.ts';
+import { QuorliteError } from '../util/error.ts';
 import { malformed } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
-import type { FeedPage, FeedSection, FeedSnapshot } from '../wire/observe.ts';
+import type { FeedPage, FeedSection, FeedSnapshot } from '../wire/stream/observe.ts';
 import type { StagedPages } from './staged-pages.ts';
 
 /**

@@ -5,7 +5,7 @@
 import { PAGE_SIZE, type PageBacking } from '../../wasm/page-store.ts';
 import type { FileFolder } from '../platform/files.ts';
 import { openFileBacking, removeFileBacking } from '../storage/page-backing/file.ts';
-import type { FeedPage } from '../wire/observe.ts';
+import type { FeedPage } from '../wire/stream/observe.ts';
 import { STAGED_MEMORY_PAGES } from './limits.ts';
 
 const FILE = 'snapshot.scratch';

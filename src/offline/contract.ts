@@ -9,7 +9,7 @@ import type {
   Row,
   Sql,
 } from '../client/statements.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 

@@ -15,9 +15,9 @@ import { Watchers } from '../node/watchers.ts';
 import type { ObserverFollower, ObserverInside, ObserverOptions } from '../observer/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
+import { hexOf } from '../util/hex.ts';
 import { releaseOf } from '../wire/feature-level.ts';
-import { hexOf } from '../wire/hex.ts';
 import { Op } from '../wire/operation.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
 import {

@@ -1,6 +1,6 @@
 /** The outline of an INSERT statement. Invalid SQL gives some outline, and fails when it runs. */
-import { foldCase } from '../wire/sql-names.ts';
-import { type Token, tokensOf, unquoted } from '../wire/sql-tokenizer.ts';
+import { foldCase } from '../sql/names.ts';
+import { type Token, tokensOf, unquoted } from '../sql/tokenizer.ts';
 
 export interface Insert {
   /** Names are in lower case. */

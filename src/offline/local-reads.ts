@@ -15,8 +15,8 @@ import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { explain } from '../node/reports/explain.ts';
 import { Watchers } from '../node/watchers.ts';
 import type { Platform } from '../platform/contract.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { Overlay } from './overlay.ts';
 
 /** The read gate derives the longest engine call on the event loop from this. */

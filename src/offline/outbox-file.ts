@@ -10,9 +10,9 @@
  * current state replaces it.
  */
 import type { FileFolder, FileHandle } from '../platform/files.ts';
+import { crc32c } from '../util/crc32c.ts';
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
-import { crc32c } from '../wire/crc32c.ts';
-import { QuorliteError } from '../wire/error.ts';
 
 const NAME = 'outbox';
 const NEXT_NAME = 'outbox.new';

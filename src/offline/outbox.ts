@@ -5,8 +5,8 @@
  * one stays until the replica's checkpoint contains it, so that a restart never shows older data.
  */
 import type { FileFolder } from '../platform/files.ts';
+import type { QuorliteError } from '../util/error.ts';
 import { type ByteReader, type ByteWriter, malformed } from '../wire/bytes.ts';
-import type { QuorliteError } from '../wire/error.ts';
 import { list, record, TEXT, UINT } from '../wire/layout.ts';
 import { decodeOutcome } from '../wire/result.ts';
 import { BLOB, NO_POSITION, POSITION, type WritePosition } from '../wire/upload.ts';

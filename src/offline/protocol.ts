@@ -3,8 +3,9 @@
  * one as their result, so they work in-process and between tabs, and can be retried. The node's HTTP and WebSocket
  * listeners do not serve them.
  */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { type Layout, list, record, TEXT, UINT } from '../wire/layout.ts';
 import { decodeOutcome, readError, writeError } from '../wire/result.ts';
 import { BLOB, BOOLEAN, OUTCOMES } from '../wire/upload.ts';

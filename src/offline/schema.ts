@@ -1,9 +1,10 @@
 /** Cached facts about one version of the device's schema, and about the INSERT statements that run on it. */
+
+import { foldCase } from '../sql/names.ts';
+import { splitStatements } from '../sql/statements.ts';
+import { type Token, tokensOf } from '../sql/tokenizer.ts';
 import type { Access } from '../state-machine/capture/access.ts';
 import type { ReadableState } from '../state-machine/contract.ts';
-import { foldCase } from '../wire/sql-names.ts';
-import { splitStatements } from '../wire/sql-statements.ts';
-import { type Token, tokensOf } from '../wire/sql-tokenizer.ts';
 import { type Insert, parseInsert } from './insert-syntax.ts';
 import { readAll } from './replica-reads.ts';
 

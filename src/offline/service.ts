@@ -2,7 +2,7 @@
 import type { Callback, NodeService, QueryRequest, QueryResult } from '../node/contract.ts';
 import type { ObserverService } from '../observer/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
-import { amendError, asQuorliteError, badRequest, QuorliteError } from '../wire/error.ts';
+import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import type { Layout } from '../wire/layout.ts';
 import { encodeOutcome } from '../wire/result.ts';
 import { encode } from '../wire/upload.ts';

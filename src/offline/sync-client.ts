@@ -6,19 +6,19 @@ import { aborted, clientClosed } from '../client/abort.ts';
 import type { FillLimits } from '../client/call-options.ts';
 import type { CallLimits, Driver, WriteOutcome } from '../client/driver.ts';
 import type { CallOptions } from '../client/statements.ts';
-import { ByteWriter } from '../wire/bytes.ts';
 import {
   amendError,
   asQuorliteError,
   badRequest,
   QuorliteError,
   withParsedDetails,
-} from '../wire/error.ts';
-import { Fifo } from '../wire/fifo.ts';
+} from '../util/error.ts';
+import { Fifo } from '../util/fifo.ts';
+import { parseSqliteError } from '../util/sqlite-error-details.ts';
+import { ByteWriter } from '../wire/bytes.ts';
 import type { Layout } from '../wire/layout.ts';
 import { decodeOperation, type Statement, statementsIn } from '../wire/operation.ts';
 import { type CommandOutcome, decodeOutcome } from '../wire/result.ts';
-import { parseSqliteError } from '../wire/sqlite-error-details.ts';
 import { encode, MAX_UPLOAD_WRITES } from '../wire/upload.ts';
 import type { ConflictingWrite, QueuedWrite, RejectedWrite, Sync, SyncStatus } from './contract.ts';
 import {

@@ -5,10 +5,10 @@
 import { backoff } from '../client/remote/limits.ts';
 import type { ObserverInside } from '../observer/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
+import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
+import { REPORT_AFTER_MS, wholePercent } from '../util/progress.ts';
 import { ByteWriter } from '../wire/bytes.ts';
-import { amendError, type ErrorCode, type QuorliteError } from '../wire/error.ts';
 import { writeOperation } from '../wire/operation.ts';
-import { REPORT_AFTER_MS, wholePercent } from '../wire/progress.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import { MAX_UPLOAD_WRITES, OUTCOMES, resultBlob } from '../wire/upload.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';

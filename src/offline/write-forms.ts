@@ -1,6 +1,9 @@
 /** Converts between a write as the application made it and the form in which it is uploaded. */
+
+import { splitStatements } from '../sql/statements.ts';
+import { tokensOf } from '../sql/tokenizer.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
-import { amendError, QuorliteError } from '../wire/error.ts';
 import {
   decodeOperation,
   FLAG_ATOMIC,
@@ -10,8 +13,6 @@ import {
   writeOperation,
 } from '../wire/operation.ts';
 import { decodeOutcome, encodeOutcome, type StatementResult } from '../wire/result.ts';
-import { splitStatements } from '../wire/sql-statements.ts';
-import { tokensOf } from '../wire/sql-tokenizer.ts';
 import type { Write } from './outbox.ts';
 
 /** The single statements of an `execute`, `txn` or `batch`. */

@@ -3,13 +3,13 @@
  * in which the write is uploaded: with column lists, and with checks of its keys.
  */
 
+import { quotedName } from '../sql/names.ts';
+import { tokensOf } from '../sql/tokenizer.ts';
 import type { TracedStatement } from '../state-machine/capture/row-trace.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { amendError, QuorliteError } from '../wire/error.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import { isQueueable, Op, type Statement } from '../wire/operation.ts';
 import { decodeOutcome } from '../wire/result.ts';
-import { quotedName } from '../wire/sql-names.ts';
-import { tokensOf } from '../wire/sql-tokenizer.ts';
 import { seedsEachStatement } from '../wire/upload.ts';
 import { computedKeys, givesAllKeys } from './keys/computed-keys.ts';
 import { GivenKeys } from './keys/given-keys.ts';

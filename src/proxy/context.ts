@@ -3,7 +3,7 @@
 import type { NodeLimits } from '../config/limits.ts';
 import type { PartialMessages } from '../flow/partial-messages.ts';
 import type { SharedPool } from '../node/pools.ts';
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 import type { HealthMonitor } from './cluster/health-monitor.ts';
 import type { Pool } from './cluster/pool.ts';
 import type { Admission } from './local-replica/admission.ts';

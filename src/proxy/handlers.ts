@@ -6,11 +6,11 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { type Duplex, pipeline } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { MESSAGE_EXTRA_BYTES } from '../api/stream/limits.ts';
+import type { Logger } from '../platform/logger.ts';
 import { RAFT_SOCKET_OPTIONS } from '../runtime/node/links.ts';
 import { refuseSocket, type UpgradeHandler } from '../runtime/node/upgrade.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { QuorliteError } from '../wire/error.ts';
-import { STREAM_PATH } from '../wire/stream.ts';
+import { QuorliteError } from '../util/error.ts';
+import { STREAM_PATH } from '../wire/stream/stream.ts';
 import { clusterUnreachable, type ProxyContext } from './context.ts';
 import { forward } from './http/forward.ts';
 import { forwardedHeaders } from './http/headers.ts';

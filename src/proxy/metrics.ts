@@ -5,11 +5,11 @@
 import { metricsText, PROMETHEUS_TEXT } from '../api/routes/metrics.ts';
 import type { HostPort } from '../config/address.ts';
 import type { Metric } from '../node/contract.ts';
+import { sample } from '../node/metrics/monitor.ts';
 import { listenHttp } from '../runtime/node/server.ts';
 import type { UpgradeHandler } from '../runtime/node/upgrade.ts';
 import type { NodeServer } from '../runtime/servers/listening.ts';
-import { sample } from '../telemetry/monitor.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { ProxyContext } from './context.ts';
 import { refuse } from './http/response.ts';
 import { pathOf } from './http/routing.ts';

@@ -4,9 +4,9 @@
  */
 import { servesTls } from '../config/tls.ts';
 import type { ResolvedTls } from '../config/tls-config.ts';
+import type { Logger } from '../platform/logger.ts';
 import { openTls, type Tls } from '../runtime/tls/tls.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { LOGIN_MS } from './limits.ts';
 import type { Trust } from './upstream/upstream.ts';
 

@@ -1,7 +1,7 @@
 /** The proxy's request and WebSocket counters. */
 import type { Metric } from '../node/contract.ts';
-import { Histogram } from '../telemetry/metrics/histogram.ts';
-import { sample } from '../telemetry/monitor.ts';
+import { Histogram } from '../node/metrics/histogram.ts';
+import { sample } from '../node/metrics/monitor.ts';
 
 export class Traffic {
   /** Attempts at HTTP requests beyond the first. */

@@ -2,7 +2,7 @@
  * The follower's handling of appends, heartbeats and snapshots (rules R1 to R3, R5, R13, S2, S3,
  * S7).
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
 import { type Message, MessageType } from '../wire/message.ts';

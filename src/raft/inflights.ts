@@ -1,5 +1,5 @@
 /** Flow control: the window of appends that a follower has not yet acknowledged (rule R7). */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 
 /** A ring buffer of (last index, bytes), in ascending order of index. */

@@ -7,7 +7,7 @@
  * `accepted` is the last entry handed to storage, `stable` the last durable one, and `dispatched`
  * the last one handed to the state machine.
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import { type Entry, EntryKind, type LogIndex, type Term } from '../wire/entry.ts';
 import type { RaftStart } from './contract.ts';
 

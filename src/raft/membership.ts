@@ -3,7 +3,7 @@
  * voters goes through a joint configuration (rule M3). A change of only learners or addresses takes
  * one step.
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import {
   EMPTY_MEMBERSHIP,

@@ -1,5 +1,5 @@
 /** The leader's replication state for one follower (rule R4). */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import type { ProgressView, RaftLimits } from './contract.ts';
 import { Inflights } from './inflights.ts';

@@ -2,7 +2,7 @@
  * Quorum arithmetic for votes and log indexes. A joint configuration needs a majority of both
  * halves (Raft dissertation, section 4.3). An empty `outgoing` half is ignored.
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
 

@@ -11,7 +11,7 @@
  *
  * The rules of each role are functions over the shared state in `core.ts`. Rule ids refer to docs/consensus.md.
  */
-import { assert, unreachable } from '../wire/assert.ts';
+import { assert, unreachable } from '../util/assert.ts';
 import {
   type Entry,
   EntryKind,

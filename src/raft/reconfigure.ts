@@ -2,7 +2,7 @@
  * Membership changes: admits proposals, activates committed entries, and notifies removed replicas
  * (rules M1 to M11).
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import { type Entry, EntryKind, entryPayload, type ReplicaId } from '../wire/entry.ts';
 import type { Membership, MembershipEntry } from '../wire/membership.ts';
 import { decodeMembershipEntry } from '../wire/membership-encoding.ts';

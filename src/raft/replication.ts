@@ -2,7 +2,7 @@
  * The leader's side of replication: sends appends and heartbeats, handles responses, advances the
  * commit index and checks the quorum (rules R4 to R14, P6).
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 import type { Core } from './core.ts';

@@ -1,5 +1,5 @@
 /** Transitions between follower, pre-candidate, candidate and leader. */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import { EntryKind, makeEntry, type ReplicaId, type Term } from '../wire/entry.ts';
 import type { Core } from './core.ts';
 import { replicasOf } from './membership.ts';

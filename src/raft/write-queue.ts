@@ -2,7 +2,7 @@
  * Tracks storage writes in progress, and holds the messages that must wait until they are durable
  * (rules E1, D2, D4).
  */
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 

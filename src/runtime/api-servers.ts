@@ -14,10 +14,10 @@ import { proofsOfSecrets } from '../api/stream/token-proofs.ts';
 import { createEmbeddedClient } from '../client/embedded.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
+import type { Monitor } from '../node/metrics/monitor.ts';
 import type { Platform } from '../platform/contract.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { Monitor } from '../telemetry/monitor.ts';
-import type { Stretch } from '../wire/token-proof.ts';
+import type { Logger } from '../platform/logger.ts';
+import type { Stretch } from '../wire/access/token-proof.ts';
 import { VERSION } from './version.ts';
 
 export interface ApiServers {

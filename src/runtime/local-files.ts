@@ -2,7 +2,7 @@
  * File access for the ORM migrators. It avoids importing `node:fs`, which would break bundles for
  * Workers and browsers.
  */
-import { badRequest, QuorliteError } from '../wire/error.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 
 interface Files {
   readFileSync(path: string, encoding: 'utf8'): string;

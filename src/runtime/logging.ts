@@ -4,7 +4,7 @@ import type { NodeService } from '../node/contract.ts';
 import { type StatementHooks, withStatementLog } from '../node/reports/statement-log.ts';
 import { refusingFunctions } from '../node/writes/schema-functions.ts';
 import type { Platform } from '../platform/contract.ts';
-import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
+import { createLogger, type LogFields, type Logger } from '../platform/logger.ts';
 
 /** A runtime's log output, with its default format. */
 export interface LogOutput {

@@ -5,9 +5,9 @@
 import { configError } from '../config/config-error.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
+import { Monitor, sample } from '../node/metrics/monitor.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
-import { Monitor, sample } from '../telemetry/monitor.ts';
 import { VERSION } from './version.ts';
 
 export function openMonitor(

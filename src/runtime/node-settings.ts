@@ -2,7 +2,7 @@
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeOptions } from '../node/node-options.ts';
 import type { ObserverOptions } from '../observer/contract.ts';
-import { must } from '../wire/assert.ts';
+import { must } from '../util/assert.ts';
 
 /**
  * Whether a node accepts peer connections on a server that is not its own, which may be public. Without `secretRaft`

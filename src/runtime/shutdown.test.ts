@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { NodeService } from '../node/contract.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import { createLifecycle, type ShutdownHooks } from './shutdown.ts';
 
 const failure = new QuorliteError('STORAGE_FAILED', 'the storage does not close');

@@ -3,7 +3,7 @@
  * node, release resources.
  */
 import type { NodeService } from '../node/contract.ts';
-import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../util/error.ts';
 
 /** The runtime's steps in a shutdown. */
 export interface ShutdownHooks {

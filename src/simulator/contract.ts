@@ -5,11 +5,11 @@
  * calls (no `import()`, no WebCrypto).
  */
 import type { Engine } from '../../wasm/engine.ts';
+import type { Message } from '../api/modules/webhooks/post.ts';
 import type { Client } from '../client/contract.ts';
-import type { ConnectOptions } from '../client/remote/connect.ts';
-import type { TokenOptions } from '../modules/tokens/client.ts';
-import type { Message } from '../modules/webhooks/post.ts';
+import type { TokenOptions } from '../client/modules/tokens.ts';
 import type { OfflineNode } from '../offline/contract.ts';
+import type { ConnectOptions } from '../runtime/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';

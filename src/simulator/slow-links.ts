@@ -6,7 +6,7 @@
 import type { Client } from '../client/contract.ts';
 import type { PathOptions } from '../runtime/virtual/contract.ts';
 import type { Random } from '../runtime/virtual/random.ts';
-import { equalBytes } from '../wire/equal-bytes.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
 import type { Cluster } from './cluster/cluster.ts';
 import type { Machine } from './cluster/machine.ts';
 import { demand } from './contract.ts';

@@ -2,7 +2,7 @@
  * Runs the workloads of a simulation: creates their contexts, and starts, stops and checks them.
  */
 import type { Client } from '../client/contract.ts';
-import { connect } from '../client/remote/connect.ts';
+import { connect } from '../runtime/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { Cluster } from './cluster/cluster.ts';
 import { DeviceMachine } from './cluster/device.ts';

@@ -10,9 +10,9 @@ import type {
   CheckpointMeta,
   SectionDelta,
 } from '../storage/contract.ts';
-import { AssertionError } from '../wire/assert.ts';
+import { AssertionError } from '../util/assert.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { QuorliteError } from '../wire/error.ts';
 import type { FrozenState } from './contract.ts';
 import type { FrozenModule, ModuleMark, StateModule } from './state-module.ts';
 

@@ -27,13 +27,13 @@ import type { Steps } from '../wire/long-result.ts';
 import type { Membership } from '../wire/membership.ts';
 import type { Column, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
-import type { OutcomeListener } from './admission.ts';
 import type { EntryThread } from './database/offload.ts';
 import type { TrialEnd, TrialRequest } from './database/trial.ts';
-import type { DatabaseExport } from './export.ts';
-import type { Modules } from './modules.ts';
-import type { PendingRead } from './pending-read.ts';
-import type { ClusterSettings } from './settings.ts';
+import type { Modules } from './modules/dispatch.ts';
+import type { PendingRead } from './modules/pending-read.ts';
+import type { DatabaseExport } from './reads/export.ts';
+import type { OutcomeListener } from './sessions/admission.ts';
+import type { ClusterSettings } from './settings/settings.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
 
 /** The SQL engines of a node. The log decides which one is in force. */
@@ -80,7 +80,7 @@ export type { OutcomeListener };
 export interface ReadRequest {
   readonly sql: string;
   readonly params?: Params<BoundValue> | undefined;
-  /** The tables that it may touch (`wire/scope.ts`); absent: all. */
+  /** The tables that it may touch (`wire/access/scope.ts`); absent: all. */
   readonly scope?: string | undefined;
   /**
    * Default: `ordinary`. With `inline`, a statement that may be slow to compile throws

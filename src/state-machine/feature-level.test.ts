@@ -10,7 +10,7 @@ import { EntryKind, makeEntry } from '../wire/entry.ts';
 import { encodeLevelChange, FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { StateMachine } from './contract.ts';
-import { SETTINGS } from './settings.ts';
+import { SETTINGS } from './settings/settings.ts';
 
 const [, NEWEST] = FEATURE_LEVELS;
 

@@ -19,13 +19,12 @@ import { createMemoryPageStore, restoreMemoryPageStore } from '../../wasm/page-s
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { PageStore, PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointContent, CheckpointCut } from '../storage/contract.ts';
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import { decodeEngineChange } from '../wire/engine-change.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
 import type { SqlValue } from '../wire/value.ts';
-import { Admission, Verdict } from './admission.ts';
 import { Checkpoints, pagesOf, restoreModules } from './checkpoint.ts';
 import type {
   DetachedRead,
@@ -40,22 +39,23 @@ import type {
   StateMachineOptions,
 } from './contract.ts';
 import { Database } from './database/database.ts';
+import { engineOf, findEngine, missingEngine, needsEngine } from './database/engines.ts';
 import type { EntryThread } from './database/offload.ts';
 import { inProcessThread } from './database/offload-worker.ts';
 import { TableMarks } from './database/table-marks.ts';
 import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
-import { engineOf, findEngine, missingEngine, needsEngine } from './engines.ts';
-import { type DatabaseExport, exportDatabase } from './export.ts';
-import { Keys } from './idempotency-keys.ts';
-import { Modules } from './modules.ts';
+import { Modules } from './modules/dispatch.ts';
+import { type DatabaseExport, exportDatabase } from './reads/export.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
-import { RetainedResults } from './result-sizes.ts';
+import { Admission, Verdict } from './sessions/admission.ts';
+import { Keys } from './sessions/idempotency-keys.ts';
+import { RetainedResults } from './sessions/result-sizes.ts';
 import { Sessions } from './sessions/sessions.ts';
-import { Settings } from './settings-state.ts';
-import { SkippedCommandLog } from './skipped-commands.ts';
+import { SkippedCommandLog } from './sessions/skipped-commands.ts';
+import { Settings } from './settings/state.ts';
 import type { StateModule } from './state-module.ts';
 import { type ApplyScheduler, Pace, type Sliced } from './time-slicing.ts';
-import { validateOperation } from './validate.ts';
+import { validateOperation } from './validation/validate.ts';
 
 /** Opens a state machine, empty or from a checkpoint of any engine. Throws `CORRUPT` for an inconsistent checkpoint. */
 export function openStateMachine(options: StateMachineOptions): StateMachine {

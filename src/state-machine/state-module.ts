@@ -1,5 +1,5 @@
 /** The interface of replicated state that owns one section of the checkpoint. */
-import type { ClusterSettings } from './settings.ts';
+import type { ClusterSettings } from './settings/settings.ts';
 
 export type SectionPair = readonly [key: Uint8Array, value: Uint8Array];
 /** A changed pair; null deletes. */

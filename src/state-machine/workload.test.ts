@@ -6,7 +6,7 @@ import type { Engine } from '../../wasm/engine.ts';
 import { FUEL_PER_STEP } from '../../wasm/limits.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { Operation } from '../wire/operation.ts';
-import { DEFAULT_SETTINGS } from './settings.ts';
+import { DEFAULT_SETTINGS } from './settings/settings.ts';
 
 /** Ordinary tables replace the virtual ones that an engine lacks. */
 const { fts5, rtree } = engineUnderTest().capabilities;

@@ -4,8 +4,8 @@
  */
 import type { PageImages } from '../../wasm/page-store.ts';
 import type { HardState, StorageWrite } from '../raft/contract.ts';
+import type { QuorliteError } from '../util/error.ts';
 import type { Entry, LogIndex, ReplicaId, Term } from '../wire/entry.ts';
-import type { QuorliteError } from '../wire/error.ts';
 import type { Membership } from '../wire/membership.ts';
 
 /** Decides whether an append completes before or after its sync (rules D2, D12). */

@@ -1,6 +1,6 @@
 /** File helpers: complete reads and writes, atomic replacement, and conversion of disk errors. */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 
 /**
  * Writes all of `bytes`, continuing after short writes. Throws `FileError` if a write makes no

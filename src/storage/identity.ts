@@ -6,10 +6,10 @@
  * the payload, payload.
  */
 import { FileError, type FileFolder } from '../platform/files.ts';
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
+import { crc32c } from '../util/crc32c.ts';
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, readCounted } from '../wire/bytes.ts';
-import { crc32c } from '../wire/crc32c.ts';
-import { QuorliteError } from '../wire/error.ts';
 import type { Identity, IdentityStore } from './contract.ts';
 import { corruptFile, readWhole, replaceFile, storageFailed } from './file-io.ts';
 import { IDENTITY_BYTES_MAX } from './limits.ts';

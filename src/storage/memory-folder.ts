@@ -7,7 +7,7 @@
  * has chosen which unsynced writes and sectors reached the disk anyway.
  */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
-import { assert, must } from '../wire/assert.ts';
+import { assert, must } from '../util/assert.ts';
 
 /** The unit of an atomic disk write. */
 export const SECTOR_BYTES = 512;

@@ -1,6 +1,6 @@
 /** An in-memory log, for nodes without storage and for tests. */
 import type { StorageWrite } from '../raft/contract.ts';
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { LogStore, RecoveredLog } from './contract.ts';
 

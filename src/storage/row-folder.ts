@@ -6,7 +6,7 @@
  * output gates hold all messages until they are durable.
  */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
 import { ROW_CHUNK_BYTES } from './limits.ts';
 import type { RowParam, RowStorage } from './page-backing/rows.ts';
 import { blobOf, type FoundRow, numberOf } from './row-storage.ts';

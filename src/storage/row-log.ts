@@ -7,9 +7,9 @@
  * D1, D2). If the commit fails later, the platform resets the object.
  */
 import type { StorageWrite } from '../raft/contract.ts';
-import { assert } from '../wire/assert.ts';
+import { assert } from '../util/assert.ts';
+import { type Outcome, QuorliteError } from '../util/error.ts';
 import { type Entry, type LogIndex, readEntry, type Term } from '../wire/entry.ts';
-import { type Outcome, QuorliteError } from '../wire/error.ts';
 import type { LogStore, RecoveredLog } from './contract.ts';
 import { ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
 import type { RowStorage } from './page-backing/rows.ts';

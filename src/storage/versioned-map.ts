@@ -10,7 +10,7 @@
  *
  * Values are never copied, so a value that a fork can see must not be modified in place.
  */
-import { assert, must } from '../wire/assert.ts';
+import { assert, must } from '../util/assert.ts';
 import { VERSIONED_MAP_SWEEP } from './limits.ts';
 import { ShardedMap } from './sharded-map.ts';
 

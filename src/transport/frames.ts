@@ -17,8 +17,9 @@
  * could commit an entry without a quorum. The checksum covers the first part of a frame. The later
  * parts are entries and chunks, which have end-to-end checksums of their own.
  */
+
+import { crc32c } from '../util/crc32c.ts';
 import { Slabs } from '../wire/bytes.ts';
-import { crc32c } from '../wire/crc32c.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 
 export const FRAME_HEADER_BYTES = 36;

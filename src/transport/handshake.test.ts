@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { equalBytes } from '../wire/equal-bytes.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
 import type { Hello } from './contract.ts';
 import {
   commonProtocol,

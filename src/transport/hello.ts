@@ -1,6 +1,7 @@
 /** Encoding of a `Hello`. Later releases append fields, and readers ignore trailing bytes. */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
 import { FIRST_LEVELS } from '../wire/feature-level.ts';
 import type { Hello } from './contract.ts';
 

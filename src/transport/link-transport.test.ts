@@ -4,8 +4,8 @@ import { virtualMedium } from '../../test/conformance/virtual-medium.ts';
 import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { Dialer } from '../platform/links.ts';
+import { silentLogger } from '../platform/logger.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
-import { silentLogger } from '../telemetry/logger.ts';
 import type { Hello, Transport } from './contract.ts';
 import { createLinkTransport } from './link-transport.ts';
 

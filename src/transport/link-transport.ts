@@ -14,8 +14,8 @@ import { flowRuntime, type LinkStatus } from '../flow/contract.ts';
 import { PartialMessages } from '../flow/partial-messages.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../platform/links.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { assert, must } from '../wire/assert.ts';
+import type { Logger } from '../platform/logger.ts';
+import { assert, must } from '../util/assert.ts';
 import type { ReplicaId } from '../wire/entry.ts';
 import {
   type Hello,

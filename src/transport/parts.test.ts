@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
+import { silentLogger } from '../platform/logger.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
-import { silentLogger } from '../telemetry/logger.ts';
 import type { Hello, Peer, Transport } from './contract.ts';
 import { FRAME_HEADER_BYTES, FrameKind, frameDefect, framePayload } from './frames.ts';
 import { createLinkTransport } from './link-transport.ts';

@@ -7,8 +7,8 @@ import { Flow } from '../flow/flow.ts';
 import type { PartialMessages } from '../flow/partial-messages.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Link } from '../platform/links.ts';
-import { assert } from '../wire/assert.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { assert } from '../util/assert.ts';
+import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type Hello, type Lane, SILENT, type TransportStats } from './contract.ts';
 import {
   clustersAgree,

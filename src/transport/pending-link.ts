@@ -3,9 +3,9 @@
  */
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Link, LinkEvents, LinkProblem } from '../platform/links.ts';
-import { must } from '../wire/assert.ts';
-import { equalBytes } from '../wire/equal-bytes.ts';
-import { QuorliteError } from '../wire/error.ts';
+import { must } from '../util/assert.ts';
+import { equalBytes } from '../util/equal-bytes.ts';
+import { QuorliteError } from '../util/error.ts';
 import type { Hello } from './contract.ts';
 import {
   FrameKind,

@@ -3,7 +3,7 @@
  * integers up to 2^53 − 1 are LEB128 varints (`uint`) or eight bytes (`u53`). Only `int64` uses
  * BigInt.
  */
-import { badRequest, type QuorliteError } from './error.ts';
+import { badRequest, type QuorliteError } from '../util/error.ts';
 
 /** The subject of error messages about a statement's SQL. */
 export const SQL_TEXT = 'the SQL text';

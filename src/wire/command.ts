@@ -16,9 +16,10 @@
  * An `execute` omits its SQL if it equals the last SQL in the entry (`FLAG_REPEATS_SQL`). Batches
  * often repeat one statement, so this halves the log and the network traffic.
  */
+
+import type { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, type Slabs, type SqlDeduplicator } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
-import type { QuorliteError } from './error.ts';
 import { FLAG_REPEATS_SQL, Op } from './operation.ts';
 import { readError, writeError } from './result.ts';
 

@@ -14,10 +14,10 @@
  *    28  u32  reserved, 0
  *    32  …    payload
  */
-import { assert } from './assert.ts';
+import { assert } from '../util/assert.ts';
+import { crc32c } from '../util/crc32c.ts';
+import { QuorliteError } from '../util/error.ts';
 import { getU53, setU53 } from './bytes.ts';
-import { crc32c } from './crc32c.ts';
-import { QuorliteError } from './error.ts';
 import type { Steps } from './long-result.ts';
 
 /** A position in the log; the first entry has index 1. */

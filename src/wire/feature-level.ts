@@ -17,8 +17,9 @@
  * statement of an offline write, dependent offline writes, the cluster id in webhook messages,
  * a VACUUM that keeps rowids |
  */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 
 /** Oldest and newest level that a release can apply. */
 export type LevelRange = readonly [oldest: number, newest: number];

@@ -3,9 +3,9 @@
  * (decision 0030).
  */
 
+import { foldCase } from '../sql/names.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { flagged, type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
-import { foldCase } from './sql-names.ts';
 
 /**
  * The single-row table of an unfinished import. All of the import's objects start with this name.

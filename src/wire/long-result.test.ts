@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 import { isLongOutcome, readLongOutcome, type Steps, writeLongOutcome } from './long-result.ts';
 import { type CommandOutcome, encodeOutcome, type StatementResult } from './result.ts';
 

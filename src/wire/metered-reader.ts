@@ -1,6 +1,7 @@
 /** Bounds the memory of decoding a client's bytes: an empty blob takes two bytes, and 200 once decoded. */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 
 /** Enough for the most parameters that SQLite accepts, even if all are blobs. */
 export const STATEMENT_OVERHEAD_BYTES: number = 8 * 1024 * 1024;

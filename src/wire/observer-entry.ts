@@ -10,7 +10,8 @@
  * checksum.
  */
 
-import { holdsSecrets } from '../modules/operations.ts';
+import { QuorliteError } from '../util/error.ts';
+import { tablesPart } from './access/scope.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import {
   type CommandExtras,
@@ -30,9 +31,8 @@ import {
   makeEntry,
   stampEntry,
 } from './entry.ts';
-import { QuorliteError } from './error.ts';
+import { holdsSecrets } from './modules/operations.ts';
 import { FIRST_MODULE_CODE, FLAG_REPEATS_SQL, Op, runsSql } from './operation.ts';
-import { tablesPart } from './scope.ts';
 
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
 /** Minimum size of a command: three varints, flags and length. */

@@ -3,8 +3,9 @@
  * calls. The same bytes travel from the client through the log to every replica, so they are
  * encoded once.
  */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
 import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { errorAtStatement } from './parameter-input.ts';
@@ -42,7 +43,7 @@ export const Op = {
   settings: 24,
 } as const;
 /**
- * Codes from here on belong to modules (`src/modules`). Their arguments follow, encoded as
+ * Codes from here on belong to modules (`wire/modules`). Their arguments follow, encoded as
  * parameters.
  */
 export const FIRST_MODULE_CODE = 32;

@@ -2,7 +2,7 @@
  * Helpers for user-supplied parameters: recognises binary values, and builds errors for invalid
  * ones.
  */
-import { amendError, type ErrorDetails, QuorliteError } from './error.ts';
+import { amendError, type ErrorDetails, QuorliteError } from '../util/error.ts';
 
 /** A plain object or interface with one property per named parameter. Excludes arrays, dates, maps, promises and functions. */
 export type NamedInput = object & {

@@ -1,7 +1,7 @@
 /** Results of reads and writes, and their encoding. */
 
+import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, readCounted, repeated } from './bytes.ts';
-import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from './error.ts';
 import { list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { readValue, type SqlValue, writeValue } from './value.ts';
 import { readCell, writeCell } from './whole-reals.ts';

@@ -3,8 +3,9 @@
  * are routed like writes through any node, observer or proxy, but the leader handles them directly.
  * Only a commit is logged, as the transaction's transcript.
  */
+
+import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 import { COMMIT_CODE, STEP_CODE } from './operation.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from './result.ts';
 import { type Params, writeParams } from './value.ts';

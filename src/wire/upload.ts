@@ -8,8 +8,9 @@
  * The result is one row with one blob: the encoded outcome of each write, as a list of blobs. It may cover only the
  * first writes.
  */
+
+import { QuorliteError } from '../util/error.ts';
 import { type ByteReader, ByteWriter, malformed } from './bytes.ts';
-import { QuorliteError } from './error.ts';
 import { type Layout, list, record, TEXT, UINT } from './layout.ts';
 import { encodeOutcome, type OperationResult } from './result.ts';
 

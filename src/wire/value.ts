@@ -2,6 +2,8 @@
  * SQL values and parameters: conversion from JavaScript, and their encoding as a tag byte followed
  * by the value.
  */
+
+import { badRequest, type QuorliteError } from '../util/error.ts';
 import {
   type ByteReader,
   type ByteWriter,
@@ -9,7 +11,6 @@ import {
   refuseLoneSurrogates,
   repeated,
 } from './bytes.ts';
-import { badRequest, type QuorliteError } from './error.ts';
 import {
   bytesOf,
   errorAtParameter,

@@ -2,7 +2,7 @@
  * Reads libSQL's vector formats outside the engine. A float32 vector is its little-endian elements.
  * The other formats have an odd length, and end with their type code.
  */
-import { badRequest } from './error.ts';
+import { badRequest } from '../util/error.ts';
 
 const VECTOR_TYPE = /^(?:F(?:1BIT|8|B?16|32|64)_BLOB|FLOAT(?:1BIT|8|B?16|32|64))\s*\(\s*\d+\s*\)$/i;
 const TYPE = { f32: 1, f64: 2, bit: 3, f8: 4, f16: 5, bf16: 6 } as const;

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { anyText } from '../../test/kit/any-text.ts';
 import { quickText } from '../runtime/servers/fast-utf8.ts';
 import { runToCompletion } from '../state-machine/time-slicing.ts';
+import { ERROR_CODES, QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, useNativeUtf8 } from './bytes.ts';
 import { BatchBuilder, decodeCommand, readBatchHeader, readCommand } from './command.ts';
 import {
@@ -15,7 +16,6 @@ import {
   verifyEntry,
   verifyInSteps,
 } from './entry.ts';
-import { ERROR_CODES, QuorliteError } from './error.ts';
 import { encodeLongText, readLongText } from './long-text.ts';
 import {
   decodeMembership,

@@ -1,7 +1,7 @@
 /** The audit log reports statements that fail inside a request that succeeds, on every protocol. */
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Client, connect, type RunningNode, startNode } from '../../src/exports/index.ts';
-import type { LogFields } from '../../src/telemetry/logger.ts';
+import type { LogFields } from '../../src/platform/logger.ts';
 import { all, ask, codeOf, SECRET } from './kit.ts';
 
 const DUPLICATE = 'INSERT INTO t VALUES (1)';

@@ -5,7 +5,7 @@ import { jwksVerifier } from '../../src/api/access/credentials/jwks.ts';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
 import type { NodeService } from '../../src/node/contract.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import { gateOf } from '../support/gates.ts';

@@ -1,8 +1,8 @@
 /** Shared helpers for the access control tests. */
 import { NodeGate } from '../../src/api/access/authentication.ts';
 import type { Client } from '../../src/client/contract.ts';
+import type { TokenOptions } from '../../src/client/modules/tokens.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
-import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
 import type { VirtualMember } from '../kit/virtual-cluster.ts';
 

@@ -1,9 +1,9 @@
 /** Per-token quotas on open resources and on the size of result pages, in virtual time. */
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { decodePage } from '../../src/modules/changes/decode.ts';
-import { CHANGES } from '../../src/modules/changes/operations.ts';
+import { decodePage } from '../../src/client/modules/changes/decode.ts';
 import type { Rows } from '../../src/wire/live.ts';
+import { CHANGES } from '../../src/wire/modules/changes/operations.ts';
 import type { BoundValue } from '../../src/wire/value.ts';
 import { codeOf, first, gateAt, SECRET, type Secured, secured } from './kit.ts';
 

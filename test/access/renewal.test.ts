@@ -6,7 +6,7 @@ import { overHttp } from '../../src/client/remote/http-driver.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import type { TokenFunction } from '../../src/wire/token-format.ts';
+import type { TokenFunction } from '../../src/wire/access/token-format.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { Provider } from './jwt-provider.ts';
 import { codeOf, SECRET } from './kit.ts';

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { expect } from 'vitest';
 import WebSocket from 'ws';
-import { writeObserve } from '../../src/wire/observe.ts';
-import { FrameWriter, STREAM_MEDIA_TYPE } from '../../src/wire/stream.ts';
-import * as StreamFrame from '../../src/wire/stream-frames.ts';
+import * as StreamFrame from '../../src/wire/stream/frames.ts';
+import { writeObserve } from '../../src/wire/stream/observe.ts';
+import { FrameWriter, STREAM_MEDIA_TYPE } from '../../src/wire/stream/stream.ts';
 import { ask, first } from './kit.ts';
 
 /**

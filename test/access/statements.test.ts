@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { StatementList } from '../../src/node/statements-contract.ts';
+import type { LogFields } from '../../src/platform/logger.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import type { LogFields } from '../../src/telemetry/logger.ts';
 import { runHere } from '../support/cli.ts';
 
 const SECRET = 'the API secret of this suite';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
 import { connect } from '../../src/exports/index.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { readGrant } from '../../src/wire/grant.ts';
+import { readGrant } from '../../src/wire/access/grant.ts';
 import { boundsOf } from '../../ui/console/logic/grant-labels.ts';
 import { runHere } from '../support/cli.ts';
 import { ask, codeOf, SECRET, secured } from './kit.ts';

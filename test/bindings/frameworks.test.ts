@@ -12,7 +12,7 @@ import type { QuorliteSource, SyncStatus } from '../../src/bindings/contract.ts'
 import type { Client } from '../../src/client/contract.ts';
 import { sql } from '../../src/client/sql.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type { BrowserApp, Props, ServerApp } from './apps/contract.ts';
 import { bundle, VERSIONS } from './bundle.ts';
 import { spyOn } from './spy.ts';

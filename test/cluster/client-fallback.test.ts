@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
-import type { ConnectOptions } from '../../src/client/remote/connect.ts';
+import type { ConnectOptions } from '../../src/runtime/connect.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';

@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ref } from '../../src/client/ref.ts';
-import { connect } from '../../src/client/remote/connect.ts';
 import { overHttp } from '../../src/client/remote/http-driver.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { sql } from '../../src/client/sql.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 

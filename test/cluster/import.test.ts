@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { checkWrite } from '../../src/api/access/guard/rights.ts';
-import { connect } from '../../src/client/remote/connect.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, scratch, sqlite3 } from '../export/kit.ts';
 import {
   bigDump,

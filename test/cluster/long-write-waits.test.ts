@@ -19,7 +19,7 @@ import type { Client } from '../../src/client/contract.ts';
 import type { ConnectOptions } from '../../src/client/remote/remote-client.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
-import type { TokenLimits } from '../../src/wire/grant.ts';
+import type { TokenLimits } from '../../src/wire/access/grant.ts';
 import { hardStepLimit } from '../../wasm/limits.ts';
 import {
   eventually,

@@ -5,15 +5,15 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type LinkProfile, SlowLink } from '../../bench/slow-link.mjs';
-import { connect } from '../../src/client/remote/connect.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { webRuntime } from '../../src/client/remote/web-runtime.ts';
 import { connectRqlite } from '../../src/client/rqlite/connect.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { type ProxyOptions, startProxy } from '../../src/proxy/proxy.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { watchConnections } from '../../src/runtime/node/connections.ts';
 import { connect as connectOnNode } from '../../src/runtime/servers/connect.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { ProcessCluster } from '../kit/process-cluster.ts';
 
 /** Takes five seconds on `SLOW`. */

@@ -1,7 +1,7 @@
 /** Client suite: structured details of constraint violations. */
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { Constraint } from '../../src/wire/constraint.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { Constraint } from '../../src/util/constraint.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 

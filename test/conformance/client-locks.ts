@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import type { Lock } from '../../src/modules/locks/client.ts';
+import type { Lock } from '../../src/client/modules/locks/client.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 

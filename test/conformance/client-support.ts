@@ -1,6 +1,6 @@
 /** Helpers of the client suite. */
 import { expect } from 'vitest';
-import { type ErrorCode, QuorliteError } from '../../src/wire/error.ts';
+import { type ErrorCode, QuorliteError } from '../../src/util/error.ts';
 
 /** Returns the error with which a promise rejects. */
 export async function failure(promise: Promise<unknown>): Promise<QuorliteError> {

@@ -3,7 +3,7 @@
  * present or after an index.
  */
 import { describe, expect, test } from 'vitest';
-import type { TopicEvent } from '../../src/modules/topics/client.ts';
+import type { TopicEvent } from '../../src/client/modules/topics/client.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 

@@ -4,7 +4,7 @@ import type { IntegerMode } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
 import { sql } from '../../src/client/sql.ts';
 import { toDate } from '../../src/client/to-date.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import type { Params, SqlInput, SqlValue } from '../../src/wire/value.ts';
 import { toVector } from '../../src/wire/vector-value.ts';
 import type { ClientFixture } from './client.ts';

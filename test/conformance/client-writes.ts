@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { sql } from '../../src/client/sql.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 

@@ -1,6 +1,6 @@
 /** Conformance suite for page stores. Call `testPageStore` from the store's test file. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { crc32c } from '../../src/wire/crc32c.ts';
+import { crc32c } from '../../src/util/crc32c.ts';
 import {
   type HashHalves,
   PAGE_SIZE,

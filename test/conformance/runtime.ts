@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
-import { connect } from '../../src/client/remote/connect.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { nextEvents, sentEvents } from '../kit/feed-reader.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';

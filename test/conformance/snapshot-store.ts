@@ -9,7 +9,7 @@ import type {
   SnapshotReceiver,
   SnapshotStore,
 } from '../../src/storage/contract.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { wait } from './log-store.ts';

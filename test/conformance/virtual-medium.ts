@@ -1,9 +1,9 @@
 /** The virtual network as a transport medium. */
 
 import type { Link, LinkEvents } from '../../src/platform/links.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import type { Transport } from '../../src/transport/contract.ts';
 import {
   createLinkTransport,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ERROR_CODES, QuorliteError } from '../../src/wire/error.ts';
+import { ERROR_CODES, QuorliteError } from '../../src/util/error.ts';
 import { ROOT } from '../tidy/source.ts';
 
 const page = readFileSync(join(ROOT, 'docs/reference/errors.md'), 'utf8');

@@ -8,8 +8,8 @@ import { describe, expect, test } from 'vitest';
 import { ExitCode } from '../../src/cli/command.ts';
 import { quorliteCommand } from '../../src/cli/quorlite.ts';
 import { NODE_LIMITS } from '../../src/config/limits.ts';
-import { SETTINGS } from '../../src/state-machine/settings.ts';
-import { ERROR_STATUS } from '../../src/wire/error.ts';
+import { SETTINGS } from '../../src/state-machine/settings/settings.ts';
+import { ERROR_STATUS } from '../../src/util/error.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 import { ROOT } from '../tidy/source.ts';
 import { documents } from './blocks.ts';
@@ -127,11 +127,11 @@ describe('names', () => {
     // Some metrics exist only with a configuration that this node lacks.
     const source = [
       'node/reports/metric-help',
-      'modules/metric-help',
+      'wire/modules/metric-help',
       'api/request-counter',
       'api/routes/metrics',
-      'telemetry/monitor',
-      'telemetry/metrics/requests',
+      'node/metrics/monitor',
+      'node/metrics/requests',
       'runtime/monitoring',
       'runtime/servers/operations',
       'runtime/servers/reload',

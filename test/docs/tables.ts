@@ -11,8 +11,8 @@ import { type LimitName, NODE_LIMITS } from '../../src/config/limits.ts';
 import { LIMIT_HELP } from '../../src/config/limits-help.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { formatBytes, parseAmount } from '../../src/config/units.ts';
-import { SETTINGS, type SettingName } from '../../src/state-machine/settings.ts';
-import { NAME_WORK_MAX } from '../../src/wire/sql-cost.ts';
+import { NAME_WORK_MAX } from '../../src/sql/cost.ts';
+import { SETTINGS, type SettingName } from '../../src/state-machine/settings/settings.ts';
 import {
   COLUMNS_MAX,
   COMPOUND_TERMS_MAX,

@@ -6,7 +6,7 @@ import { ownHello } from '../../src/node/peers/hello.ts';
 import { loadEngine } from '../../src/runtime/servers/engine.ts';
 import type { Random } from '../../src/runtime/virtual/random.ts';
 import { virtualThreads } from '../../src/simulator/cluster/virtual-thread.ts';
-import { engineOf } from '../../src/state-machine/engines.ts';
+import { engineOf } from '../../src/state-machine/database/engines.ts';
 import { decodeHello, encodeHello } from '../../src/transport/hello.ts';
 import { encodeEngineChange } from '../../src/wire/engine-change.ts';
 import { EntryKind, makeEntry } from '../../src/wire/entry.ts';

@@ -8,7 +8,7 @@ import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import type { CompactionReport } from '../../src/node/space/contract.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import {
   eventually,
   type NodeProcess,

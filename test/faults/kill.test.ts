@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { ProcessCluster, SLOWDOWN } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 

@@ -10,7 +10,7 @@ import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { startApp } from '../kit/app-process.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { MAIN, type NodeProcess, ProcessCluster, patientClient } from '../kit/process-cluster.ts';

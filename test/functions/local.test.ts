@@ -10,7 +10,7 @@ import {
 import { ReadGate } from '../../src/node/reads/read-gate.ts';
 import { ApplyWaiters } from '../../src/node/replica/apply-waiters.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { all, codeOf } from '../access/kit.ts';
 
 async function start(functions: ReadFunctions, config: NodeConfig = {}) {

@@ -7,17 +7,18 @@ import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { S3Store } from '../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
 import { Differences } from '../../src/client/live/row-diff.ts';
+import { decodePage } from '../../src/client/modules/changes/decode.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { parseResponse } from '../../src/client/rqlite/json.ts';
 import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
-import { decodePage } from '../../src/modules/changes/decode.ts';
 import { readFrame, replyFrame } from '../../src/node/peers/frames.ts';
 import {
   RtcTransport,
   type RtcTransportOptions,
 } from '../../src/runtime/browser/links/rtc-transport.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
+import { splitStatements } from '../../src/sql/statements.ts';
 import { runToCompletion } from '../../src/state-machine/time-slicing.ts';
 import { BlockCursor, type BlockReader } from '../../src/storage/checkpoint/block-file.ts';
 import { replaceFile } from '../../src/storage/file-io.ts';
@@ -27,15 +28,14 @@ import { createIdentityStore } from '../../src/storage/identity.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
 import { openRowFolder } from '../../src/storage/row-folder.ts';
 import { createRowLogStore } from '../../src/storage/row-log.ts';
+import { crc32c } from '../../src/util/crc32c.ts';
+import { badRequest } from '../../src/util/error.ts';
 import { ByteReader } from '../../src/wire/bytes.ts';
-import { readConstraintTrailer } from '../../src/wire/constraint-trailer.ts';
-import { crc32c } from '../../src/wire/crc32c.ts';
-import { badRequest } from '../../src/wire/error.ts';
 import { withHead } from '../../src/wire/live.ts';
 import { readLongOutcome } from '../../src/wire/long-result.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { decodeOutcome, encodeOutcome } from '../../src/wire/result.ts';
-import { splitStatements } from '../../src/wire/sql-statements.ts';
+import { readConstraintTrailer } from '../../src/wire/stream/constraint-trailer.ts';
 import {
   applyOne,
   execute,

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Client, ImportOptions, QuorliteError } from '../../src/exports/index.ts';
-import { quotedField } from '../../src/wire/csv.ts';
+import { quotedField } from '../../src/util/csv.ts';
 import { nodeWith } from '../export/kit.ts';
 import { bytes, values } from './kit.ts';
 import { type Cell, type Parts, workbookParts, zipped } from './workbook.ts';

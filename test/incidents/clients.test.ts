@@ -1,7 +1,7 @@
 /** Incidents 57 to 60: outcomes reported to clients, and SQL that could make replicas diverge. */
 import { expect, onTestFinished, test } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
-import { engineLimits } from '../../src/state-machine/settings-state.ts';
+import { DEFAULT_SETTINGS } from '../../src/state-machine/settings/settings.ts';
+import { engineLimits } from '../../src/state-machine/settings/state.ts';
 import { Lane } from '../../src/transport/contract.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { Engine, EngineHost } from '../../wasm/engine.ts';

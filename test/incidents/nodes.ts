@@ -2,7 +2,7 @@
 import type { QueryResult } from '../../src/node/contract.ts';
 import type { Fault, FileOperation } from '../../src/storage/faulty-folder.ts';
 import type { Lane, Transport } from '../../src/transport/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { others } from '../kit/cluster-setup.ts';
 import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
 

@@ -3,7 +3,6 @@
  * brute-force search.
  */
 import { describe, expect, test } from 'vitest';
-import { RESERVED_VERSIONS } from '../../src/modules/volatile/operations.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
 import { checkEpochs, type EpochCall } from '../../src/simulator/checkers/epochs.ts';
 import { type Call, History, type Verdict } from '../../src/simulator/checkers/history.ts';
@@ -17,6 +16,7 @@ import {
   type RegisterCall,
   type RegisterInput,
 } from '../../src/simulator/checkers/register.ts';
+import { RESERVED_VERSIONS } from '../../src/wire/modules/volatile.ts';
 import { listHistory, registerHistory, spoilLists, spoilRegisters } from './histories.ts';
 
 const SMALL_HISTORIES = 5000;

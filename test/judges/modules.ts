@@ -3,7 +3,7 @@
  * token, or 0.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { patientClient } from '../kit/process-cluster.ts';
 import { now, type Operation } from './registers.ts';
 

@@ -1,7 +1,7 @@
 /** Setup helpers shared by tests of virtual clusters. */
 import { expect } from 'vitest';
 import type { NodeService, WriteRequest } from '../../src/node/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import { VirtualCluster, type VirtualClusterOptions } from './virtual-cluster.ts';

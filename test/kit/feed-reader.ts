@@ -1,8 +1,8 @@
 /** Reads the change feed from a state machine, from a client, or over HTTP. */
-import type { ChangeEvent } from '../../src/modules/changes/client.ts';
-import { decodePage } from '../../src/modules/changes/decode.ts';
-import { CHANGES } from '../../src/modules/changes/operations.ts';
+import type { ChangeEvent } from '../../src/client/modules/changes/client.ts';
+import { decodePage } from '../../src/client/modules/changes/decode.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
+import { CHANGES } from '../../src/wire/modules/changes/operations.ts';
 
 /** Reads all events after a position, page by page. */
 export function eventsBehind(

@@ -3,9 +3,9 @@
  * ones.
  */
 import { deepStrictEqual, ok } from 'node:assert';
+import { changeJson } from '../../src/api/modules/changes/json.ts';
 import type { Row } from '../../src/client/contract.ts';
-import type { Change } from '../../src/modules/changes/client.ts';
-import { changeJson } from '../../src/modules/changes/json.ts';
+import type { Change } from '../../src/client/modules/changes/client.ts';
 
 /** The forms of ALTER TABLE that tests use. */
 const ALTER = /(ADD|DROP|RENAME) COLUMN (\w+)(?: TO (\w+)|.* DEFAULT (\d+))?/;

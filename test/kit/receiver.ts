@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { Webhook } from 'standardwebhooks';
 import { expect, onTestFinished } from 'vitest';
-import type { ChangeEvent } from '../../src/modules/changes/client.ts';
+import type { ChangeEvent } from '../../src/client/modules/changes/client.ts';
 
 export interface Received {
   readonly path: string;

@@ -5,7 +5,7 @@ import { buildSync } from 'esbuild';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { DATA_FOLDER, SECRET } from '../../src/simulator/cluster/virtual-node.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { RELEASES, releasedBuild } from './released.ts';
 
 const SHARED_CLASSES = `

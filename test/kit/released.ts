@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Client } from '../../src/client/contract.ts';
-import type { ConnectOptions } from '../../src/client/remote/connect.ts';
+import type { ConnectOptions } from '../../src/runtime/connect.ts';
 import { acquire } from '../support/lock.ts';
 import { ROOT } from '../tidy/source.ts';
 

@@ -3,9 +3,9 @@
  * wants.
  */
 
+import { createLogger } from '../../src/platform/logger.ts';
 import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
-import { createLogger } from '../../src/telemetry/logger.ts';
 import type { Hello, Transport } from '../../src/transport/contract.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';

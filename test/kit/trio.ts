@@ -18,7 +18,7 @@ import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { WrongForecast } from '../../src/state-machine/database/module-forecast.ts';
 import type { EntryThread } from '../../src/state-machine/database/offload.ts';
 import { applyWork } from '../../src/state-machine/database/offload-worker.ts';
-import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../src/state-machine/modules/dispatch.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent } from '../../src/storage/contract.ts';
 import type { Entry } from '../../src/wire/entry.ts';

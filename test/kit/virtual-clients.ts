@@ -4,7 +4,7 @@ import type { StreamServer } from '../../src/api/stream/contract.ts';
 import type { StreamLimits } from '../../src/api/stream/limits.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
-import { type ConnectOptions, connect } from '../../src/client/remote/connect.ts';
+import { type ConnectOptions, connect } from '../../src/runtime/connect.ts';
 import type { VirtualWorld } from '../../src/runtime/virtual/contract.ts';
 import {
   clientRuntime,

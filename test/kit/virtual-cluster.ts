@@ -1,7 +1,6 @@
 /** Clusters of the real node in a virtual world: real consensus, log, checkpoints, state machine and SQLite; virtual time. */
 
 import { DEFAULT_LIMITS, type NodeLimits } from '../../src/config/limits.ts';
-import { GET } from '../../src/modules/counters/operations.ts';
 import type {
   ClusterStatus,
   NodeService,
@@ -20,7 +19,8 @@ import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
 import { openVirtualNode, urlOf } from '../../src/simulator/cluster/virtual-node.ts';
 import type { SyncMode } from '../../src/storage/contract.ts';
 import type { Transport } from '../../src/transport/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
+import { GET } from '../../src/wire/modules/counters.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import type { Engine } from '../../wasm/engine.ts';

@@ -6,7 +6,7 @@ import type {
   VirtualWorld,
 } from '../../src/runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 
 /** Records link events with their times. */
 export class Ear implements LinkEvents {

@@ -7,7 +7,7 @@ import { replaceWith } from '../../src/backup/restore/running-cluster.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import { openMachine } from '../../src/node/replica/open-machine.ts';
 import type { RestoreResult, Verification } from '../../src/node/restore-contract.ts';
-import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../src/state-machine/modules/dispatch.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import type { SnapshotStore } from '../../src/storage/contract.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';

@@ -1,7 +1,8 @@
 /** Volatile caches in a virtual cluster. */
-import { type CacheChange, cacheCall, GET, ofKind } from '../../src/modules/cache/operations.ts';
+
 import type { QueryRequest, WriteRequest } from '../../src/node/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
+import { type CacheChange, cacheCall, GET, ofKind } from '../../src/wire/modules/cache.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import type { VirtualCluster } from './virtual-cluster.ts';

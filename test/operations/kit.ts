@@ -5,7 +5,7 @@
 import { onTestFinished } from 'vitest';
 import { type Labels, parseScrape, total } from '../../src/cli/survey/scrape.ts';
 import type { Client } from '../../src/client/contract.ts';
-import type { LogFields } from '../../src/telemetry/logger.ts';
+import type { LogFields } from '../../src/platform/logger.ts';
 import { type NodeProcess, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 
 export const SECRET = 'the-secret-of-these-tests';

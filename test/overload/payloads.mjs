@@ -1,7 +1,8 @@
 /** Generators of JSON, SQL and binary frames that are expensive to parse, compile, run or encode. */
-import { FrameWriter } from '../../dist/src/wire/stream.js';
-import * as StreamFrame from '../../dist/src/wire/stream-frames.js';
-import { writeQueryHeader } from '../../dist/src/wire/stream-requests.js';
+
+import * as StreamFrame from '../../dist/src/wire/stream/frames.js';
+import { writeQueryHeader } from '../../dist/src/wire/stream/requests.js';
+import { FrameWriter } from '../../dist/src/wire/stream/stream.js';
 import { PARAMS_POSITIONAL, TAG_BLOB, TAG_NULL } from '../../dist/src/wire/value.js';
 
 /** The table that the greedy client's token may use. It has `ROWS` rows of one column, `a`. */

@@ -1,7 +1,7 @@
 /** A restore into a new cluster reports what happens to the API tokens. */
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { Site } from './kit.ts';
 
 const CONFIG = { secretApi: 'an-api-secret-for-these-tests' };

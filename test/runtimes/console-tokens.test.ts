@@ -3,7 +3,7 @@
  * of token.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { TokenOptions } from '../../src/modules/tokens/client.ts';
+import type { TokenOptions } from '../../src/client/modules/tokens.ts';
 import { type Console, looksGood, personAt, signIn, startConsole } from './console-kit.ts';
 import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 

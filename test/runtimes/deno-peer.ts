@@ -2,11 +2,11 @@
 
 import { createOriginPolicy } from '../../src/api/access/origins.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { listenDeno } from '../../src/runtime/deno/server.ts';
 import { MESSAGE_BYTES } from '../../src/runtime/deno/upgrade.ts';
 import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { transportLimits } from '../../src/transport/limits.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { MESSAGE_LIMITS } from '../kit/connection-limits.ts';

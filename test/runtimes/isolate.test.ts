@@ -1,7 +1,7 @@
 /** Many Durable Objects in one isolate: their shared memory, their isolation, and the reads of a wake. */
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { connect } from '../../src/client/remote/connect.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { MISSING_WORKERD, strictProfile, WorkerdProcess } from './workerd-kit.ts';
 

@@ -1,6 +1,6 @@
 /** The client's side of `slow-link.test.ts`. It runs on every runtime. */
 import type { Client } from '../../src/client/contract.ts';
-import { connect } from '../../src/client/remote/connect.ts';
+import { connect } from '../../src/runtime/connect.ts';
 
 export const VALUE_BYTES = 400_000;
 

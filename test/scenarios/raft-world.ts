@@ -7,7 +7,7 @@ import {
   VirtualReplica,
 } from '../../src/simulator/core/replica.ts';
 import { SafetyRules } from '../../src/simulator/core/rules/safety.ts';
-import { AssertionError, assert } from '../../src/wire/assert.ts';
+import { AssertionError, assert } from '../../src/util/assert.ts';
 import { type Entry, EntryKind, makeEntry, type ReplicaId } from '../../src/wire/entry.ts';
 import type { MemberChange } from '../../src/wire/membership.ts';
 import {

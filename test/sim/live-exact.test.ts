@@ -1,7 +1,7 @@
 /** Checks that live, cached and plain queries agree, however a write reaches their rows. */
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { resultsOf } from '../kit/live.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import { Dice } from './random.ts';

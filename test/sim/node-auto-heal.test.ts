@@ -5,7 +5,7 @@
 
 import { expect, test } from 'vitest';
 import { checkQuorumWithout } from '../../src/node/members/auto-heal-check.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import { founded, others } from '../kit/cluster-setup.ts';
 import { TRANSPORT_LIMITS } from '../kit/connection-limits.ts';

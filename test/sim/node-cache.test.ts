@@ -1,7 +1,7 @@
 /** Caches in a cluster of whole nodes: the same entries everywhere, after evictions, restarts and snapshots. */
 import { expect, test } from 'vitest';
-import { type CacheChange, cacheCall, GET } from '../../src/modules/cache/operations.ts';
 import type { NodeInside } from '../../src/node/inside.ts';
+import { type CacheChange, cacheCall, GET } from '../../src/wire/modules/cache.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';

@@ -3,11 +3,11 @@
  * receive no webhook data.
  */
 import { expect, test } from 'vitest';
-import { decodePage } from '../../src/modules/changes/decode.ts';
-import { CHANGES } from '../../src/modules/changes/operations.ts';
-import { SET } from '../../src/modules/webhooks/operations.ts';
+import { decodePage } from '../../src/client/modules/changes/decode.ts';
 import type { NodeService } from '../../src/node/contract.ts';
-import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../src/state-machine/modules/dispatch.ts';
+import { CHANGES } from '../../src/wire/modules/changes/operations.ts';
+import { SET } from '../../src/wire/modules/webhooks.ts';
 import { others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import { nextEvents } from '../kit/feed-reader.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';

@@ -1,6 +1,6 @@
 /** Tests that counters are identical on all nodes after restarts, snapshots and expiry. */
 import { expect, test } from 'vitest';
-import { ADD } from '../../src/modules/counters/operations.ts';
+import { ADD } from '../../src/wire/modules/counters.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
 import { founded, others, restartAll, returnBySnapshot, startWrite } from '../kit/cluster-setup.ts';
 

@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import type { AdminRequest } from '../../src/node/contract.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { founded, others } from '../kit/cluster-setup.ts';
 import { urlOf, type VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
 

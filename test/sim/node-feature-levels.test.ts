@@ -3,9 +3,9 @@
  * (rule C8).
  */
 import { describe, expect, test } from 'vitest';
-import { ADD, GET } from '../../src/modules/counters/operations.ts';
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
+import { ADD, GET } from '../../src/wire/modules/counters.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';

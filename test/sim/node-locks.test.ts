@@ -3,8 +3,8 @@
  * shortens a lease.
  */
 import { expect, test } from 'vitest';
-import { ACQUIRE, LIST, RENEW, TURN } from '../../src/modules/locks/operations.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
+import { ACQUIRE, LIST, RENEW, TURN } from '../../src/wire/modules/locks/operations.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { MemberRequest } from '../../src/node/contract.ts';
 import type { NodeInside } from '../../src/node/inside.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { administer, founded, others } from '../kit/cluster-setup.ts';
 import { urlOf, type VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 

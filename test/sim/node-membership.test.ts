@@ -1,7 +1,7 @@
 /** Membership on whole nodes: addresses, replaced and returning replicas, removed nodes, growing and shrinking. */
 import { describe, expect, test } from 'vitest';
 import type { NodeInside } from '../../src/node/inside.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { administer, founded, others, startWrite } from '../kit/cluster-setup.ts';
 import { urlOf, VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 

@@ -3,7 +3,7 @@
  * nodes may join.
  */
 import { describe, expect, test } from 'vitest';
-import { DEFAULT_SETTINGS, LARGE_PAGE_COUNT } from '../../src/state-machine/settings.ts';
+import { DEFAULT_SETTINGS, LARGE_PAGE_COUNT } from '../../src/state-machine/settings/settings.ts';
 import { founded } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 

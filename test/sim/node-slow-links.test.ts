@@ -1,10 +1,10 @@
 /** Tests clusters on slow and distant links (rules R15, T7, T8, T9). All durations are virtual. */
 import { describe, expect, test } from 'vitest';
 import { checkLinks } from '../../src/cli/doctor/links.ts';
-import { ACQUIRE, RENEW } from '../../src/modules/locks/operations.ts';
 import type { WriteRequest } from '../../src/node/contract.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import type { Transport } from '../../src/transport/contract.ts';
+import { ACQUIRE, RENEW } from '../../src/wire/modules/locks/operations.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import { administer, founded, others, type Started, startWrite } from '../kit/cluster-setup.ts';
 import { engineUnderTest } from '../kit/engine.ts';

@@ -3,7 +3,7 @@
  * snapshots and restarts.
  */
 import { expect, test } from 'vitest';
-import { EVENTS, PUBLISH } from '../../src/modules/topics/operations.ts';
+import { EVENTS, PUBLISH } from '../../src/wire/modules/topics/operations.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
 import { founded, others, restartAll, returnBySnapshot } from '../kit/cluster-setup.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';

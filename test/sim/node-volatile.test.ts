@@ -3,7 +3,7 @@
  * becomes available again.
  */
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { GET, ofKind } from '../../src/modules/cache/operations.ts';
+import { GET, ofKind } from '../../src/wire/modules/cache.ts';
 import { administer, founded, others, restartAll } from '../kit/cluster-setup.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
@@ -13,11 +13,11 @@ import { change, changeRequest, gauges, getRequest, rowOf, valuesAt } from '../k
 // Test files share a process, and the others must load these modules with the real constant.
 vi.hoisted(() => vi.resetModules());
 afterAll(() => {
-  vi.doUnmock('../../src/modules/volatile/operations.ts');
+  vi.doUnmock('../../src/wire/modules/volatile.ts');
   vi.resetModules();
 });
 // So few that a test can use them up.
-vi.mock('../../src/modules/volatile/operations.ts', async (original) => ({
+vi.mock('../../src/wire/modules/volatile.ts', async (original) => ({
   ...(await original<object>()),
   RESERVED_VERSIONS: 4000,
 }));

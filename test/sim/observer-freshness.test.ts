@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { secured } from '../access/kit.ts';
 import { expectCode } from '../conformance/client-support.ts';
 import { others } from '../kit/cluster-setup.ts';

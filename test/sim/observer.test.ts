@@ -1,8 +1,8 @@
 /** Observers of virtual clusters: real nodes, real feeds, virtual time. */
 import { describe, expect, test } from 'vitest';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type { ByteWriter } from '../../src/wire/bytes.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
 import { drive, ServedCluster, type ServedClusterOptions } from '../kit/virtual-clients.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';

@@ -4,9 +4,9 @@
  */
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { PAUSE, STAGE, SWITCH } from '../../src/modules/restore/operations.ts';
-import { PAUSE_MS } from '../../src/modules/restore/state.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import { PAUSE_MS } from '../../src/state-machine/modules/restore/state.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
+import { PAUSE, STAGE, SWITCH } from '../../src/wire/modules/restore.ts';
 import type { SqlInput } from '../../src/wire/value.ts';
 import { restartAll, startWrite } from '../kit/cluster-setup.ts';
 import { drive, keepDriving } from '../kit/virtual-clients.ts';

@@ -4,8 +4,8 @@
  * known. `CHAOS_SEEDS` and `CHAOS_FROM` select the seeds.
  */
 import { expect, test } from 'vitest';
-import { connect } from '../../src/client/remote/connect.ts';
 import { operationBytes } from '../../src/node/writes/encode-command.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
 import {
   checkListAppend,

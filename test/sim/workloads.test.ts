@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from 'vitest';
 import type { Client, Transaction } from '../../src/client/contract.ts';
-import type { Cache } from '../../src/modules/cache/client.ts';
-import type { WebhookTarget } from '../../src/modules/webhooks/client.ts';
+import type { Cache } from '../../src/client/modules/cache/client.ts';
+import type { WebhookTarget } from '../../src/client/modules/webhooks.ts';
 import type { SimulatedDevice, Workload } from '../../src/simulator/contract.ts';
 import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
@@ -14,7 +14,7 @@ import { eviction } from '../../src/simulator/workloads/eviction.ts';
 import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { retention } from '../../src/simulator/workloads/retention.ts';
 import { topics } from '../../src/simulator/workloads/topics.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type { Statement } from '../../src/wire/operation.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 

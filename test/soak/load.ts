@@ -8,7 +8,7 @@ import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { Random } from '../../src/runtime/virtual/random.ts';
 import type { PostedWrite, WorkloadContext } from '../../src/simulator/contract.ts';
-import { type ErrorCode, type Outcome, QuorliteError } from '../../src/wire/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../src/util/error.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import type { CommandOutcome, StatementResult } from '../../src/wire/result.ts';
 import { CallRecord } from './call-record.ts';

@@ -8,7 +8,7 @@ import { ApiPools } from '../../src/api/access/pools.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { NodeService } from '../../src/node/contract.ts';
-import type { Right } from '../../src/wire/grant.ts';
+import type { Right } from '../../src/wire/access/grant.ts';
 
 function hostOf(service: NodeService, monotonicMs = () => 0): Omit<GateOptions, 'secret'> {
   const platform = { timers: webClock().timers, clock: { monotonicMs, wallMs: Date.now } };

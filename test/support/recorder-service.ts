@@ -11,9 +11,9 @@ import type {
   QueryResult,
   WriteRequest,
 } from '../../src/node/contract.ts';
-import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
+import { DEFAULT_SETTINGS } from '../../src/state-machine/settings/settings.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
 import { type DecodedOperation, decodeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 

@@ -34,7 +34,7 @@ const RUNTIME_DIFFERENCES: readonly Ban[] = [
     pattern:
       /\bMath\s*\.\s*(?!(?:abs|ceil|clz32|floor|fround|imul|max|min|round|sign|sqrt|trunc)\b)\w+/g,
   },
-  { what: '** with what may be a fraction', pattern: /\*\*=?(?!\s*\d+\b(?!\s*\.\d))/g },
+  { what: '** with what may be a fraction', pattern: /\*\*=?(?!\s*\d+n?\b(?!\s*\.\d))/g },
 ];
 
 const LATE_CODE: Ban = { what: 'import()', pattern: /(?<![.\w$])import\s*\(/g };
@@ -79,7 +79,9 @@ describe('determinism', () => {
 
   test('the state machine uses no clock, randomness, promise or runtime-dependent API', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
-    expect(sources(['src/state-machine']).flatMap((s) => violations(s, bans))).toEqual([]);
+    expect(sources(['src/state-machine', 'src/sql']).flatMap((s) => violations(s, bans))).toEqual(
+      [],
+    );
   });
 
   test('the virtual runtime derives time and randomness from the seed', () => {
@@ -94,8 +96,12 @@ describe('determinism', () => {
   });
 
   test('the node, its log and its network get time and randomness from the platform', () => {
-    const folders = ['src/node', 'src/storage', 'src/transport', 'src/wire', 'src/platform'];
-    expect(sources(folders).flatMap((s) => violations(s, CLOCKS_AND_CHANCE))).toEqual([]);
+    const folders = ['node', 'storage', 'transport', 'wire', 'sql', 'util', 'platform'].map(
+      (name) => `src/${name}`,
+    );
+    // These two format the time of a log line, and encode the user's Date values.
+    const all = sources(folders).filter(({ path }) => !/\/(logger|structured)\.ts$/.test(path));
+    expect(all.flatMap((s) => violations(s, CLOCKS_AND_CHANCE))).toEqual([]);
   });
 });
 

@@ -7,7 +7,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { onTestFinished } from 'vitest';
 import { type ClientOptions, WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
-import type { ConnectOptions } from '../../src/client/remote/connect.ts';
+import type { ConnectOptions } from '../../src/runtime/connect.ts';
 import {
   freePorts,
   MAIN,

@@ -2,8 +2,8 @@
 import type { Client, ExecuteResult, Row, Sql } from '../../src/client/contract.ts';
 import { real } from '../../src/client/real.ts';
 import { ref } from '../../src/client/ref.ts';
-import { connect } from '../../src/client/remote/connect.ts';
 import { sql } from '../../src/client/sql.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import type { Ref, SqlInput, SqlValue } from '../../src/wire/value.ts';
 
 interface User {

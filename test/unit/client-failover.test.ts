@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import type { QuorliteError } from '../../src/wire/error.ts';
+import type { QuorliteError } from '../../src/util/error.ts';
 import { failure } from '../conformance/client-support.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 

@@ -15,6 +15,7 @@ import {
   openClusterRecovery,
 } from '../../src/node/recovery/force-new-cluster.ts';
 import { timing } from '../../src/node/replica/timing.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { resolveNodeConfig } from '../../src/runtime/servers/config.ts';
 import { openFolderForRecovery } from '../../src/runtime/servers/open-for-recovery.ts';
@@ -25,7 +26,6 @@ import {
   RECORD_HEADER_BYTES,
   readHeader,
 } from '../../src/storage/file-log/record.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 
 let dataDir = '';

@@ -1,7 +1,7 @@
 /** Tests the console's cells: exact round trips through SQLite, typed input, links and JSON. */
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { encodeBase64 } from '../../src/wire/base64.ts';
+import { encodeBase64 } from '../../src/util/base64.ts';
 import {
   type Cell,
   cellExpression,

@@ -3,7 +3,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { connect } from '../../src/client/remote/connect.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { type TestThreads, testThreads } from '../kit/reader-threads.ts';
 import { startThreaded } from '../kit/threaded-node.ts';

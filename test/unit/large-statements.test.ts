@@ -1,8 +1,8 @@
 /** Statements that are slow to compile, on a node with real threads. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { connect } from '../../src/client/remote/connect.ts';
-import type { TokenOptions } from '../../src/modules/tokens/client.ts';
+import type { TokenOptions } from '../../src/client/modules/tokens.ts';
+import { connect } from '../../src/runtime/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { all, ask, codeOf, first, SECRET } from '../access/kit.ts';
 import { doubling, list, manyCtes } from '../kit/large-sql.ts';

@@ -5,7 +5,7 @@ import { NODE_LIMITS } from '../../src/config/limits.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import { SETTINGS } from '../../src/state-machine/settings.ts';
+import { SETTINGS } from '../../src/state-machine/settings/settings.ts';
 import { expectCode, failure } from '../conformance/client-support.ts';
 
 let node: RunningNode | null = null;

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { type ClientParts, ClientTransactions } from '../../src/client/interactive/begin.ts';
 import { TransactionHandle } from '../../src/client/interactive/handle.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import {
   decodeStep,

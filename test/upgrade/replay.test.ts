@@ -3,11 +3,11 @@
  * agree on every result, every error text and every hash. The log holds what later levels handle differently.
  */
 import { expect, onTestFinished, test } from 'vitest';
-import { moduleOperation } from '../../src/modules/operations.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { type Entry, EntryKind, makeEntry } from '../../src/wire/entry.ts';
 import { encodeLevelChange } from '../../src/wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
+import { moduleOperation } from '../../src/wire/modules/operations.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
 import { hardStepLimit } from '../../wasm/limits.ts';

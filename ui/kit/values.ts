@@ -1,5 +1,5 @@
 /** Formats SQL values for display and as CSV. */
-import { csvField, withoutFormulas } from '../../src/wire/csv.ts';
+import { csvField, withoutFormulas } from '../../src/util/csv.ts';
 import { vectorPreview } from '../../src/wire/vector-value.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 // @ts-expect-error a plain script without types
 import { assemble } from '../../scripts/build-trampolines.mjs';
-import { crc32c, speedUpCrc32c } from '../../src/wire/crc32c.ts';
+import { crc32c, speedUpCrc32c } from '../../src/util/crc32c.ts';
 import { CRC32C_MODULE, createCrc32c } from './crc32c.ts';
 
 test('the embedded module matches crc32c.wat', async () => {

@@ -2,7 +2,7 @@
  * Switches a server's reads from the official SQLite build to the fast build, once they have done
  * enough work to justify loading it. Writes always use the official build.
  */
-import { must } from '../../src/wire/assert.ts';
+import { must } from '../../src/util/assert.ts';
 import type { Engine, EngineHost, ReaderHost } from '../engine.ts';
 import { openFastReaders } from './readers.ts';
 

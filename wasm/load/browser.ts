@@ -4,7 +4,7 @@
  * Quorlite 0.1 and 0.2 split SQLite into `sqlite3-hot.wasm` and `sqlite3-cold.wasm`, and applications list those names in
  * copy scripts and service workers. The complete `sqlite3.wasm` is therefore published under the first name (decision 0020).
  */
-import { hexOf } from '../../src/wire/hex.ts';
+import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
 import { instrument, isInstrumented } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';

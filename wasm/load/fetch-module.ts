@@ -1,5 +1,5 @@
 /** Downloads and compiles WebAssembly modules. */
-import { QuorliteError } from '../../src/wire/error.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 
 /** Downloads and compiles a module. Rejects with `NOT_READY`, naming the URL, if either step fails. */
 export function fetchModule(url: string | URL): Promise<WebAssembly.Module> {

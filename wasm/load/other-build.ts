@@ -1,8 +1,8 @@
 /** Loads another published build of SQLite's official `sqlite3.wasm`, on servers and in browsers. */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { must } from '../../src/wire/assert.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
-import { hexOf } from '../../src/wire/hex.ts';
+import { must } from '../../src/util/assert.ts';
+import { QuorliteError } from '../../src/util/error.ts';
+import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
 import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';

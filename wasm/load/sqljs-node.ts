@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire as requireFrom } from 'node:module';
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { Engine } from '../engine.ts';
 import { createSqljsEngine, type SqljsEngineOptions } from '../sqljs/engine.ts';
 import { SQLJS_HASH } from '../sqljs/names.ts';

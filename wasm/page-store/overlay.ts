@@ -2,7 +2,7 @@
  * A page store for provisional writes: its own pages are in memory, on top of a pin of another store. `rebase` discards
  * them and moves to another pin. Readers that have started keep their version, as in any store.
  */
-import { must } from '../../src/wire/assert.ts';
+import { must } from '../../src/util/assert.ts';
 import { PAGE_SIZE, type PageNumber, type PageStore, type Pin } from '../page-store.ts';
 
 /** The header bytes by which a writer that does not lock exclusively validates its cache. */

@@ -1,6 +1,6 @@
 /** Pins: snapshots of a page store for readers and checkpoints. */
-import { assert } from '../../src/wire/assert.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { assert } from '../../src/util/assert.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type { HashHalves, PageNumber, Pin } from '../page-store.ts';
 import type { SlotTable } from './slots.ts';
 

@@ -7,8 +7,8 @@
  * the next older pin or frees it. A chain therefore has at most (number of pins + 1) committed
  * versions. A write that finds the store full expires the oldest pins of readers.
  */
-import { assert } from '../../src/wire/assert.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { assert } from '../../src/util/assert.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import {
   isZeroPage,
   PAGE_SIZE,

@@ -1,5 +1,5 @@
 /** Recreates the SQL engine in a thread from its compiled modules. */
-import { must } from '../../src/wire/assert.ts';
+import { must } from '../../src/util/assert.ts';
 import type { Engine, EngineParts } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';

@@ -2,7 +2,7 @@
  * A thread's view of the database pages: a bounded cache that is filled from the owner. The
  * read-ahead window grows while access is sequential.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import { Frames } from '../page-store/cached/frames.ts';
 import { PAGE_SIZE, type PageNumber, type PageStore, type Pin } from '../page-store.ts';
 import { CONTROL, PAGE_STATE, SLOT_PAGES } from './protocol.ts';

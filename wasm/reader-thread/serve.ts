@@ -1,7 +1,7 @@
 /** The main loop of a reader thread, which runs one read at a time. */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
 import { writeError } from '../../src/wire/result.ts';
 import {
   type Engine,

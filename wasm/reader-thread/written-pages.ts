@@ -2,7 +2,7 @@
  * The page store of a thread that applies a log entry. Writes are sent in batches to the owner,
  * which publishes all or none of them. The thread sees its own writes.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
 import { RemotePages, type RequestPages } from './remote-pages.ts';

@@ -7,7 +7,7 @@
  * SQLite has no API for this, so its function definitions are patched in memory, at the addresses
  * from `find-definitions.ts`.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import { WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';

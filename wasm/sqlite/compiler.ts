@@ -2,11 +2,11 @@
  * The base class of connections: compiles statements under limits and access rules, and collects
  * the tables that they use.
  */
-import { quotedText } from '../../src/wire/sql-names.ts';
+import { quotedText } from '../../src/sql/names.ts';
+import { parseVectorIndex } from '../../src/sql/vector-index-syntax.ts';
 import type { SqlValue } from '../engine.ts';
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
 import { withColumnOption } from '../vector/definition.ts';
-import { parseVectorIndex } from '../vector/index-sql.ts';
 import {
   AUTHORIZER_MASK,
   refuseTempDefinition,

@@ -2,15 +2,16 @@
  * The base of writer and reader connections: opens the database, caches compiled statements, and
  * runs internal SQL.
  */
-import { assert } from '../../src/wire/assert.ts';
+
 import {
   hasTooManyNames,
   NAME_WORK_MIN_LENGTH,
   TOO_MANY_NAMES,
   withoutLists,
-} from '../../src/wire/sql-cost.ts';
-import { endOfStatement } from '../../src/wire/sql-statements.ts';
-import { skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
+} from '../../src/sql/cost.ts';
+import { endOfStatement } from '../../src/sql/statements.ts';
+import { skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
+import { assert } from '../../src/util/assert.ts';
 import {
   type Connection as Contract,
   type EngineLimits,

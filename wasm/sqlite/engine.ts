@@ -1,6 +1,6 @@
 /** The default engine: SQLite's official WebAssembly build under Quorlite's host. */
-import { must } from '../../src/wire/assert.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
+import { must } from '../../src/util/assert.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import type {
   Engine,
   EngineCapabilities,

@@ -2,7 +2,7 @@
  * Converts SQLite's result codes to `SqlError`s, and classifies them: step, memory or time limit,
  * refusal, or crash.
  */
-import { codeName } from '../../src/wire/sqlite-codes.ts';
+import { codeName } from '../../src/util/sqlite-codes.ts';
 import { interruptedError, SqlError, type SqlErrorKind } from '../engine.ts';
 import { SQLITE } from './codes.ts';
 import { TOO_DEEP, WORD } from './control.ts';

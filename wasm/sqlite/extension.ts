@@ -2,7 +2,7 @@
  * Extensions: the SQL functions and table-valued functions that Quorlite adds to SQLite from feature
  * level 3. They are registered through SQLite's public interface, so they work with every build.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import { SQLITE } from './codes.ts';
 import { SqlFailure } from './errors.ts';
 import type { Pointer } from './exports.ts';

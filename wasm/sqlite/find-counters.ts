@@ -1,5 +1,5 @@
 /** Locates SQLite's counters in its connection object, by watching which words change. */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 

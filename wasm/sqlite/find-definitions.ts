@@ -2,7 +2,7 @@
  * Locates the definitions of built-in SQL functions, by searching SQLite's static data for their
  * names.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { WrappedFunction } from './charged-functions.ts';
 import type { Pointer } from './exports.ts';
 import type { RowidFunction } from './functions.ts';

@@ -1,5 +1,5 @@
 /** Registers Quorlite's replacements for built-in SQL functions. */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import { createLinearFunctions } from './linear.ts';

@@ -6,7 +6,7 @@
  * no longer be trusted. `crash` then replaces the exports with functions that throw, so that every
  * later use fails the same way.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import { type EngineHost, OUT_OF_FUEL, SqlError } from '../engine.ts';
 import { INSTANCE_PAGES_MAX, STACK_BYTES_MAX, STACK_FLOOR_BYTES } from '../limits.ts';
 import { Meter } from '../meter/meter.ts';

@@ -3,8 +3,8 @@
  * the same engine, so the statement is rewritten as SQLite itself would: `WHERE rowid IN (SELECT rowid … ORDER BY … LIMIT …)`.
  * Only a statement that SQLite has rejected gets here. The rewrite decides the results of log entries from feature level 3.
  */
-import { foldCase, quotedName, quotedText } from '../../src/wire/sql-names.ts';
-import { endOfToken, kindAt, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
+import { foldCase, quotedName, quotedText } from '../../src/sql/names.ts';
+import { endOfToken, kindAt, skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
 import { SqlError } from '../engine.ts';
 import { SQLITE } from './codes.ts';
 import type { Compiled, Compiler } from './compiler.ts';

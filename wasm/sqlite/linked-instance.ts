@@ -2,7 +2,7 @@
  * An instance linked to a page store. It routes the instance's callbacks to files, connections and
  * SQL functions.
  */
-import { must } from '../../src/wire/assert.ts';
+import { must } from '../../src/util/assert.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';

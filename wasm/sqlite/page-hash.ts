@@ -1,5 +1,5 @@
 /** Computes page hashes outside an engine, to verify pages from a disk or a peer. */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import { PAGE_SIZE, type PageHasher } from '../page-store.ts';
 import type { TrampolineExports } from './exports.ts';
 

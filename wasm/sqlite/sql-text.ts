@@ -1,9 +1,9 @@
 /**
  * The engine host's inspection of SQL before SQLite compiles it, with the frozen `ENGINE_DIALECT`.
  */
-import { ENGINE_DIALECT } from '../../src/wire/sql-dialects.ts';
-import { StatementScan } from '../../src/wire/sql-statements.ts';
-import { endOfToken, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
+import { ENGINE_DIALECT } from '../../src/sql/dialects.ts';
+import { StatementScan } from '../../src/sql/statements.ts';
+import { endOfToken, skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
 
 function skip(sql: string, at: number, semicolons: boolean): number {
   return skipBlank(sql, at, semicolons, sql.length, ENGINE_DIALECT);

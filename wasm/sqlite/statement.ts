@@ -1,5 +1,5 @@
 /** Binds values to a compiled statement, steps it and reads its rows. */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { Real, SqlValue, Statement } from '../engine.ts';
 import type { StatementRights } from './authorizer.ts';
 import { SQLITE } from './codes.ts';

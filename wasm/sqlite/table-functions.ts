@@ -1,5 +1,5 @@
 /** Table-valued functions: read-only eponymous virtual tables whose methods are in JavaScript. */
-import { assert, must } from '../../src/wire/assert.ts';
+import { assert, must } from '../../src/util/assert.ts';
 import { SQLITE } from './codes.ts';
 import { SqlFailure } from './errors.ts';
 import type { Pointer } from './exports.ts';

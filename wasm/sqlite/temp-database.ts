@@ -3,7 +3,7 @@
  * depend on which objects it held before. Every transaction therefore begins with a new TEMP database, as it does on a
  * fresh instance.
  */
-import { quotedName } from '../../src/wire/sql-names.ts';
+import { quotedName } from '../../src/sql/names.ts';
 import type { Writer } from '../engine.ts';
 import { withoutTextLimits } from './compile-limits.ts';
 import type { Compiler } from './compiler.ts';

@@ -4,7 +4,7 @@
  * results, steps and heap use are equal on all replicas. A storage failure is thrown through
  * SQLite, which crashes the instance.
  */
-import { assert, must } from '../../src/wire/assert.ts';
+import { assert, must } from '../../src/util/assert.ts';
 import { grown, MemorySlots } from '../page-store/slots.ts';
 import { PAGE_SIZE, type PageStore, type ScratchSpace } from '../page-store.ts';
 import { SQLITE } from './codes.ts';

@@ -3,7 +3,7 @@
  * journals and temporary files. An instance has either one writer or any number of readers.
  */
 
-import { assert, must } from '../../src/wire/assert.ts';
+import { assert, must } from '../../src/util/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import { HOST_FUEL } from '../limits.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';

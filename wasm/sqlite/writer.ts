@@ -2,7 +2,7 @@
  * The writer connection. It enforces each command's step and memory budget, identically on every
  * replica.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';

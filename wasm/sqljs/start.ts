@@ -3,7 +3,7 @@
  * get their original names. Missing exports are implemented by the bridge (`bridge.wat`), which
  * accesses SQLite's structs in memory, or in this file.
  */
-import { must } from '../../src/wire/assert.ts';
+import { must } from '../../src/util/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import type { Pointer } from '../sqlite/exports.ts';
 import { implementedImports, importNamed, type StartModule } from '../sqlite/module-imports.ts';

@@ -3,7 +3,7 @@
  * SQLite's internal addresses and struct offsets, so each access is tried on a scratch instance and
  * compared with the results of SQL.
  */
-import { assert } from '../../src/wire/assert.ts';
+import { assert } from '../../src/util/assert.ts';
 import type { EngineHost } from '../engine.ts';
 import { WORD } from '../sqlite/control.ts';
 import type { Pointer } from '../sqlite/exports.ts';

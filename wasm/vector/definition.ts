@@ -1,10 +1,10 @@
 /** Checks the definition of a vector index, both for CREATE INDEX and for a search. */
-import { foldCase, quotedName, quotedText } from '../../src/wire/sql-names.ts';
+import { foldCase, quotedName, quotedText } from '../../src/sql/names.ts';
+import { COLUMN_OPTION, type VectorIndexSql } from '../../src/sql/vector-index-syntax.ts';
 import type { SqlValue } from '../engine.ts';
 import { SqlFailure } from '../sqlite/extension.ts';
 import type { Metric } from './distance.ts';
 import { columnType, DIMENSIONS_MAX, type Shape, shapeOfColumn, TYPE } from './format.ts';
-import { COLUMN_OPTION, type VectorIndexSql } from './index-sql.ts';
 
 /** The number of terms that may precede the vector, and of filter values in `vector_top_k`. */
 export const LEADING_MAX = 4;

@@ -1,4 +1,6 @@
 /** libSQL's vector functions and `vector_top_k`, as an extension of an engine instance. */
+
+import { COLUMN_OPTION, INDEX_FUNCTION } from '../../src/sql/vector-index-syntax.ts';
 import type { Pointer } from '../sqlite/exports.ts';
 import { type Extension, type ScalarFunction, SqlFailure, spend } from '../sqlite/extension.ts';
 import type { LinkedInstance, SqlFunction } from '../sqlite/linked-instance.ts';
@@ -22,7 +24,6 @@ import {
   type Vector,
   type VectorType,
 } from './format.ts';
-import { COLUMN_OPTION, INDEX_FUNCTION } from './index-sql.ts';
 import { kernelsOn, workspace } from './kernels.ts';
 import type { Neighbor } from './ranking.ts';
 import { checkShape, search } from './search.ts';

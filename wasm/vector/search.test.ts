@@ -1,12 +1,12 @@
 /** The vector index and `vector_top_k` in the engine. `test/protocols/vectors.test.ts` compares with libSQL. */
 import { describe, expect, test } from 'vitest';
+import { parseVectorIndex, withoutColumnOption } from '../../src/sql/vector-index-syntax.ts';
 import { all, command, failure, limits } from '../../test/conformance/engine-support.ts';
 import { blobOf, DATA_SETS, VectorDatabase, vectorSource } from '../../test/kit/vectors.ts';
 import type { SqlValue } from '../engine.ts';
 import { withFastReads } from '../fast/engine.ts';
 import { loadFastModule, loadSqliteEngine } from '../load/node.ts';
 import { loadSqljsEngine } from '../load/sqljs-node.ts';
-import { parseVectorIndex, withoutColumnOption } from './index-sql.ts';
 
 const TOP = `SELECT id, distance FROM vector_top_k('i', ?, ?)`;
 const EXACT =

@@ -4,7 +4,8 @@
  * A reader takes the codes directly from the index's pages where it can. A writer's newest pages
  * are in SQLite's cache, so it reads them with SQL. Both ways visit the entries in the same order.
  */
-import { quotedName } from '../../src/wire/sql-names.ts';
+import { quotedName } from '../../src/sql/names.ts';
+import { parseVectorIndex } from '../../src/sql/vector-index-syntax.ts';
 import type { SqlValue } from '../engine.ts';
 import { PAGE_SIZE } from '../page-store.ts';
 import { SQLITE } from '../sqlite/codes.ts';
@@ -15,7 +16,6 @@ import { codeBytes, setQuery } from './code.ts';
 import { defineIndex, type VectorIndex } from './definition.ts';
 import { distance } from './distance.ts';
 import { columnType, convert, type Shape, TYPE, typeName, type Vector } from './format.ts';
-import { parseVectorIndex } from './index-sql.ts';
 import { AT, type Workspace, workspace } from './kernels.ts';
 import { type Key, type Neighbor, Ranking } from './ranking.ts';
 import { bytesOf, InnerStatement, keyOf, VALUE, vectorOf } from './values.ts';

@@ -9,7 +9,7 @@ export const SOURCES = {
   entry: 'src/wire/entry.ts',
   sql: 'src/state-machine/state-machine.ts',
   reads: 'src/node/reads/read-gate.ts',
-  locks: 'src/modules/locks/state.ts',
+  locks: 'src/state-machine/modules/locks.ts',
   live: 'src/node/live/live-query.ts',
   device: 'src/offline/device.ts',
   upload: 'src/state-machine/database/upload.ts',

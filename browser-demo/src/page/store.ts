@@ -1,7 +1,7 @@
 /** The demo page's state, and its messages to and from the simulation worker. */
 
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
-import { skipBlank } from '../../../src/wire/sql-tokenizer.ts';
+import { skipBlank } from '../../../src/sql/tokenizer.ts';
 import type {
   CheckView,
   EventView,

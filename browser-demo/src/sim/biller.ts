@@ -2,9 +2,10 @@
  * An example program on a node. It waits for a lock, then writes invoices for as long as it
  * believes that it holds the lock.
  */
-import { fencingStatement } from '../../../src/modules/locks/fencing.ts';
-import { ACQUIRE, RENEW, TURN } from '../../../src/modules/locks/operations.ts';
+
 import type { NodeService } from '../../../src/node/contract.ts';
+import { fencingStatement } from '../../../src/wire/modules/locks/fencing.ts';
+import { ACQUIRE, RENEW, TURN } from '../../../src/wire/modules/locks/operations.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import type { Member } from './member.ts';

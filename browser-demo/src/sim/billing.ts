@@ -1,6 +1,7 @@
 /** The lock and live query example: starts the billers and reports their state. */
-import { LIST } from '../../../src/modules/locks/operations.ts';
+
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
+import { LIST } from '../../../src/wire/modules/locks/operations.ts';
 import { Biller, type BillerDeps, KEY } from './biller.ts';
 import type { Checker } from './checker.ts';
 import { LiveRows } from './live-rows.ts';

@@ -2,7 +2,7 @@
 import { Differences } from '../../../src/client/live/row-diff.ts';
 import type { NodeService, QueryResult } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
-import { badRequest } from '../../../src/wire/error.ts';
+import { badRequest } from '../../../src/util/error.ts';
 import { LIVE } from '../../../src/wire/live.ts';
 import { PARAMS_NONE } from '../../../src/wire/value.ts';
 import type { Member } from './member.ts';

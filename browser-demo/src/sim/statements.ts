@@ -1,14 +1,14 @@
 /** Runs the visitor's SQL statements and counter commands. */
 
+import { readCounterWords } from '../../../src/cli/modules/counters/shell-arguments.ts';
 import { splitWords } from '../../../src/cli/shell/words.ts';
-import { type CounterChange, counterCall, GET } from '../../../src/modules/counters/operations.ts';
-import { readCounterWords } from '../../../src/modules/counters/shell-arguments.ts';
 import type { NodeService, QueryRequest, QueryResult } from '../../../src/node/contract.ts';
-import type { QuorliteError } from '../../../src/wire/error.ts';
-import { mayRead } from '../../../src/wire/may-read.ts';
+import { mayRead } from '../../../src/sql/may-read.ts';
+import { splitStatements } from '../../../src/sql/statements.ts';
+import type { QuorliteError } from '../../../src/util/error.ts';
+import { type CounterChange, counterCall, GET } from '../../../src/wire/modules/counters.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../../src/wire/result.ts';
-import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';

@@ -2,7 +2,7 @@
 import type { Client } from '../../../src/client/contract.ts';
 import type { ClusterStatus } from '../../../src/node/contract.ts';
 import { connect } from '../../../src/runtime/browser/connect.ts';
-import { asQuorliteError } from '../../../src/wire/error.ts';
+import { asQuorliteError } from '../../../src/util/error.ts';
 import { nodeUrl, numbersOf } from './protocol.ts';
 import { INITIAL_STATUS, type RunStatus, type TabRun } from './tab-run.ts';
 

@@ -1,5 +1,5 @@
 /** Turns the node's log events into descriptions for the visitor. */
-import type { LogFields, Logger } from '../../../src/telemetry/logger.ts';
+import type { LogFields, Logger } from '../../../src/platform/logger.ts';
 import type { TabEvent } from './protocol.ts';
 
 export function narrator(

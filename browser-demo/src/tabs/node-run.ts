@@ -7,7 +7,7 @@ import { createBrowserPlatform } from '../../../src/runtime/browser/platform.ts'
 import type { BrowserStorage } from '../../../src/runtime/browser/storage/contract.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/locations.ts';
 import { type Contender, contendForNode } from '../../../src/runtime/browser/tabs/takeover.ts';
-import type { QuorliteError } from '../../../src/wire/error.ts';
+import type { QuorliteError } from '../../../src/util/error.ts';
 import type { entryView } from './describe-entry.ts';
 import { narrator } from './narrate.ts';
 import {

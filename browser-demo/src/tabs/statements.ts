@@ -1,10 +1,10 @@
 /** Runs the visitor's SQL statements. */
 
 import type { Client, ExecuteResult } from '../../../src/client/contract.ts';
-import { encodeBase64 } from '../../../src/wire/base64.ts';
-import { asQuorliteError, type QuorliteError } from '../../../src/wire/error.ts';
-import { mayRead } from '../../../src/wire/may-read.ts';
-import { splitStatements } from '../../../src/wire/sql-statements.ts';
+import { mayRead } from '../../../src/sql/may-read.ts';
+import { splitStatements } from '../../../src/sql/statements.ts';
+import { encodeBase64 } from '../../../src/util/base64.ts';
+import { asQuorliteError, type QuorliteError } from '../../../src/util/error.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
 import type { ReadLevel, SqlResult } from './protocol.ts';

@@ -1,5 +1,5 @@
 /** The tab's web worker. It runs a node or a client, and polls its status for the page. */
-import { asQuorliteError } from '../../../src/wire/error.ts';
+import { asQuorliteError } from '../../../src/util/error.ts';
 import { Gossip } from './gossip.ts';
 import { runNode } from './node-run.ts';
 import { countAcknowledged, createNotes, readNotes, readSchema, writeNote } from './notes.ts';

@@ -1,6 +1,6 @@
 /** The D1-compatible database and its sessions. */
 
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
+import { skipBlank } from '../../sql/tokenizer.ts';
 import { type AnyClient, Connection, checkAdapterOptions, requireMethod } from '../connection.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { d1Error, throwAsD1 } from './errors.ts';

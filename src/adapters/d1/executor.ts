@@ -2,9 +2,9 @@
  * Executes D1 statements: splits multi-statement SQL, rewrites double-quoted strings, tracks the
  * session's log index and builds `meta`.
  */
-import { quotedText } from '../../export/text/literals.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
-import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
+import { quotedText } from '../../dump/text/literals.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { endOfToken, firstTokens, skipBlank } from '../../sql/tokenizer.ts';
 import {
   type ArrayResult,
   Connection,

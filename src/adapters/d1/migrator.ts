@@ -2,9 +2,9 @@
  * Applies Wrangler migrations, and maintains `d1_migrations` as `wrangler d1 migrations apply`
  * does.
  */
-import { quotedText } from '../../export/text/literals.ts';
+import { quotedText } from '../../dump/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
-import { badRequest } from '../../wire/error.ts';
+import { badRequest } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import {
   applyPending,

@@ -1,5 +1,5 @@
 /** Converts SQL values for Drizzle's cache, which stores results as JSON and hashes the JSON of parameters. */
-import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
+import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
 import { bytesOf } from '../../wire/parameter-input.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { ArrayResult } from '../connection.ts';

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { migrate } from './migrator.ts';
 
 let node: RunningNode;

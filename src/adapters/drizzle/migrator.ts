@@ -5,8 +5,8 @@
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { quotedName } from '../../wire/sql-names.ts';
+import { quotedName } from '../../sql/names.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import { applyPending, type Ledger, type Migrated, sha256Of } from '../migrations.ts';
 import { type DrizzleFile, namedLedger, timeInName, wholeSecond } from './named-migrations.ts';

@@ -1,7 +1,7 @@
 /** The transactions of both Drizzle drivers, including retries and savepoints. */
 import { checkOptions } from '../../client/call-options.ts';
 import { ATTEMPTS } from '../../client/interactive/retries.ts';
-import { badRequest } from '../../wire/error.ts';
+import { badRequest } from '../../util/error.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { Connection, OpenTransaction } from '../connection.ts';
 import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';

@@ -2,7 +2,7 @@
  * Reports a driver that does not match the installed drizzle-orm. The drivers use namespace imports for the exports that
  * only their version has, because a missing named import fails before any code runs.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 type Entry = 'quorlite/drizzle' | 'quorlite/drizzle/v1';
 

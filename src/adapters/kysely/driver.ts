@@ -11,13 +11,13 @@ import {
 } from 'kysely';
 import { ConnectionState } from '../../client/connection-state.ts';
 import { type RawRows, TAKE_LIVE_ROWS } from '../../client/live/orm-query.ts';
+import type { Lock } from '../../client/modules/locks/client.ts';
 import { lastWins } from '../../client/rows.ts';
-import type { Lock } from '../../modules/locks/client.ts';
 import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { mayRead } from '../../wire/may-read.ts';
-import { quotedName } from '../../wire/sql-names.ts';
-import { firstTokens } from '../../wire/sql-tokenizer.ts';
+import { mayRead } from '../../sql/may-read.ts';
+import { quotedName } from '../../sql/names.ts';
+import { firstTokens } from '../../sql/tokenizer.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import {
   type AdapterOptions,

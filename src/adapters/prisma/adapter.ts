@@ -1,5 +1,5 @@
 /** The Prisma driver adapter, with its options and transactions. */
-import { badRequest } from '../../wire/error.ts';
+import { badRequest } from '../../util/error.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import {
   type AdapterOptions,

@@ -1,5 +1,5 @@
 /** Maps client errors to Prisma's errors (P2002, P2003, P2034 …). */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { isClientError, messageWithDetails } from '../sqlite-error.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** Replaces `prisma migrate deploy`, which can open SQLite only as a file. */
-import { quotedText } from '../../export/text/literals.ts';
+import { quotedText } from '../../dump/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import {
   applyPending,

@@ -2,7 +2,7 @@
  * Converts Prisma's dates, decimals, bytes and big integers, and infers the column types that
  * Prisma needs.
  */
-import { decodeBase64 } from '../../wire/base64.ts';
+import { decodeBase64 } from '../../util/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { isWholeReal } from '../../wire/whole-reals.ts';
 import type { ArrayResult } from '../connection.ts';

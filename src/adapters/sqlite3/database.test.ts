@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } fro
 import type { Client } from '../../client/contract.ts';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import { Database, type DriverOptions } from './database.ts';
 import { createDriver } from './driver.ts';

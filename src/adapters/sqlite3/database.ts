@@ -1,6 +1,6 @@
 /** `Database` of the `sqlite3` package: one emulated connection over a client. */
 import type { Row } from '../../client/contract.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import {
   type AdapterOptions,
   type AnyClient,

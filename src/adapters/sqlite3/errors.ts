@@ -1,7 +1,7 @@
 /** Errors in the shape of the `sqlite3` package, whose `code` and message ORMs parse. */
-import type { Constraint } from '../../wire/constraint.ts';
-import { type ErrorCode, type Outcome, QuorliteError } from '../../wire/error.ts';
-import { codeName, codeNumber } from '../../wire/sqlite-codes.ts';
+import type { Constraint } from '../../util/constraint.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
+import { codeName, codeNumber } from '../../util/sqlite-codes.ts';
 import { isClientError, messageWithDetails } from '../sqlite-error.ts';
 
 /** SQLite's nearest equivalents of the errors that do not come from SQLite. */

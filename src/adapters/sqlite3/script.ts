@@ -1,11 +1,11 @@
 /** Splits the script of `exec`, and finds the statements in it that only work as one transaction. */
 import { isControl, kindOf } from '../../api/hrana/sql/kind.ts';
-import { pragmaAt } from '../../state-machine/pragmas.ts';
-import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import { TempTracker } from '../../state-machine/temp-statements.ts';
-import { splitStatements } from '../../wire/sql-statements.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
+import { splitStatements } from '../../sql/statements.ts';
+import { TempTracker } from '../../sql/temp-statements.ts';
+import { skipBlank } from '../../sql/tokenizer.ts';
+import { pragmaAt } from '../../state-machine/database/pragmas.ts';
+import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
 
 export class Script {
   readonly statements: readonly string[];

@@ -1,6 +1,6 @@
 /** `Statement` of the `sqlite3` package. It holds SQL, bindings and a cursor; nothing is allocated on the cluster. */
 import type { Row } from '../../client/contract.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
+import { endOfStatement } from '../../sql/statements.ts';
 import { type Calls, type Request, splitCallback } from './calls.ts';
 import { Emitter, type Listener } from './emitter.ts';
 import { driverError, type Sqlite3Error } from './errors.ts';

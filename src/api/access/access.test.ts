@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { type AskedApi, createAskedApi } from '../../../test/support/api-by-path.ts';
 import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder, post, type Recorder } from '../../../test/support/recorder-service.ts';
-import { createLogger, type Logger } from '../../telemetry/logger.ts';
+import { createLogger, type Logger } from '../../platform/logger.ts';
 import { type ApiOptions, ROUTES } from '../app.ts';
 import { createOriginPolicy } from './origins.ts';
 

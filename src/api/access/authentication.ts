@@ -5,20 +5,20 @@
  */
 
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
-import type { StoredToken } from '../../modules/tokens/state.ts';
 import type { ClusterStatus } from '../../node/contract.ts';
 import { ADMIN } from '../../node/pools.ts';
-import { reword } from '../../state-machine/rewording.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { isJwt, tokenId } from '../../wire/token-format.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
+import type { StoredToken } from '../../state-machine/modules/tokens.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { isJwt, tokenId } from '../../wire/access/token-format.ts';
 import {
   keysOfRandomToken,
   PROOF_BYTES,
   type Stretch,
   type TokenVerifier,
   UNSTRETCHED,
-} from '../../wire/token-proof.ts';
+} from '../../wire/access/token-proof.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
 import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secrets.ts';

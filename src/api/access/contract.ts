@@ -4,9 +4,9 @@
  */
 
 import type { NodeService } from '../../node/contract.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import type { Grant, Right } from '../../wire/grant.ts';
-import type { TokenVerifier } from '../../wire/token-proof.ts';
+import type { QuorliteError } from '../../util/error.ts';
+import type { Grant, Right } from '../../wire/access/grant.ts';
+import type { TokenVerifier } from '../../wire/access/token-proof.ts';
 import type { ApiPools } from './pools.ts';
 
 /** The identity and grant of a token. */

@@ -4,7 +4,7 @@
  * DNS rebinding.
  */
 import { isLoopback } from '../../config/address.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /** The request headers that the policy reads; null if absent. */
 export interface CallerHeaders {

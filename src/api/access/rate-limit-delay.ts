@@ -4,7 +4,7 @@
  * meanwhile.
  */
 import type { Platform } from '../../platform/contract.ts';
-import { Fifo } from '../../wire/fifo.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { RateLimiter } from './rate-limiter.ts';
 
 const PROMPT_PER_SECOND = 100;

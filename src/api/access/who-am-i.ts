@@ -1,5 +1,5 @@
 /** The `whoami` response, shared by the HTTP API and the client protocol. */
-import { editsOnly, hasRight, isRestricted, RIGHTS } from '../../wire/grant.ts';
+import { editsOnly, hasRight, isRestricted, RIGHTS } from '../../wire/access/grant.ts';
 import type { Caller, Gate } from './contract.ts';
 
 /** `rights` includes implied rights, but not `edit` beside `write`. `audited` means that reads are audited too. */

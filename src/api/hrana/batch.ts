@@ -6,9 +6,9 @@
  * round trips and survives a failover. If it only reads, it runs on this node. The steps of a table
  * rebuild, from DROP TABLE to the rename, are also one command. Any other step runs on its own.
  */
-import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
+import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Executor } from './executor.ts';
 import type { Condition, Step, Stmt } from './requests.ts';

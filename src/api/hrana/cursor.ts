@@ -3,7 +3,7 @@
  * streamed, so its size is not limited by memory.
  */
 import type { QueryStream } from '../../node/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { Batch } from './batch.ts';

@@ -1,9 +1,10 @@
 /** The `describe` request: a statement's parameters and columns, and whether it writes. */
-import { pragmaAt } from '../../state-machine/pragmas.ts';
-import { firstTokens } from '../../state-machine/sql-text.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+
+import { tokensOf } from '../../sql/tokenizer.ts';
+import { pragmaAt } from '../../state-machine/database/pragmas.ts';
+import { firstTokens } from '../../state-machine/database/sql-text.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
-import { tokensOf } from '../../wire/sql-tokenizer.ts';
 import type { Executor } from './executor.ts';
 import { plainStmt, type Stmt } from './requests.ts';
 import { columnsJson } from './results.ts';

@@ -2,7 +2,7 @@
  * HTTP error responses for libSQL clients, which display only `message` and `code` of a plain JSON
  * body.
  */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { problemHeaders } from '../problem.ts';
 
 /** Appends the hint to the message, because Hrana has no field for it. */

@@ -1,5 +1,5 @@
 /** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { withHint } from './error-response.ts';
 
 const CODES: { readonly [code in ErrorCode]?: string } = {

@@ -5,9 +5,9 @@
 
 import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
-import { tableBytes } from '../../state-machine/result-sizes.ts';
-import { refuseLongStatement } from '../../state-machine/sql-text.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
+import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Call } from '../context.ts';

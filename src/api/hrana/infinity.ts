@@ -3,7 +3,7 @@
  * built on it) and Go reject the whole response instead, and lose the baton of their transaction with it. They get an error for
  * the one statement, since any substitute would be a wrong value.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { hranaError } from './errors.ts';
 import type { Executor } from './executor.ts';
 import type { StepOutcome } from './results.ts';

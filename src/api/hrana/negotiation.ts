@@ -1,5 +1,5 @@
 /** Subprotocol negotiation for Hrana over WebSocket. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { MAIN } from '../database-name.ts';
 
 /** In order of preference. */

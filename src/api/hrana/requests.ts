@@ -4,14 +4,14 @@
  */
 
 import type { Claim } from '../../node/pools.ts';
-import { decodeBase64 } from '../../wire/base64.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { decodeBase64 } from '../../util/base64.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { WholeReal } from '../../wire/json/exact-numbers.ts';
+import { flag, integer, isObject, kindOf, refuse, text } from '../../wire/json/shape.ts';
+import { MAX_PARAMS } from '../../wire/json/values.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { ApiContext } from '../context.ts';
-import { WholeReal } from '../json/exact-numbers.ts';
-import { MAX_PARAMS } from '../json/values.ts';
-import { flag, integer, isObject, kindOf, refuse, text } from '../shape.ts';
 import { MAX_STEPS } from './limits.ts';
 
 /** An unvalidated JSON object. */

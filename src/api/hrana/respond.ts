@@ -1,5 +1,5 @@
 /** Executes a stream request and encodes its response, for both HTTP and WebSocket. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type JsonText, joined } from '../json/streaming.ts';
 import { Batch } from './batch.ts';
 import { describe } from './describe.ts';

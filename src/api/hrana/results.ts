@@ -2,9 +2,9 @@
  * Encodes results as Hrana JSON. Integers are strings, a whole REAL stays a float, and long results
  * are streamed.
  */
-import { rowBytes, valueBytes } from '../../state-machine/result-sizes.ts';
-import { encodeBase64 } from '../../wire/base64.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { rowBytes, valueBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { encodeBase64 } from '../../util/base64.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { areLong } from '../../wire/long-result.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';

@@ -1,5 +1,5 @@
 /** The routes of libSQL's server. Loaded on the first request for one of them. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import { MAIN, requireMain } from '../database-name.ts';
 import { type AnyRoute, type Route, route } from '../route.ts';

@@ -3,12 +3,13 @@
  * script that disables foreign keys and has no transaction of its own runs atomically, because the
  * keys must hold at every commit. So does one that creates a TEMP object, which a commit drops.
  */
-import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
-import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
-import { QuorliteError } from '../../wire/error.ts';
+
+import { findEndOfStatement } from '../../sql/statements.ts';
+import { tempCreatedBy } from '../../sql/temp-statements.ts';
+import { skipBlank } from '../../sql/tokenizer.ts';
+import { isLoosening, pragmaAt } from '../../state-machine/database/pragmas.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { findEndOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { runInSlices } from '../time-slice.ts';
 import { Batch } from './batch.ts';
 import type { Executor } from './executor.ts';

@@ -7,12 +7,12 @@
 import { ConnectionState } from '../../client/connection-state.ts';
 import { handleOver, type TransactionHandle } from '../../client/interactive/handle.ts';
 import type { NodeService } from '../../node/contract.ts';
-import { pragmaAt, refuseMore, switchOf } from '../../state-machine/pragmas.ts';
-import { tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import { foldCase } from '../../sql/names.ts';
+import { tableChangeAt } from '../../sql/rebuilds.ts';
+import { pragmaAt, refuseMore, switchOf } from '../../state-machine/database/pragmas.ts';
+import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { foldCase } from '../../wire/sql-names.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import { holdRows } from '../held-response.ts';
 import { isStepOfRebuild } from '../rebuild-detection.ts';

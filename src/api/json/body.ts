@@ -2,7 +2,7 @@
 
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Claim, SharedPool } from '../../node/pools.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { Caller } from '../access/contract.ts';
 import { type ApiPools, maxParsedBytes } from '../access/pools.ts';

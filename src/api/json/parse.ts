@@ -2,8 +2,8 @@
  * Parses JSON bodies without changing any number. Rejects invalid UTF-8, and nesting deeper than
  * `maxNesting`, with which a small body could exhaust the stack.
  */
-import { QuorliteError } from '../../wire/error.ts';
-import { readExactly } from './exact-numbers.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { readExactly } from '../../wire/json/exact-numbers.ts';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 

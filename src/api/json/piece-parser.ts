@@ -2,10 +2,10 @@
  * Assembles a long JSON body from pieces. `JSON.parse` parses each piece and reports its syntax
  * errors. The methods are generators that yield between steps, because even one string can be long.
  */
-import { QuorliteError } from '../../wire/error.ts';
-import { setField } from '../../wire/json-reader.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { setField } from '../../util/json-reader.ts';
+import { readExactly } from '../../wire/json/exact-numbers.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { readExactly } from './exact-numbers.ts';
 import { endOfString, notJson, notUtf8, roundsNumbers } from './parse.ts';
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -5,11 +5,11 @@
  * A result that may be too large is measured by running its encoder and discarding the pieces. That is exact for every
  * format, holds one piece at a time, and refuses the result before the response has begun.
  */
-import { rowBytes } from '../../state-machine/result-sizes.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { utf8Length } from '../../util/utf8-length.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { utf8Length } from '../../wire/utf8-length.ts';
 import type { Call } from '../context.ts';
 import { runInSlices, TimeSlice } from '../time-slice.ts';
 import type { JsonText } from './streaming.ts';

@@ -1,11 +1,11 @@
 /** Encodes rows as JSON, in pieces if they are long. */
-import { rowBytes, valueBytes } from '../../state-machine/result-sizes.ts';
-import { encodeBase64 } from '../../wire/base64.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { rowBytes, valueBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { encodeBase64 } from '../../util/base64.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { isPlain, jsonOf } from '../../wire/json/values.ts';
 import { type Column, repeatedColumn } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { JsonText } from './streaming.ts';
-import { isPlain, jsonOf } from './values.ts';
 
 export type RowFormat = 'arrays' | 'objects';
 type Row = readonly SqlValue[];

@@ -1,7 +1,8 @@
 /** Generates the OpenAPI 3.1 document from the route table. */
+
+import type { JsonSchema, Shape } from '../../wire/json/shape.ts';
 import { PROBLEM_TYPE } from '../problem.ts';
 import { type RouteDescription, roleFor, TICKET, takesTicket } from '../route-description.ts';
-import type { JsonSchema, Shape } from '../shape.ts';
 import { problemShape } from './schemas.ts';
 
 const FAILURES: { readonly [status: string]: string } = {

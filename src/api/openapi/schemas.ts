@@ -1,9 +1,9 @@
 /** OpenAPI schemas of errors and of the responses of the SQL routes. */
 
-import { CONSTRAINT_KINDS } from '../../wire/constraint.ts';
-import { valueShape } from '../json/values.ts';
+import { CONSTRAINT_KINDS } from '../../util/constraint.ts';
+import { described, type JsonSchema, type Shape } from '../../wire/json/shape.ts';
+import { valueShape } from '../../wire/json/values.ts';
 import { indexedSchema } from '../responses.ts';
-import { described, type JsonSchema, type Shape } from '../shape.ts';
 
 export const problemShape: Shape<unknown> = described('Problem', {
   type: 'object',

@@ -4,7 +4,7 @@
  * neither.
  */
 import type { ConsoleFiles } from '../../config/console-files.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { escapeHtml, pageResponse } from './fallback-page.ts';

@@ -1,6 +1,6 @@
 /** The fallback for `GET /` on a node without the console: a self-contained page of links. */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { encodeBase64 } from '../../wire/base64.ts';
+import { encodeBase64 } from '../../util/base64.ts';
 import type { Call } from '../context.ts';
 
 const POLICY = [

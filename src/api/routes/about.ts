@@ -2,14 +2,14 @@
  * `GET /openapi.json`, `GET /v1/version`, and the error for `GET /v1/stream` without a WebSocket
  * upgrade.
  */
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { described } from '../../wire/json/shape.ts';
 import type { ApiContext, Call } from '../context.ts';
 import { openApi } from '../openapi/openapi.ts';
 import { problemResponse } from '../problem.ts';
 import { jsonResponse } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { admitOrigin } from '../serve-route.ts';
-import { described } from '../shape.ts';
 
 const versionSchema = described('Version', {
   type: 'object',

@@ -2,11 +2,11 @@
 import { download } from '../../client/backup-download.ts';
 import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
+import { described, object } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { jsonResponse, restartingTimeoutOf, timeoutQuery } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, object } from '../shape.ts';
 
 const TIMEOUT_FACTOR = 60;
 

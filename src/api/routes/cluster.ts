@@ -4,6 +4,16 @@
  */
 import { parseNodeUrl } from '../../config/address.ts';
 import type { AdminRequest, ClusterStatus, MemberChangeFlags } from '../../node/contract.ts';
+import {
+  described,
+  flag,
+  integer,
+  object,
+  oneOf,
+  refuse,
+  type Shape,
+  text,
+} from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import {
   digits,
@@ -14,7 +24,6 @@ import {
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, flag, integer, object, oneOf, refuse, type Shape, text } from '../shape.ts';
 
 /** Timeout multiplier for changes, because a new member must catch up first. */
 const TIMEOUT_FACTOR = 6;

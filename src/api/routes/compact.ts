@@ -1,12 +1,12 @@
 /** `/v1/compact`: returns unused disk space to the operating system, on all members. */
 
 import type { CompactRequest } from '../../node/space/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { described, flag, object } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { jsonResponse, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, flag, object } from '../shape.ts';
 
 interface Steps {
   readonly vacuum?: boolean;

@@ -1,6 +1,6 @@
 /** `GET /v1/export`: downloads the database or selected tables. */
-import { type Export, openExport, readForm } from '../../export/export.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { type Export, openExport, readForm } from '../../dump/export.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { ExportForm, ExportFormat } from '../../wire/export-format.ts';
 import type { Call } from '../context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';

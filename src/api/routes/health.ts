@@ -1,9 +1,9 @@
 /** `GET /livez` and `/readyz`. Probes need no token. */
 import type { Health } from '../../node/contract.ts';
+import { described } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import { jsonResponse, summaryOf } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described } from '../shape.ts';
 
 const healthSchema = described('Health', {
   type: 'object',

@@ -1,8 +1,8 @@
 /** `POST` and `DELETE /v1/import`. A node runs one import at a time. */
 import type { Client } from '../../client/contract.ts';
-import type { ImportOptions, ImportProgress, ImportResult } from '../../import/contract.ts';
+import type { ImportOptions, ImportProgress, ImportResult } from '../../client/import-contract.ts';
 import { OPTION_SPECS, parseOptions } from '../../import/option-specs.ts';
-import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import type { ApiContext, Call } from '../context.ts';
 import { onHangUp } from '../http-types.ts';
 import { toProblem } from '../problem.ts';

@@ -6,8 +6,10 @@
 import { pollingConsistency, WAIT_MS } from '../../client/live/polling.ts';
 import { type Difference, Differences } from '../../client/live/row-diff.ts';
 import type { Consistency } from '../../node/contract.ts';
+import { asQuorliteError, badRequest } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { asQuorliteError, badRequest } from '../../wire/error.ts';
+import { integer, list, object, oneOf, refuse, type Shape, text } from '../../wire/json/shape.ts';
+import { paramsShape, sqlShape } from '../../wire/json/values.ts';
 import { LIVE, type Rows, runsOf } from '../../wire/live.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
 import type { Call } from '../context.ts';
@@ -15,14 +17,12 @@ import { parseJson } from '../json/parse.ts';
 import { keyBytes, ResponseBudget } from '../json/response-budget.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
 import { inPieces, type JsonText } from '../json/streaming.ts';
-import { paramsShape, sqlShape } from '../json/values.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
 import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
 import { timeoutOf, timeoutQuery, timeoutShape } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../server-sent-events.ts';
-import { integer, list, object, oneOf, refuse, type Shape, text } from '../shape.ts';
 import { runInSlices, TimeSlice } from '../time-slice.ts';
 
 const SUMMARY = 'Subscribe to a live query as Server-Sent Events: the initial result, then updates';

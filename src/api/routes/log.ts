@@ -1,14 +1,14 @@
 /** `GET /v1/log` and `GET /v1/log/search`: list and search the entries of this node's log. */
 import type { NodeService } from '../../node/contract.ts';
 import { searchNodeLog } from '../../node/reports/log-search.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { integer, type JsonSchema, oneOf } from '../../wire/json/shape.ts';
+import { inputShape } from '../../wire/json/values.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
-import { inputShape } from '../json/values.ts';
 import { entriesJson } from '../log-json.ts';
 import { digits, indexedResponse, indexedSchema } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { integer, type JsonSchema, oneOf } from '../shape.ts';
 
 const MAX_ENTRIES = 500;
 const DEFAULT_ENTRIES = 50;

@@ -1,7 +1,7 @@
 /** `GET /metrics` in the Prometheus text format, version 0.0.4. */
 
 import type { Metric } from '../../node/contract.ts';
-import { sample } from '../../telemetry/monitor.ts';
+import { sample } from '../../node/metrics/monitor.ts';
 import { type AnyRoute, route } from '../route.ts';
 import type { StreamServerStats } from '../stream/contract.ts';
 

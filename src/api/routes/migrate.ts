@@ -1,5 +1,6 @@
 /** `POST /v1/migrate`. */
 import { requireMigrationLevel } from '../../client/migration-level.ts';
+import { integer, list, object, type Shape, text } from '../../wire/json/shape.ts';
 import type { Migration } from '../../wire/operation.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -11,7 +12,6 @@ import {
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { integer, list, object, type Shape, text } from '../shape.ts';
 import { write } from '../write.ts';
 
 interface MigrateBody {

@@ -2,11 +2,11 @@
  * `GET /v1/slow-queries` and `POST /v1/config/reload`. Both apply only to the node that receives
  * them.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { described } from '../../wire/json/shape.ts';
 import type { Call, Operations } from '../context.ts';
 import { jsonResponse } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described } from '../shape.ts';
 
 const TEXT = { type: 'string' } as const;
 const INTEGER = { type: 'integer' } as const;

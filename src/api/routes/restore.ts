@@ -5,8 +5,8 @@ import type {
   TableRestoreRequest,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
+import { described, flag, integer, list, object, text } from '../../wire/json/shape.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described, flag, integer, list, object, text } from '../shape.ts';
 import { BACKUP_ROUTE, runSlowRequest } from './backups.ts';
 import { MATCHES, SEARCH_FIELDS } from './log.ts';
 

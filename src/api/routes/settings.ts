@@ -1,10 +1,10 @@
 /** `GET` and `PATCH /v1/settings`: the replicated cluster settings. */
-import { SETTINGS, type SettingName } from '../../state-machine/settings.ts';
+import { SETTINGS, type SettingName } from '../../state-machine/settings/settings.ts';
+import { integer, type JsonSchema, object, refuse, type Shape } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { indexedResponse, indexedSchema, timeoutOf } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
 import { write } from '../write.ts';
 
 type Patch = { readonly [N in SettingName]?: number };

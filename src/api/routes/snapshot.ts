@@ -1,5 +1,6 @@
 /** `POST /v1/snapshot`: writes a checkpoint on demand. */
 
+import { object, type Shape } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import {
@@ -10,7 +11,6 @@ import {
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { object, type Shape } from '../shape.ts';
 import { exportRoute } from './export.ts';
 
 type Nothing = { readonly [name: string]: never };

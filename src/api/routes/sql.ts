@@ -1,26 +1,9 @@
 /** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
 
-import { MODULE_CONDITIONS, MODULE_PARTS } from '../../modules/routes.ts';
-import { callOfPart } from '../../modules/transaction-parts.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { refuseLongStatement } from '../../state-machine/sql-text.ts';
-import type { Outcome } from '../../wire/error.ts';
+import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
+import type { Outcome } from '../../util/error.ts';
 import type { Expectation } from '../../wire/expectation.ts';
-import type { CallStatement, Guard, Statement } from '../../wire/operation.ts';
-import type { StatementFailure, StatementResult } from '../../wire/result.ts';
-import type { Params, Ref, SqlInput } from '../../wire/value.ts';
-import type { Call } from '../context.ts';
-import type { ApiResponse } from '../http-types.ts';
-import { ResponseBudget, type ResultEncoding } from '../json/response-budget.ts';
-import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
-import { inPieces, type JsonText, joined } from '../json/streaming.ts';
-import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
-import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
-import { toProblem } from '../problem.ts';
-import { readOnce } from '../read.ts';
-import { consistencyShape } from '../read-consistency.ts';
-import { indexedResponse, restartingTimeoutOf, timeoutShape } from '../responses.ts';
-import { type AnyRoute, route } from '../route.ts';
 import {
   flag,
   integer,
@@ -31,7 +14,24 @@ import {
   refuse,
   type Shape,
   text,
-} from '../shape.ts';
+} from '../../wire/json/shape.ts';
+import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../../wire/json/values.ts';
+import { callOfPart } from '../../wire/modules/transaction-parts.ts';
+import type { CallStatement, Guard, Statement } from '../../wire/operation.ts';
+import type { StatementFailure, StatementResult } from '../../wire/result.ts';
+import type { Params, Ref, SqlInput } from '../../wire/value.ts';
+import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { ResponseBudget, type ResultEncoding } from '../json/response-budget.ts';
+import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
+import { inPieces, type JsonText, joined } from '../json/streaming.ts';
+import { MODULE_CONDITIONS, MODULE_PARTS } from '../modules/routes.ts';
+import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
+import { toProblem } from '../problem.ts';
+import { readOnce } from '../read.ts';
+import { consistencyShape } from '../read-consistency.ts';
+import { indexedResponse, restartingTimeoutOf, timeoutShape } from '../responses.ts';
+import { type AnyRoute, route } from '../route.ts';
 import { write } from '../write.ts';
 
 const slow = flag('Raise the step limit on a leader that has no worker threads');

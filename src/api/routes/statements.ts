@@ -1,11 +1,11 @@
 /** `/v1/statements`: lists and cancels the running statements of the cluster. */
 
 import type { StatementList, StatementsRequest } from '../../node/statements-contract.ts';
+import { described } from '../../wire/json/shape.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Call } from '../context.ts';
 import { jsonResponse, timeoutOf, timeoutQuery, untilDone } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { described } from '../shape.ts';
 
 const statementSchema = described('RunningStatement', {
   type: 'object',

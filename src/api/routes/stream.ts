@@ -2,8 +2,8 @@
  * `POST /v1/stream`: the client protocol without a WebSocket, for clients whose proxy refuses
  * upgrades.
  */
-import { QuorliteError } from '../../wire/error.ts';
-import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { MESSAGE_EXTRA_BYTES } from '../stream/limits.ts';

@@ -4,9 +4,11 @@
  */
 
 import type { WriteRequest } from '../../node/contract.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { flag, integer, object, oneOf, text } from '../../wire/json/shape.ts';
+import { paramsShape, sqlShape } from '../../wire/json/values.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
@@ -23,7 +25,6 @@ import type { Call } from '../context.ts';
 import { holdRows } from '../held-response.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
-import { paramsShape, sqlShape } from '../json/values.ts';
 import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import {
   indexedResponse,
@@ -34,7 +35,6 @@ import {
   untilDone,
 } from '../responses.ts';
 import { type AnyRoute, route } from '../route.ts';
-import { flag, integer, object, oneOf, text } from '../shape.ts';
 import { keyOf, submit } from '../write.ts';
 import { formatShape, refuseOversized, resultsText, statementFields } from './sql.ts';
 

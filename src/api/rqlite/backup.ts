@@ -2,7 +2,7 @@
  * rqlite's `/db/backup`, `/db/load` and `/boot`, implemented as exports and imports. A short script
  * runs as one write.
  */
-import { badRequest } from '../../wire/error.ts';
+import { badRequest } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { importFrom } from '../routes/import.ts';

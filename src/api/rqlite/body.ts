@@ -1,15 +1,15 @@
 /** Parses the request bodies and parameter values of the rqlite API. */
 
 import { hexToBytes } from '@noble/hashes/utils.js';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { WholeReal } from '../../wire/json/exact-numbers.ts';
+import { isObject } from '../../wire/json/shape.ts';
+import { MAX_PARAMS } from '../../wire/json/values.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import type { Call } from '../context.ts';
 import type { Root } from '../json/body.ts';
-import { WholeReal } from '../json/exact-numbers.ts';
 import { notUtf8 } from '../json/parse.ts';
-import { MAX_PARAMS } from '../json/values.ts';
-import { isObject } from '../shape.ts';
 import { TimeSlice } from '../time-slice.ts';
 
 /** One element of a request, which gets one result. Its SQL may contain several statements. */

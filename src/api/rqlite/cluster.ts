@@ -1,9 +1,9 @@
 /** rqlite's `/status`, `/nodes`, `/leader`, `/remove` and `/snapshot`. */
 import type { ClusterStatus, MemberStatus } from '../../node/contract.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { isObject } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
-import { isObject } from '../shape.ts';
 import { readJson } from './body.ts';
 import { callNativeRoute } from './native-routes.ts';
 import type { Options } from './options.ts';

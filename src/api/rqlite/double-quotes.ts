@@ -4,9 +4,9 @@
  * reported that no such column exists.
  */
 
-import type { QuorliteError } from '../../wire/error.ts';
+import { endOfToken, skipBlank, unquoted } from '../../sql/tokenizer.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { endOfToken, skipBlank, unquoted } from '../../wire/sql-tokenizer.ts';
 
 /** Longer literals are not rewritten, because that could block the event loop. */
 const MAX_TEXT = 65_536;

@@ -2,8 +2,8 @@
  * Errors of the rqlite API. Statement errors appear among the results, and others set the HTTP
  * status.
  */
-import type { ErrorCode, QuorliteError } from '../../wire/error.ts';
-import { codeNumber } from '../../wire/sqlite-codes.ts';
+import type { ErrorCode, QuorliteError } from '../../util/error.ts';
+import { codeNumber } from '../../util/sqlite-codes.ts';
 import { problemHeaders } from '../problem.ts';
 import type { Result } from './results.ts';
 

@@ -1,9 +1,10 @@
 /** Splits the statements of an rqlite request into atomic groups. */
-import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
-import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { TempTracker } from '../../state-machine/temp-statements.ts';
+
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
+import { TempTracker } from '../../sql/temp-statements.ts';
+import { firstTokens } from '../../sql/tokenizer.ts';
+import { isLoosening, pragmaAt } from '../../state-machine/database/pragmas.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import type { Part } from './statements.ts';
 
 export interface Group {

@@ -2,7 +2,7 @@
  * Query parameters of the rqlite API. As in rqlite, a flag is set by its presence, and unknown
  * names are ignored.
  */
-import { badRequest } from '../../wire/error.ts';
+import { badRequest } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 
 export interface Options {

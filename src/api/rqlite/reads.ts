@@ -1,9 +1,9 @@
 /** Runs rqlite queries: maps consistency levels, and limits the combined result size. */
 import { handleOver } from '../../client/interactive/handle.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { tableBytes } from '../../state-machine/result-sizes.ts';
-import { refuseLongStatement } from '../../state-machine/sql-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
+import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import { readOnce } from '../read.ts';
 import { TimeSlice } from '../time-slice.ts';

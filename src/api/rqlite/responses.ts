@@ -1,6 +1,6 @@
 /** Responses of the rqlite API: headers, escaping, indentation and redirects to the leader. */
 
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import { type ApiRequest, type ApiResponse, BufferedResponse } from '../http-types.ts';
 import type { ResultEncoding } from '../json/response-budget.ts';

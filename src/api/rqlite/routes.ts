@@ -1,7 +1,7 @@
 /** The routes of the rqlite API, with their required rights and Basic authentication. */
 
-import { badRequest } from '../../wire/error.ts';
-import type { Right } from '../../wire/grant.ts';
+import { badRequest } from '../../util/error.ts';
+import type { Right } from '../../wire/access/grant.ts';
 import { bearerToken } from '../access/credentials/bearer.ts';
 import type { Call } from '../context.ts';
 import type { ApiRequest, ApiResponse } from '../http-types.ts';

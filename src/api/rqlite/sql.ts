@@ -1,8 +1,8 @@
 /** rqlite's `/db/execute`, `/db/query` and `/db/request`. */
 
-import { badRequest } from '../../wire/error.ts';
+import { mayRead } from '../../sql/may-read.ts';
+import { badRequest } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { hasColumns, ResponseBudget } from '../json/response-budget.ts';

@@ -3,12 +3,12 @@
  * given, otherwise by position.
  */
 
-import { QuorliteError } from '../../wire/error.ts';
+import { findEndOfStatement } from '../../sql/statements.ts';
+import { skipBlank, Tokens } from '../../sql/tokenizer.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { MAX_PARAMS } from '../../wire/json/values.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { findEndOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank, Tokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { MAX_PARAMS } from '../json/values.ts';
 import { type Item, isScalar, readItem } from './body.ts';
 import { hasQuotesInValues, requoteValues } from './double-quotes.ts';
 

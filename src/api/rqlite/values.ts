@@ -2,7 +2,7 @@
  * Encodes SQL values as rqlite JSON. Like rqlite's driver, it converts to booleans, times and
  * strings by the declared column type.
  */
-import { encodeBase64 } from '../../wire/base64.ts';
+import { encodeBase64 } from '../../util/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { textPieces } from '../json/rows.ts';
 import type { JsonText } from '../json/streaming.ts';

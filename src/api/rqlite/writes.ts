@@ -3,11 +3,11 @@
  * fails, nothing was applied: the groups before it are sent again, then those after it.
  */
 import { ConnectionState } from '../../client/connection-state.ts';
+import { mayRead } from '../../sql/may-read.ts';
 import { effectOf } from '../../state-machine/database/effect.ts';
-import { tableBytes } from '../../state-machine/result-sizes.ts';
-import { refuseLongStatement } from '../../state-machine/sql-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { mayRead } from '../../wire/may-read.ts';
+import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
+import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
 import { TimeSlice } from '../time-slice.ts';

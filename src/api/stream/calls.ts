@@ -7,10 +7,10 @@ import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
 import type { StatementsRequest } from '../../node/statements-contract.ts';
-import { settingsAtLevel } from '../../state-machine/settings.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { DecodedCall } from '../../wire/stream-requests-server.ts';
+import { settingsAtLevel } from '../../state-machine/settings/settings.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import type { DecodedCall } from '../../wire/stream/requests-server.ts';
 import { whoAmI } from '../access/who-am-i.ts';
 import type { OpenRequests } from './contract.ts';
 

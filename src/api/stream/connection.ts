@@ -11,20 +11,20 @@ import { StreamFlow } from '../../flow/stream-flow.ts';
 import { ADMIN } from '../../node/pools.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { Fifo } from '../../wire/fifo.ts';
 import { writeError } from '../../wire/result.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import type { StreamWelcome } from '../../wire/stream/handshake.ts';
+import { writeWelcome } from '../../wire/stream/handshake-server.ts';
 import {
   type FrameType,
   type FrameVisitor,
   FrameWriter,
   finishFrame,
   readSomeFrames,
-} from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { StreamWelcome } from '../../wire/stream-handshake.ts';
-import { writeWelcome } from '../../wire/stream-handshake-server.ts';
+} from '../../wire/stream/stream.ts';
 import type { Caller } from '../access/contract.ts';
 import { SMALL_BACKLOG_BYTES, SocketClaim } from '../access/pools.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';

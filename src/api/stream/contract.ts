@@ -3,12 +3,12 @@
  */
 
 import type { NodeService, ReadClient } from '../../node/contract.ts';
+import type { MeteredEndpoint } from '../../node/metrics/monitor.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { MeteredEndpoint } from '../../telemetry/monitor.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import type { FrameWriter } from '../../wire/stream.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { QuorliteError } from '../../util/error.ts';
+import type { FrameWriter } from '../../wire/stream/stream.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { SocketClaim } from '../access/pools.ts';
 import type { StreamLimits } from './limits.ts';

@@ -1,11 +1,11 @@
 /** Streams an export to a client, under its flow control. */
-import { type Export, openExport } from '../../export/export.ts';
-import { readForm } from '../../export/options.ts';
+import { type Export, openExport } from '../../dump/export.ts';
+import { readForm } from '../../dump/options.ts';
 import type { ExportRequest } from '../../node/reads/fresh-export.ts';
-import { asQuorliteError } from '../../wire/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { DecodedCall } from '../../wire/stream-requests-server.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import type { DecodedCall } from '../../wire/stream/requests-server.ts';
 import { freshnessShape } from '../read-consistency.ts';
 import { parseArgument } from './calls.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';

@@ -5,13 +5,13 @@
  */
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import { FeedPart, type ObserveRequest, RESUMES_FROM_LEVEL } from '../../wire/observe.ts';
-import { readObserve, writePosition } from '../../wire/observe-server.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import { FeedPart, type ObserveRequest, RESUMES_FROM_LEVEL } from '../../wire/stream/observe.ts';
+import { readObserve, writePosition } from '../../wire/stream/observe-server.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 import type { PinReader } from './pinned-snapshots.ts';
 import { SnapshotFeed } from './snapshot-feed.ts';

@@ -1,13 +1,13 @@
 /** The server side of the client handshake: hello → challenge → proof → welcome. */
 
 import type { Entropy } from '../../platform/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
-import { type FrameWriter, restOfFrame, STREAM_PROTOCOL } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import { NONCE_BYTES, type StreamHello } from '../../wire/stream-handshake.ts';
-import { readHello, writeChallenge } from '../../wire/stream-handshake-server.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import { NONCE_BYTES, type StreamHello } from '../../wire/stream/handshake.ts';
+import { readHello, writeChallenge } from '../../wire/stream/handshake-server.ts';
+import { type FrameWriter, restOfFrame, STREAM_PROTOCOL } from '../../wire/stream/stream.ts';
 import type { Gate } from '../access/contract.ts';
 import type { Proved, TokenProofs } from './token-proofs.ts';
 

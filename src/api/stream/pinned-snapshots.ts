@@ -5,8 +5,8 @@
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { StreamLimits } from './limits.ts';
 
 const CHECK_MS = 1_000;

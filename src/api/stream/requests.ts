@@ -2,9 +2,8 @@
 
 import type { QueryRequest } from '../../node/contract.ts';
 import { runSliced } from '../../node/run-sliced.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
-import { writeConstraintTrailer } from '../../wire/constraint-trailer.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import {
   areLong,
   isLongOutcome,
@@ -15,9 +14,9 @@ import {
 import { MeteredReader, STATEMENT_OVERHEAD_BYTES } from '../../wire/metered-reader.ts';
 import { FLAG_TRANSCRIPT, isStep, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
-import { type FrameType, type FrameWriter, finishFrame, restOfFrame } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import { RESTARTS } from '../../wire/stream-requests.ts';
+import { writeConstraintTrailer } from '../../wire/stream/constraint-trailer.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import { RESTARTS } from '../../wire/stream/requests.ts';
 import {
   type DecodedQuery,
   readCall,
@@ -25,7 +24,13 @@ import {
   readTrace,
   writeResult,
   writeResultHead,
-} from '../../wire/stream-requests-server.ts';
+} from '../../wire/stream/requests-server.ts';
+import {
+  type FrameType,
+  type FrameWriter,
+  finishFrame,
+  restOfFrame,
+} from '../../wire/stream/stream.ts';
 import { startCall } from './calls.ts';
 import type {
   ConnectedClient,

@@ -1,8 +1,8 @@
 /** Streams the rows of a read to a client, under its flow control. */
 import type { QueryRequest, QueryStream } from '../../node/contract.ts';
-import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { writeColumns, writeRows } from '../../wire/result.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { OpenRequests, StartedRequest } from './contract.ts';
 

@@ -6,13 +6,13 @@
 import { flowRuntime } from '../../flow/contract.ts';
 import { PartialMessages } from '../../flow/partial-messages.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { MeteredEndpoint } from '../../node/metrics/monitor.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { MeteredEndpoint } from '../../telemetry/monitor.ts';
+import type { Logger } from '../../platform/logger.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { writeLeader } from '../../wire/stream-handshake-server.ts';
+import { writeLeader } from '../../wire/stream/handshake-server.ts';
 import type { Gate } from '../access/contract.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RunningRequest, StreamServer } from './contract.ts';

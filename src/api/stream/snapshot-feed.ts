@@ -4,8 +4,8 @@
  */
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { FeedPart, sectionBit } from '../../wire/observe.ts';
-import { writeFeedPage, writeFeedSnapshot } from '../../wire/observe-server.ts';
+import { FeedPart, sectionBit } from '../../wire/stream/observe.ts';
+import { writeFeedPage, writeFeedSnapshot } from '../../wire/stream/observe-server.ts';
 import type { PinnedSnapshot } from './pinned-snapshots.ts';
 
 const PAGES_PER_TICK = 32_768;

@@ -1,7 +1,7 @@
 /** Verifies the token proofs of the client handshake. */
 
 import type { Entropy } from '../../platform/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   checkTokenProof,
   createTokenVerifier,
@@ -11,7 +11,7 @@ import {
   serverSignature,
   type TokenVerifier,
   UNSTRETCHED,
-} from '../../wire/token-proof.ts';
+} from '../../wire/access/token-proof.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { ApiSecret, ApiSecrets } from '../access/credentials/api-secrets.ts';
 import { RateLimiter } from '../access/rate-limiter.ts';

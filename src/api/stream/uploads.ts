@@ -1,8 +1,8 @@
 /** Binds the writes from a device's outbox to the user and the cluster that they were made for. */
 import { sha256 } from '@noble/hashes/sha2.js';
+import { QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { ByteReader } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
 import { UPLOAD_HEAD } from '../../wire/upload.ts';
 import type { Caller } from '../access/contract.ts';
 import type { RequestContext } from './contract.ts';

@@ -4,8 +4,8 @@
  * own manifest (blob).
  */
 import type { SnapshotReader } from '../../storage/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { readAhead } from '../async-helpers.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
 import type { Codec } from './codec.ts';

@@ -2,7 +2,7 @@
  * Encoding of object bodies: gzip, then age encryption if public keys are configured. Works in
  * small steps so as not to block the event loop.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { pause } from '../async-helpers.ts';
 import { drain, join } from '../bytes.ts';
 import type { Bytes } from '../stores/contract.ts';

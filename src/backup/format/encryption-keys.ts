@@ -1,5 +1,5 @@
 /** The age keys of encrypted backups: parsing, public key derivation and fingerprints. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { sha256 } from '../bytes.ts';
 
 /** Loads the age library, which only encrypted backups need. */

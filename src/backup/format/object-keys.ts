@@ -11,8 +11,8 @@
  *     undo/CLUSTER                undo point of the cluster's most recent restore
  */
 import type { Entropy } from '../../platform/contract.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { hexOf } from '../../wire/hex.ts';
 
 export const NEWEST = 'newest';
 

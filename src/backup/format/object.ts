@@ -6,9 +6,9 @@
  * The header is never encrypted and contains no user data. Nodes can therefore list, continue,
  * prune and check backups that they cannot decrypt.
  */
-import { crc32c } from '../../wire/crc32c.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { join, sha256 } from '../bytes.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
 

@@ -3,15 +3,16 @@
  * tokens and versions jump past any that may have been issued after the backup's end. They derive
  * from the wall clock, so a second restore of the same backup also exceeds the first.
  */
-import { CANCEL } from '../../modules/restore/operations.ts';
-import { restore } from '../../modules/restore/state.ts';
+
 import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import type { RecordModule } from '../../state-machine/module-contract.ts';
-import type { ModuleRecords } from '../../state-machine/module-records.ts';
-import { must } from '../../wire/assert.ts';
+import type { RecordModule } from '../../state-machine/modules/contract.ts';
+import type { ModuleRecords } from '../../state-machine/modules/records.ts';
+import { restore } from '../../state-machine/modules/restore/state.ts';
+import { must } from '../../util/assert.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { EntryKind, type LogIndex, stampEntry } from '../../wire/entry.ts';
+import { CANCEL } from '../../wire/modules/restore.ts';
 import { writeOperation } from '../../wire/operation.ts';
 
 /** More than a cluster issues per millisecond. Event ids allow 15 digits for an index. */

@@ -2,18 +2,23 @@
  * Adjusts the records of counters, caches, topics and locks for a restore: expiry times, versions,
  * fencing tokens and event positions.
  */
-import { cache, type DurableCaches } from '../../modules/cache/state.ts';
-import { readEntries, type WrittenEntry } from '../../modules/cache/store/frozen.ts';
-import type { Store } from '../../modules/cache/store/store.ts';
-import { counters } from '../../modules/counters/state.ts';
-import { locks } from '../../modules/locks/state.ts';
-import { topicOfGroup } from '../../modules/topics/groups.ts';
-import { firstAfter, positionIn } from '../../modules/topics/reads.ts';
-import { isGroup, numberOfEvent, type TopicRecord } from '../../modules/topics/records.ts';
-import { topics } from '../../modules/topics/state.ts';
+
 import type { StateMachine } from '../../state-machine/contract.ts';
-import type { ModuleRecords } from '../../state-machine/module-records.ts';
-import { must } from '../../wire/assert.ts';
+import { cache, type DurableCaches } from '../../state-machine/modules/cache/state.ts';
+import { readEntries, type WrittenEntry } from '../../state-machine/modules/cache/store/frozen.ts';
+import type { Store } from '../../state-machine/modules/cache/store/store.ts';
+import { counters } from '../../state-machine/modules/counters.ts';
+import { locks } from '../../state-machine/modules/locks.ts';
+import type { ModuleRecords } from '../../state-machine/modules/records.ts';
+import { topicOfGroup } from '../../state-machine/modules/topics/groups.ts';
+import { firstAfter, positionIn } from '../../state-machine/modules/topics/reads.ts';
+import {
+  isGroup,
+  numberOfEvent,
+  type TopicRecord,
+} from '../../state-machine/modules/topics/records.ts';
+import { topics } from '../../state-machine/modules/topics/state.ts';
+import { must } from '../../util/assert.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { recordsIn } from './fast-forward.ts';

@@ -1,19 +1,23 @@
 /** Bootstraps a replayed backup as a single-voter cluster that rejects the old members. */
 
-import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
-import { tokens } from '../../modules/tokens/state.ts';
-import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
-import { epochs, NO_EPOCH } from '../../modules/volatile/state.ts';
-import { webhooks } from '../../modules/webhooks/state.ts';
 import { beginLog, settled, successorIdentity } from '../../node/recovery/successor-cluster.ts';
 import { formatId } from '../../node/reports/format-id.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { replaceMissingEngine } from '../../state-machine/engines.ts';
-import type { RecordModule } from '../../state-machine/module-contract.ts';
+import { replaceMissingEngine } from '../../state-machine/database/engines.ts';
+import type { RecordModule } from '../../state-machine/modules/contract.ts';
+import {
+  type RecordsOf,
+  raiseFences,
+  restartFeed,
+} from '../../state-machine/modules/restore/fences.ts';
+import { tokens } from '../../state-machine/modules/tokens.ts';
+import { epochs, NO_EPOCH } from '../../state-machine/modules/volatile.ts';
+import { webhooks } from '../../state-machine/modules/webhooks.ts';
 import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { soleVoter } from '../../wire/membership.ts';
+import { RESERVED_VERSIONS } from '../../wire/modules/volatile.ts';
 import { fastForward, indexFloor, recordsIn, versionFloor } from './fast-forward.ts';
 import { orphanLocks, renewVersions } from './module-records.ts';
 import type { Replayed } from './replay.ts';

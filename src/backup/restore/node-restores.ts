@@ -2,7 +2,7 @@
  * Runs restores, verifications, log searches and deletions on a running node, at most one of each,
  * using temporary files in its data directory. Also schedules the leader's periodic verification.
  */
-import { anotherRestore } from '../../modules/restore/state.ts';
+
 import type {
   BackupLogMatches,
   BackupLogSearch,
@@ -20,10 +20,11 @@ import type {
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
-import { reword } from '../../state-machine/rewording.ts';
-import { must } from '../../wire/assert.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
+import { anotherRestore } from '../../state-machine/modules/restore/state.ts';
+import { must } from '../../util/assert.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { deleteBackups } from '../delete.ts';
 import { storedBase } from '../format/base.ts';
 import { readChain } from '../format/catalog.ts';

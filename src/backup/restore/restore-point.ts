@@ -5,8 +5,8 @@
 import { parseAmount } from '../../config/units.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import type { RestorePoint } from '../../node/restore-contract.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Chain } from '../format/catalog.ts';
 import { parseChainName } from '../format/object-keys.ts';
 

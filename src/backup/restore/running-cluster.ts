@@ -3,20 +3,20 @@
  * state, stage the differences, and switch. The data is unchanged until the switch.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { CANCEL, PAUSE, STAGE, SWITCH } from '../../modules/restore/operations.ts';
-import { PAUSE_MS } from '../../modules/restore/state.ts';
 import type { NodeParts } from '../../node/parts.ts';
 import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
-import { requireSchema } from '../../state-machine/engines.ts';
-import { reword } from '../../state-machine/rewording.ts';
-import { DEFAULT_SETTINGS } from '../../state-machine/settings.ts';
+import { requireSchema } from '../../state-machine/database/engines.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
+import { PAUSE_MS } from '../../state-machine/modules/restore/state.ts';
+import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
+import { CANCEL, PAUSE, STAGE, SWITCH } from '../../wire/modules/restore.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { fastForward, versionFloor } from './fast-forward.ts';

@@ -1,10 +1,10 @@
 /**
  * Encodes the data that a restore stages in a running cluster: changed pages and module records.
- * `modules/restore/staging.ts` decodes it.
+ * `state-machine/modules/restore/staging.ts` decodes it.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
-import type { RecordModule } from '../../state-machine/module-contract.ts';
+import type { RecordModule } from '../../state-machine/modules/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 
 /** Limits of a frame, which is applied without yielding. Its last record may exceed them. */

@@ -4,17 +4,17 @@
  * keys, and publishes all tables in one log entry.
  */
 import { createEmbeddedClient } from '../../client/embedded.ts';
-import { readSchema, type SchemaObject } from '../../export/schema.ts';
-import { Snapshot } from '../../export/snapshot.ts';
-import { fileChunks } from '../../export/sqlite-file/tables.ts';
-import type { ImportFile, ImportPlan } from '../../import/contract.ts';
+import type { ImportFile, ImportPlan } from '../../client/import-contract.ts';
+import { readSchema, type SchemaObject } from '../../dump/schema.ts';
+import { Snapshot } from '../../dump/snapshot.ts';
+import { fileChunks } from '../../dump/sqlite-file/tables.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { TableRestoreRequest, TableRestoreResult } from '../../node/restore-contract.ts';
 import type { FileHandle } from '../../platform/files.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
 import { listChains } from '../format/catalog.ts';
 import {
   discardReplay,

@@ -1,7 +1,7 @@
 /** Backup verification: a full replay must match the recorded hashes and find no damage. */
 
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Base } from '../format/base.ts';
 import { baseKey } from '../format/object-keys.ts';
 import { writeVerificationRecord } from '../format/verification-record.ts';

@@ -3,9 +3,9 @@
  * uploads are retried, and a failed backup is deleted.
  */
 import type { NodeParts } from '../../node/parts.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
 import { pause } from '../async-helpers.ts';
 import { type Base, type BaseSource, writeBase } from '../format/base.ts';
 import type { Codec } from '../format/codec.ts';

@@ -1,6 +1,6 @@
 /** A recurring backup task. Runs never overlap, and failures back off exponentially. */
 import type { Clock } from '../../platform/contract.ts';
-import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 
 const FIRST_PAUSE_MS = 250;
 

@@ -6,8 +6,8 @@
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { formatId } from '../../node/reports/format-id.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import { semaphore } from '../async-helpers.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { newChainName, parseChainName } from '../format/object-keys.ts';

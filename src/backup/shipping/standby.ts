@@ -5,7 +5,7 @@
  */
 import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { Clock } from '../../platform/contract.ts';
-import { asQuorliteError } from '../../wire/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import { headKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 

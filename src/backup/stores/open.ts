@@ -1,6 +1,6 @@
 /** Opens a backup store by its URL. */
 import type { BackupConfig, S3CredentialsProvider } from '../../config/backup-config.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { BackupStore, Warn } from './contract.ts';
 import { S3Store } from './s3.ts';
 import { parseS3Address, type S3Address, type Variables } from './s3-address.ts';

@@ -1,5 +1,5 @@
 /** Backup store on an R2 bucket that is bound to a Worker. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { collect } from '../async-helpers.ts';
 import type { BackupStore, Bytes } from './contract.ts';
 

@@ -1,7 +1,7 @@
 /** Parses `s3://bucket/path?endpoint=…`, inferring scheme, region and addressing style. */
 
-import { didYouMean } from '../../wire/did-you-mean.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /** A path in a bucket. */
 export interface S3Address {

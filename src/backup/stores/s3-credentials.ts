@@ -1,6 +1,6 @@
 /** S3 credentials: fixed keys, or a provider whose results are cached and renewed. */
 import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-config.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Variables } from './s3-address.ts';
 
 /** Credentials are renewed at this interval, and from this long before they expire. */

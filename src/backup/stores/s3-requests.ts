@@ -5,9 +5,9 @@
 import { md5 } from '@noble/hashes/legacy.js';
 import { AwsV4Signer } from 'aws4fetch';
 import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-config.ts';
-import { encodeBase64 } from '../../wire/base64.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
+import { encodeBase64 } from '../../util/base64.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
 import { pause, whenAborted } from '../async-helpers.ts';
 import { drain, join, sha256 } from '../bytes.ts';
 import type { Bytes } from './contract.ts';

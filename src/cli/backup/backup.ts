@@ -6,7 +6,7 @@ import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/encrypt
 import { formatBytes } from '../../config/units.ts';
 import type { BackupEntry } from '../../node/backup-contract.ts';
 import { openServerStore } from '../../runtime/servers/backup-store.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type Command, ExitCode, entryOf, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import { restoreCommand } from '../restore/restore.ts';

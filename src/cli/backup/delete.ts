@@ -3,7 +3,7 @@ import { deleteBackups } from '../../backup/delete.ts';
 import { formatBytes } from '../../config/units.ts';
 import type { DeleteBackupsRequest, DeletedBackups } from '../../node/backup-contract.ts';
 import { openServerStore } from '../../runtime/servers/backup-store.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { Command, Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import type { Output } from '../output.ts';

@@ -5,8 +5,8 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { type AgentOptions, Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import type { Socket } from 'node:net';
 import type { Client } from '../../client/contract.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
+import { bearerHeader } from '../../wire/access/token-format.ts';
 import { openClient, type Target, trustOf } from '../connection.ts';
 import type { EmbeddedCluster } from './embedded.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type ChildNode, startChild } from '../dev/child.ts';
 import { freePorts } from '../dev/ports.ts';
 import type { Output } from '../output.ts';

@@ -11,7 +11,7 @@ import type { BackupStore } from '../../backup/stores/contract.ts';
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { setUpBackups } from '../../runtime/servers/backup-setup.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { type Finding, finding, reasonOf } from './finding.ts';
 
 const STORE_RETRY_MS = 2000;

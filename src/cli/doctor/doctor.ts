@@ -2,8 +2,8 @@
 
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { resolveNodeConfig } from '../../runtime/servers/config.ts';
-import { oneLine } from '../../wire/control-characters.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { oneLine } from '../../util/control-characters.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf } from '../connection.ts';
 import { loadConfig, NODE_FLAGS } from '../node-flags.ts';

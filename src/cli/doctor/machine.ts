@@ -5,7 +5,7 @@ import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-confi
 import { formatBytes } from '../../config/units.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
 import { loadEngine } from '../../runtime/servers/engine.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { isFree } from '../dev/ports.ts';
 import { fetchWithTimeout } from '../fetch-with-timeout.ts';
 import { type Finding, finding, reasonOf } from './finding.ts';

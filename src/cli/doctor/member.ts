@@ -5,7 +5,7 @@
 
 import { formatBytes } from '../../config/units.ts';
 import type { MemberStatus } from '../../node/contract.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { quantileMs, total } from '../survey/scrape.ts';
 import {
   hasLostData,

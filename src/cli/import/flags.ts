@@ -1,5 +1,5 @@
 /** Maps import options to command-line flags, including option names in messages. */
-import type { ImportOptions } from '../../import/contract.ts';
+import type { ImportOptions } from '../../client/import-contract.ts';
 import { OPTION_SPECS, type OptionSpec, parseOptions } from '../../import/option-specs.ts';
 import type { FlagSpec, FlagSpecs, Flags } from '../command.ts';
 import { UsageError } from '../usage.ts';

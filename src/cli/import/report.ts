@@ -6,10 +6,10 @@ import type {
   ImportPreview,
   ImportProgress,
   ImportResult,
-} from '../../import/contract.ts';
+} from '../../client/import-contract.ts';
 import { FORMAT_NAMES } from '../../import/option-specs.ts';
 import { doesNotFit } from '../../import/plan/required-settings.ts';
-import { oneLine } from '../../wire/control-characters.ts';
+import { oneLine } from '../../util/control-characters.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
 import { renderTable, type TableColumn } from '../table.ts';

@@ -6,11 +6,11 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Client } from '../../client/contract.ts';
-import type { ImportFile, ImportOptions } from '../../import/contract.ts';
+import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
 import { speedUpBytes } from '../../runtime/servers/storage.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import { SCHEMA_FILE } from '../../wire/export-format.ts';
 import type { Output } from '../output.ts';
 import { quoted, UsageError } from '../usage.ts';

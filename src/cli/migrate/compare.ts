@@ -1,9 +1,9 @@
 /** Compares migration files with a cluster's applied migrations, by the cluster's rules. */
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
+import { upSectionOf } from '../../sql/migration-sections.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
 import { Pace, runToCompletion } from '../../state-machine/time-slicing.ts';
-import { upSectionOf } from '../../wire/migration-sections.ts';
 
 const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   changed:

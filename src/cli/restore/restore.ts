@@ -2,6 +2,7 @@
 
 import { validTokens } from '../../backup/restore/new-cluster.ts';
 import { replay } from '../../backup/restore/replay.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import {
   type FolderRestore,
   isEmptyFolder,
@@ -13,12 +14,11 @@ import {
 } from '../../runtime/servers/restore-folder.ts';
 import { openStorage } from '../../runtime/servers/storage.ts';
 import { createWebDialer } from '../../runtime/servers/web-dialer.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
-import { oneLine } from '../../wire/control-characters.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import { oneLine } from '../../util/control-characters.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';

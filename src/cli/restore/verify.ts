@@ -3,7 +3,7 @@
 import { verifyBackup } from '../../backup/restore/verify.ts';
 import { formatBytes } from '../../config/units.ts';
 import type { Verification } from '../../node/restore-contract.ts';
-import { oneLine } from '../../wire/control-characters.ts';
+import { oneLine } from '../../util/control-characters.ts';
 import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
 import {

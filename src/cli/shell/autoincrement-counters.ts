@@ -3,8 +3,8 @@
  * with that rowid is inserted into the new table and deleted again; SQLite records the rowid even if a
  * constraint rejects the row. This works at every feature level, and keeps the counters of other tables.
  */
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
 
 /** Aliases of the rowid. A column may shadow any of them. */
 const ROWID = ['rowid', '_rowid_', 'oid'] as const;

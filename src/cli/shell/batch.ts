@@ -6,9 +6,9 @@ import type {
   ExecuteResult,
   WriteOptions,
 } from '../../client/contract.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { skipBlank } from '../../sql/tokenizer.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { UsageError } from '../usage.ts';
 import { checkEntrySize } from './entry-size.ts';

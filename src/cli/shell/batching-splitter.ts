@@ -7,10 +7,11 @@
  *   ends. Otherwise the next command would enforce foreign keys, and DROP TABLE would cascade.
  * - In a script, so do statements from the creation of a TEMP object to its DROP, or to the end.
  */
-import { isLoosening, pragmaAt, switchOf } from '../../state-machine/pragmas.ts';
-import type { TempTracker } from '../../state-machine/temp-statements.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { firstTokens } from '../../wire/sql-tokenizer.ts';
+
+import type { TempTracker } from '../../sql/temp-statements.ts';
+import { firstTokens } from '../../sql/tokenizer.ts';
+import { isLoosening, pragmaAt, switchOf } from '../../state-machine/database/pragmas.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { AutoincrementCounters } from './autoincrement-counters.ts';
 import { type Mark, PartBuffer } from './part-buffer.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';

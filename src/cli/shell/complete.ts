@@ -1,5 +1,5 @@
 /** Tab completion in the SQL shell: dot commands, keywords, tables and columns. */
-import { oneLine } from '../../wire/control-characters.ts';
+import { oneLine } from '../../util/control-characters.ts';
 import { DOT_COMMAND_NAMES } from './dot-commands.ts';
 import { ROW_FORMATS } from './format.ts';
 import type { Shell } from './runner.ts';

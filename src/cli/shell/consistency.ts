@@ -1,6 +1,6 @@
 /** Parses and formats read consistency levels on the command line. */
 import type { Consistency } from '../../node/contract.ts';
-import { didYouMean } from '../../wire/did-you-mean.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
 import { UsageError } from '../usage.ts';
 
 const LEVELS = ['linearizable', 'session', 'stale'] as const;

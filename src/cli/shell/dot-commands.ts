@@ -1,11 +1,11 @@
 /** The SQL shell's dot commands, such as `.tables`, `.schema`, `.mode` and `.read`. */
 
 import type { ExportOptions } from '../../client/contract.ts';
-import { MODULE_COMMANDS } from '../../modules/commands.ts';
-import { didYouMean } from '../../wire/did-you-mean.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
 import { printExport, saveExport } from '../export-files.ts';
 import { IMPORT_FLAGS, optionsOfFlags } from '../import/flags.ts';
 import { importPath } from '../import/run.ts';
+import { MODULE_COMMANDS } from '../modules/commands.ts';
 import { parseFlags } from '../parse-flags.ts';
 import { UsageError } from '../usage.ts';
 import { CONSISTENCY_SHAPE, formatConsistency, parseConsistency } from './consistency.ts';

@@ -1,6 +1,6 @@
 /** Rejects a script's transaction before it is sent if it is larger than a log entry. */
-import { SETTINGS } from '../../state-machine/settings.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { SETTINGS } from '../../state-machine/settings/settings.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Shell } from './runner.ts';
 
 /** Allowance for an entry's overhead beyond the SQL. */

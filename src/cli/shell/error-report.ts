@@ -1,10 +1,10 @@
 /** Reports SQL errors in the shell, with a line number and a caret under the offending token. */
 
-import { beginOfStatement } from '../../state-machine/sql-text.ts';
-import { oneLine } from '../../wire/control-characters.ts';
-import { countLineEnds } from '../../wire/decode-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { lookalikeAt } from '../../wire/lookalikes.ts';
+import { beginOfStatement } from '../../state-machine/database/sql-text.ts';
+import { oneLine } from '../../util/control-characters.ts';
+import { countLineEnds } from '../../util/decode-text.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { lookalikeAt } from '../../util/lookalikes.ts';
 import { printError, type ScriptLocation } from '../errors.ts';
 import type { Output } from '../output.ts';
 import { displayWidth } from '../table.ts';

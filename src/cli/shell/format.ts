@@ -1,8 +1,8 @@
 /** Formats result rows for the SQL shell as a table, JSON, CSV or lines. */
 
 import { jsonObjects } from '../../api/json/rows.ts';
-import { oneLine } from '../../wire/control-characters.ts';
-import { csvField } from '../../wire/csv.ts';
+import { oneLine } from '../../util/control-characters.ts';
+import { csvField } from '../../util/csv.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { vectorPreview } from '../../wire/vector-value.ts';

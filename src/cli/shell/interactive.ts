@@ -1,9 +1,9 @@
 /** The interactive SQL shell: prompts, multi-line statements, and Ctrl-C and Ctrl-D handling. */
 import { createInterface, type Interface } from 'node:readline';
 import { isStepOfRebuild } from '../../api/rebuild-detection.ts';
+import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
-import { tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { Fifo } from '../../wire/fifo.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import { BatchingSplitter } from './batching-splitter.ts';

@@ -2,10 +2,11 @@
  * Buffers the statements of a script that are sent as one batch. Joining preserves their line
  * numbers, so that an error can be located in the script.
  */
-import { pragmaAt } from '../../state-machine/pragmas.ts';
-import { SETTINGS } from '../../state-machine/settings.ts';
-import { countLineEnds } from '../../wire/decode-text.ts';
-import { firstTokens } from '../../wire/sql-tokenizer.ts';
+
+import { firstTokens } from '../../sql/tokenizer.ts';
+import { pragmaAt } from '../../state-machine/database/pragmas.ts';
+import { SETTINGS } from '../../state-machine/settings/settings.ts';
+import { countLineEnds } from '../../util/decode-text.ts';
 import { entryTooLarge } from './entry-size.ts';
 import type { ScriptPart } from './script-splitter.ts';
 

@@ -2,10 +2,10 @@
  * Keeps the statements of a table rebuild together. After the DROP TABLE of a parent table, the parts of a script are held
  * until it is clear whether a rename follows. The parts from the drop to the rename are then sent as one batch.
  */
-import { RebuildFinder, type TableChange, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { SETTINGS } from '../../state-machine/settings.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
+import { RebuildFinder, type TableChange, tableChangeAt } from '../../sql/rebuilds.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { SETTINGS } from '../../state-machine/settings/settings.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { PartBuffer } from './part-buffer.ts';
 import type { ScriptPart } from './script-splitter.ts';
 

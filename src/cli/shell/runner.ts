@@ -1,11 +1,12 @@
 /** Runs one statement in the shell, as a read or a write, and prints its result. */
-import { jsonOf } from '../../api/json/values.ts';
+
 import type { Read } from '../../api/rebuild-detection.ts';
 import type { ConnectionState } from '../../client/connection-state.ts';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { mayRead } from '../../wire/may-read.ts';
+import { mayRead } from '../../sql/may-read.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { jsonOf } from '../../wire/json/values.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Output } from '../output.ts';
 import { formatRows, type ResultRows, type RowFormat } from './format.ts';

@@ -3,9 +3,9 @@ import { createReadStream, fstatSync, openSync, read, readlinkSync } from 'node:
 import { relative } from 'node:path';
 import { promisify } from 'node:util';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
-import { TextDecoding } from '../../wire/decode-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { LineEnds } from '../../wire/line-ends.ts';
+import { TextDecoding } from '../../util/decode-text.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { LineEnds } from '../../util/line-ends.ts';
 import { UsageError } from '../usage.ts';
 
 export interface Script {

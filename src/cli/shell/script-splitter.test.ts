@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LineEnds } from '../../wire/line-ends.ts';
+import { LineEnds } from '../../util/line-ends.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
 
 function partsOf(pieces: readonly string[]): ScriptPart[] {

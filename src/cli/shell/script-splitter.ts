@@ -1,7 +1,8 @@
 /** Incrementally splits a script into SQL statements and dot commands, with their line numbers. */
-import type { QuorliteError } from '../../wire/error.ts';
-import { StatementScan } from '../../wire/sql-statements.ts';
-import { commentCloser, offsetAfter, skipBlank } from '../../wire/sql-tokenizer.ts';
+
+import { StatementScan } from '../../sql/statements.ts';
+import { commentCloser, offsetAfter, skipBlank } from '../../sql/tokenizer.ts';
+import type { QuorliteError } from '../../util/error.ts';
 
 /**
  * One statement with its semicolon, one dot command, or a batch of statements that must run

@@ -5,7 +5,7 @@
 import type { Client } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
-import { amendError, type QuorliteError } from '../../wire/error.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
 import { type TransactionMode, transactionEnded } from '../../wire/transaction-steps.ts';
 import { runStatement, type Shell } from './runner.ts';
 

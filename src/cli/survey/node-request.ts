@@ -1,8 +1,8 @@
 /** HTTP requests to one specific node, without failover. */
 
 import { responseText } from '../../client/response-text.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
+import { bearerHeader } from '../../wire/access/token-format.ts';
 import { fetchOf, type Target } from '../connection.ts';
 import { fetchWithTimeout } from '../fetch-with-timeout.ts';
 

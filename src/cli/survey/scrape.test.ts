@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { metricsText } from '../../api/routes/metrics.ts';
-import { Histogram } from '../../telemetry/metrics/histogram.ts';
-import { sample } from '../../telemetry/monitor.ts';
+import { Histogram } from '../../node/metrics/histogram.ts';
+import { sample } from '../../node/metrics/monitor.ts';
 import { parseScrape, quantileMs, rates, total } from './scrape.ts';
 
 test('parseScrape reads back the metrics that a node writes', () => {

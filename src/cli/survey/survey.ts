@@ -1,7 +1,7 @@
 /** Discovers a cluster's members and collects each one's view. Needs no leader. */
 import type { ClusterStatus, Health, MemberStatus } from '../../node/contract.ts';
 import type { SlowQuery } from '../../node/reports/slow-queries.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { NodeRequest } from './node-request.ts';
 import { parseScrape, type Sample, total } from './scrape.ts';
 

@@ -2,7 +2,7 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { formatBytes } from '../../config/units.ts';
-import { oneLine } from '../../wire/control-characters.ts';
+import { oneLine } from '../../util/control-characters.ts';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
 import { reasonOf } from '../doctor/finding.ts';

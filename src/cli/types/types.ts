@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import type { Client } from '../../client/contract.ts';
 import { typeName } from '../../client/decode.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { isVectorType } from '../../wire/vector-value.ts';
 import type { Command, Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';

@@ -1,6 +1,6 @@
 /** `db.begin()`, `db.transaction()` with a mode, and the methods of an interactive transaction. */
-import { must } from '../../wire/assert.ts';
-import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
+import { must } from '../../util/assert.ts';
+import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';

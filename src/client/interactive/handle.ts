@@ -3,9 +3,9 @@
  * cluster supports pipelining, a step does not wait for the response to the previous one.
  */
 import type { NodeService } from '../../node/contract.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
-import { mayRead } from '../../wire/may-read.ts';
+import { mayRead } from '../../sql/may-read.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {

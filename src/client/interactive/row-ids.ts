@@ -3,7 +3,7 @@
  * so all but one would conflict. If the application has read none of the ids, the commit may change them instead, and a
  * later read gets the final one.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 
 type RowId = number | bigint;

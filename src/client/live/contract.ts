@@ -1,5 +1,5 @@
 /** Options and results of live queries and of the query cache. */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
 
 /** Options of `live` in addition to those of a read. */

@@ -3,7 +3,7 @@
  * result only after the caller has taken the previous one, so nothing queues up for a slow
  * consumer.
  */
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import { LIVE } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { DecodeOptions, IntegerMode } from '../contract.ts';

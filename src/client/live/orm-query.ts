@@ -2,8 +2,8 @@
  * Live queries of Drizzle and Kysely. Their builders are recognised by shape, so the client imports neither library, and
  * the adapters map the rows as they do for an ordinary query.
  */
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { bytesOf } from '../../wire/parameter-input.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';

@@ -2,8 +2,9 @@
  * The client's LRU query cache. A node revalidates an entry against its tables, at the consistency
  * level of the read. Only a `maxLagMs` read can be served without a request.
  */
+
+import { badRequest, type QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { badRequest, type QuorliteError } from '../../wire/error.ts';
 import { CACHED, memoryOf, splitHead, type Table } from '../../wire/live.ts';
 import { valuesText } from '../../wire/row-diff.ts';
 import { type Params, writeParams } from '../../wire/value.ts';

@@ -4,14 +4,13 @@
  */
 
 import type { LinkStatus } from '../../flow/contract.ts';
+import type { Outcome, QuorliteError } from '../../util/error.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { mapErrors, readConstraintTrailer } from '../../wire/constraint-trailer.ts';
-import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { isStep } from '../../wire/operation.ts';
 import { type CommandOutcome, readOutcome } from '../../wire/result.ts';
-import type { FrameType, FrameWriter } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import { mapErrors, readConstraintTrailer } from '../../wire/stream/constraint-trailer.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import {
   readResult,
   type StreamMethod,
@@ -19,7 +18,8 @@ import {
   writeCall,
   writeQueryHeader,
   writeWriteHeader,
-} from '../../wire/stream-requests.ts';
+} from '../../wire/stream/requests.ts';
+import type { FrameType, FrameWriter } from '../../wire/stream/stream.ts';
 import { keepAliveFor } from '../../wire/transaction-steps.ts';
 import type { DriverResult } from '../driver.ts';
 import type { ClientConnection } from './connection.ts';

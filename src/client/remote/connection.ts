@@ -7,24 +7,24 @@ import { type LinkStatus, plainLinkStatus } from '../../flow/contract.ts';
 import { MAX_RESPONSE_BYTES } from '../../flow/messages.ts';
 import type { PartialMessages } from '../../flow/partial-messages.ts';
 import { offersFlow, StreamFlow } from '../../flow/stream-flow.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { isJwt, maySendToken } from '../../wire/access/token-format.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import {
+  type LeaderHint,
+  NONCE_BYTES,
+  readLeader,
+  type StreamWelcome,
+} from '../../wire/stream/handshake.ts';
 import {
   type FrameType,
   type FrameVisitor,
   FrameWriter,
   readFrames,
   STREAM_PATH,
-} from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import {
-  type LeaderHint,
-  NONCE_BYTES,
-  readLeader,
-  type StreamWelcome,
-} from '../../wire/stream-handshake.ts';
-import { isJwt, maySendToken } from '../../wire/token-format.ts';
+} from '../../wire/stream/stream.ts';
 import { asClientError } from '../local-error.ts';
 import { type Credentials, fixedCredentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';

@@ -5,7 +5,7 @@ import {
   createTokenVerifier,
   proofTranscript,
   serverSignature,
-} from '../../wire/token-proof.ts';
+} from '../../wire/access/token-proof.ts';
 import { Credentials } from './credentials.ts';
 import { findHashing, plainHashing } from './hashing.ts';
 

@@ -1,5 +1,5 @@
-/** The client side of SCRAM authentication. See `wire/token-proof.ts`. */
-import { isJwt, type TokenFunction, tokenId } from '../../wire/token-format.ts';
+/** The client side of SCRAM authentication. See `wire/access/token-proof.ts`. */
+import { isJwt, type TokenFunction, tokenId } from '../../wire/access/token-format.ts';
 import { findHashing, type Hashing } from './hashing.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { TokenSource } from './token-source.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { CallLimits } from '../driver.ts';
 import { JsonCall } from './calls.ts';
 import { DeferredDispatcher } from './deferred-dispatcher.ts';

@@ -1,5 +1,5 @@
 /** A dispatcher that is created asynchronously on the first call, as TLS requires. */
-import { asQuorliteError } from '../../wire/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import { clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import type { Call } from './calls.ts';

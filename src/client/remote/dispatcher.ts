@@ -5,13 +5,13 @@
  */
 
 import type { LinkStatus } from '../../flow/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import { readError } from '../../wire/result.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { StreamWelcome } from '../../wire/stream-handshake.ts';
-import { RESTARTS } from '../../wire/stream-requests.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import type { StreamWelcome } from '../../wire/stream/handshake.ts';
+import { RESTARTS } from '../../wire/stream/requests.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { asClientError } from '../local-error.ts';

@@ -1,14 +1,14 @@
 /** The remote driver: encodes each operation as a `Call` and submits it to the dispatcher. */
 
-import { POLL_MARGIN_MS } from '../../modules/retry-wait.ts';
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
+import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
-import { type StreamMethod, writeQueryStatement } from '../../wire/stream-requests.ts';
+import { type StreamMethod, writeQueryStatement } from '../../wire/stream/requests.ts';
 import { aborted, onAbort } from '../abort.ts';
 import type { CallLimits, Driver, DriverQuery, DriverStream, Freshness } from '../driver.ts';
+import { POLL_MARGIN_MS } from '../modules/retry-wait.ts';
 import { JsonCall, type ReadBody, ReadCall, WriteCall } from './calls.ts';
 import type { Dispatching } from './dispatcher.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';

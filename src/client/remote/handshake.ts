@@ -1,18 +1,19 @@
 /** The client side of the login. It rejects a node that cannot prove that it knows the token. */
+
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { PROOF_ITERATIONS_MAX, PROOF_ITERATIONS_MIN } from '../../wire/access/token-limits.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
-import { type FrameWriter, STREAM_PROTOCOL } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import {
   NONCE_BYTES,
   readChallenge,
   readWelcome,
   type StreamWelcome,
   writeHello,
-} from '../../wire/stream-handshake.ts';
-import { PROOF_ITERATIONS_MAX, PROOF_ITERATIONS_MIN } from '../../wire/token-limits.ts';
+} from '../../wire/stream/handshake.ts';
+import { type FrameWriter, STREAM_PROTOCOL } from '../../wire/stream/stream.ts';
 import type { Credentials } from './credentials.ts';
 
 /** The handshake of one connection. Any error closes the connection. */

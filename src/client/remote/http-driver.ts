@@ -2,7 +2,7 @@
  * An HTTP-only driver, for callers with a custom `fetch`. Otherwise `connect` falls back to HTTP by
  * itself.
  */
-import type { TokenFunction } from '../../wire/token-format.ts';
+import type { TokenFunction } from '../../wire/access/token-format.ts';
 import type { Driver } from '../driver.ts';
 import { credentialsFor } from './credentials.ts';
 import { Dispatcher } from './dispatcher.ts';

@@ -4,7 +4,7 @@ import {
   type ErrorCode,
   type ErrorDetails,
   QuorliteError,
-} from '../../wire/error.ts';
+} from '../../util/error.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { errorAtStatement } from '../../wire/parameter-input.ts';
 import type { Column, StatementFailure, StatementResult } from '../../wire/result.ts';

@@ -10,17 +10,17 @@
 import { lengthOf, URGENT_LANE } from '../../flow/messages.ts';
 import { laneOf } from '../../flow/stream-flow.ts';
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
+import { bearerHeader } from '../../wire/access/token-format.ts';
 import {
   concatBytes,
   type FrameBounds,
   FrameSplitter,
   framesOf,
   readUint,
-} from '../../wire/frame-splitter.ts';
-import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
-import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
+} from '../../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import { STREAM_MEDIA_TYPE } from '../../wire/stream/stream.ts';
 import { callFetch, LocalError } from '../local-error.ts';
 import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';

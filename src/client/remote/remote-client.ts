@@ -1,9 +1,9 @@
 /** The options of `connect`, their validation, and the assembly of a remote client. */
-import type { Tracing } from '../../telemetry/tracing/contract.ts';
-import { didYouMean } from '../../wire/did-you-mean.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { shownArgument } from '../../wire/redact-url.ts';
-import type { TokenFunction } from '../../wire/token-format.ts';
+import type { Tracing } from '../../tracing/contract.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { shownArgument } from '../../util/redact-url.ts';
+import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import type { Driver } from '../driver.ts';

@@ -1,6 +1,6 @@
 /** The outcome of a write whose session is unknown to the cluster. */
 import { expect, test } from 'vitest';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { judge, withOutcome } from './retry-policy.ts';
 
 test.each([

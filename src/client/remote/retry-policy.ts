@@ -8,8 +8,8 @@ import {
   type Outcome,
   QuorliteError,
   withParsedDetails,
-} from '../../wire/error.ts';
-import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
+} from '../../util/error.ts';
+import { parseSqliteError } from '../../util/sqlite-error-details.ts';
 import { LocalError } from '../local-error.ts';
 
 /** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */

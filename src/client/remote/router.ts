@@ -3,8 +3,8 @@
  * `limits.ts` has the delays.
  */
 import { PartialMessages } from '../../flow/partial-messages.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
+import { QuorliteError } from '../../util/error.ts';
+import type { LeaderHint, StreamWelcome } from '../../wire/stream/handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
 import { backoff } from './limits.ts';

@@ -1,7 +1,7 @@
 /** The interfaces between a remote client and its runtime. */
 import type { Codec, Entropy, Timers } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import type { ErrorCode } from '../../wire/error.ts';
+import type { ErrorCode } from '../../util/error.ts';
 import type { Hashing } from './hashing.ts';
 
 export interface ClientLink extends Link {

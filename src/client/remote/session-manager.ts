@@ -2,8 +2,9 @@
  * Opens a client's session through the log when a write needs one, and opens another after it has
  * expired.
  */
+
+import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { CallLimits } from '../driver.ts';

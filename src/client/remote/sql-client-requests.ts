@@ -3,9 +3,9 @@
  * Every attempt of a write has the same idempotency key.
  */
 
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
-import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../wire/slow-transfer.ts';
-import { bearerHeader } from '../../wire/token-format.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
+import { bearerHeader } from '../../wire/access/token-format.ts';
 import { aborted, clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { asClientError, callFetch } from '../local-error.ts';

@@ -3,12 +3,12 @@
  * Streams, interactive transactions, migrations and cluster operations need `connect`.
  */
 import type { ClusterStatus } from '../../node/contract.ts';
-import { badRequest } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { badRequest } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
+import { withoutCredentials } from '../../util/redact-url.ts';
+import type { TokenFunction } from '../../wire/access/token-format.ts';
 import type { Statement } from '../../wire/operation.ts';
-import { withoutCredentials } from '../../wire/redact-url.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
-import type { TokenFunction } from '../../wire/token-format.ts';
 import type { Params } from '../../wire/value.ts';
 import { createCallLimits, statementText } from '../call-options.ts';
 import type {

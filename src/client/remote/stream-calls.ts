@@ -1,12 +1,12 @@
 /** Streaming reads and exports, with credit-based flow control. */
 
+import type { QuorliteError } from '../../util/error.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
 import { type Column, readColumns, readRows } from '../../wire/result.ts';
-import type { FrameType, FrameWriter } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
-import { writeCall } from '../../wire/stream-requests.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
+import { writeCall } from '../../wire/stream/requests.ts';
+import type { FrameType, FrameWriter } from '../../wire/stream/stream.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Freshness } from '../driver.ts';
 import {

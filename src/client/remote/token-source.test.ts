@@ -1,7 +1,7 @@
 /** When a token function is called, in fake time. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { QuorliteError } from '../../wire/error.ts';
-import type { TokenFunction } from '../../wire/token-format.ts';
+import { QuorliteError } from '../../util/error.ts';
+import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { type IssuedToken, TokenSource } from './token-source.ts';
 import { webClock } from './web-clock.ts';
 

@@ -3,8 +3,8 @@
  * requests of the client share one token, one pending call of the function, and one backoff.
  */
 import type { TimerHandle } from '../../platform/contract.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
-import { isJwt, type TokenFunction, tokenId } from '../../wire/token-format.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { isJwt, type TokenFunction, tokenId } from '../../wire/access/token-format.ts';
 import { aborted } from '../abort.ts';
 import { backoff } from './limits.ts';
 import { withOutcome } from './retry-policy.ts';

@@ -1,6 +1,6 @@
 /** Restarts default timeouts while a transfer progresses, and reports a timeout that the link caused. */
 import { describeLink, type LinkStatus } from '../../flow/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Call } from './calls.ts';
 import type { ClientConnection } from './connection.ts';
 import { LOCAL_RTT_MS } from './limits.ts';

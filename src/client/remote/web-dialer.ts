@@ -3,7 +3,7 @@
  * ignore the upgrade. A busy node looks the same, and requests would add to its load, so the
  * upgrade stays pending until a request succeeds.
  */
-import { maySendToken } from '../../wire/token-format.ts';
+import { maySendToken } from '../../wire/access/token-format.ts';
 import { diagnoseUrl } from './diagnose-url.ts';
 import { dialHttp, type HttpLinkOptions } from './http-link.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';

@@ -2,7 +2,7 @@
  * Parses URLs such as `rqlite://user:password@host:4001,host2/main?level=weak`. Error messages
  * contain nothing that could be a password.
  */
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 
 export interface Address {
   /** With `http:` or `https:`. */

@@ -2,8 +2,9 @@
  * `connect('rqlite://…')`: a driver for rqlite clusters. The protocol code is loaded on the first
  * call.
  */
+
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { toSqlParams } from '../../wire/value.ts';
 import { checkOptions } from '../call-options.ts';
 import type { Client } from '../contract.ts';

@@ -6,9 +6,9 @@ import {
   type Outcome,
   QuorliteError,
   withParsedDetails,
-} from '../../wire/error.ts';
-import { codeName } from '../../wire/sqlite-codes.ts';
-import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
+} from '../../util/error.ts';
+import { codeName } from '../../util/sqlite-codes.ts';
+import { parseSqliteError } from '../../util/sqlite-error-details.ts';
 import type { Result } from './json.ts';
 
 const STATEMENT_ERRORS: readonly (readonly [RegExp, ErrorCode])[] = [

@@ -1,10 +1,10 @@
 /** Encodes statements and decodes results in rqlite's JSON, without losing integer precision. */
 
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { endOfToken, firstTokens, skipBlank } from '../../sql/tokenizer.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
 
 /** One execution of a statement. */

@@ -3,8 +3,8 @@
  * retried until its timeout. A write is retried only if it was certainly not applied, because
  * rqlite does not deduplicate retries.
  */
-import { encodeBase64 } from '../../wire/base64.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { encodeBase64 } from '../../util/base64.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { callFetch, LocalError } from '../local-error.ts';

@@ -1,10 +1,10 @@
 /** Translates reads and writes to rqlite's requests and consistency levels. */
 
-import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { skipBlank } from '../../sql/tokenizer.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
 import type { Address } from './address.ts';
 import { statementError, unexpectedResponse } from './errors.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { quotedField } from '../../wire/csv.ts';
-import type { ImportOptions, ImportPreview } from '../contract.ts';
+import type { ImportOptions, ImportPreview } from '../../client/import-contract.ts';
+import { quotedField } from '../../util/csv.ts';
 import { type Field, type Row, textOf } from '../table/grid.ts';
 import { RecordReader } from './records.ts';
 import { openCsv } from './source.ts';

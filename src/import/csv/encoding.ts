@@ -1,8 +1,9 @@
 /** Decodes CSV and JSON files: by their byte-order mark, else in the given encoding, else as UTF-8 or Windows-1252. */
-import { countLineEnds } from '../../wire/decode-text.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
-import type { ImportFile } from '../contract.ts';
+
+import type { ImportFile } from '../../client/import-contract.ts';
+import { countLineEnds } from '../../util/decode-text.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { piecesOf } from '../source.ts';
 import { errorAt } from '../table/grid.ts';
 

@@ -2,9 +2,10 @@
  * Finds the delimiter and the header of a CSV file from its first rows, and handles empty lines and rows of another
  * width. An ambiguous file is refused with the option that decides it.
  */
+
+import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import type { ImportFile, ImportOptions } from '../contract.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import {
   errorAt,
   type Grid,

@@ -1,5 +1,5 @@
 /** Incremental CSV parser (RFC 4180, with any line ending). */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { errorAt, type Field, type Row } from '../table/grid.ts';
 
 /** In characters. Without a limit, an unclosed quote would load the whole file into memory. */

@@ -1,5 +1,5 @@
 /** A CSV or TSV file as the source of an import. */
-import type { ImportFile, ImportOptions } from '../contract.ts';
+import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
 import type { Source, Target } from '../source.ts';
 import { destinationOf, openGrid } from '../table/source.ts';
 import { detectEncoding } from './encoding.ts';

@@ -2,7 +2,7 @@
  * TSV has three dialects: quoted like CSV (spreadsheets, `quorlite export`), plain (cut, awk), and with backslash escapes
  * (PostgreSQL, MySQL). This finds the rows that another dialect than the default would read differently.
  */
-import type { CsvOptions } from '../contract.ts';
+import type { CsvOptions } from '../../client/import-contract.ts';
 import { errorAt, type Row, textOf } from '../table/grid.ts';
 
 /** Collects the evidence in the records of one file. Each field below is the first line that has the feature. */

@@ -2,8 +2,8 @@
  * Splits a JSON array of objects, or a sequence of objects such as JSON Lines, into rows. `JSON.parse` validates each
  * object. Values keep their source text, because parsing would round large integers and turn 2.0 into 2.
  */
-import { countLineEnds } from '../../wire/decode-text.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import { countLineEnds } from '../../util/decode-text.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { errorAt } from '../table/grid.ts';
 
 /** Limits of one object, which is held in memory. */

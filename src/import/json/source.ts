@@ -1,8 +1,9 @@
 /** A JSON or JSON Lines file as the source of an import. Each object is a row, and each key is a column. */
+
+import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
+import { foldCase } from '../../sql/names.ts';
 import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
-import { decodeBase64 } from '../../wire/base64.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import type { ImportFile, ImportOptions } from '../contract.ts';
+import { decodeBase64 } from '../../util/base64.ts';
 import { detectEncoding, textPieces } from '../csv/encoding.ts';
 import type { Source, Target } from '../source.ts';
 import {

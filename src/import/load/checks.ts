@@ -3,10 +3,10 @@
  * The checks are reads over bounded row ranges, so they do not block writes.
  */
 
-import { QuorliteError } from '../../wire/error.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { objectKey, STAGED, STAGED_SCHEMA } from '../../wire/import-steps.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { Plan } from '../plan/plan.ts';

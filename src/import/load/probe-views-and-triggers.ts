@@ -3,9 +3,9 @@
  * statement that uses them.
  */
 
-import type { QuorliteError } from '../../wire/error.ts';
-import { quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
+import { quotedName } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { Definition } from '../plan/survey.ts';
 

@@ -1,6 +1,6 @@
 /** The pipelining of an import's slices, in virtual time. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type Slice, sendSlices } from './slices.ts';
 
 const COUNT = 200;

@@ -2,9 +2,10 @@
  * Cuts an import's steps into slices, one request each, and sends them pipelined. A resumed import
  * skips the slices that are already loaded.
  */
+
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { crc32c } from '../../wire/crc32c.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type Load, STEP } from '../../wire/import-steps.ts';
 import type { ClusterClient, UnfinishedImport } from '../cluster-client.ts';
 import type { RoutedStep } from './steps.ts';

@@ -1,9 +1,9 @@
 /** The second pass over an input: converts each part to a staged or deferred step. */
 
-import { QuorliteError } from '../../wire/error.ts';
-import { isRowidName } from '../../wire/implicit-rowids.ts';
+import { isRowidName } from '../../sql/implicit-rowids.ts';
+import { foldCase } from '../../sql/names.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
-import { foldCase } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';

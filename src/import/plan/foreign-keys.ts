@@ -1,5 +1,5 @@
 /** Tracks `PRAGMA foreign_keys` through an input, and finds the definitions whose rows depend on it. */
-import { Tokens } from '../../wire/sql-tokenizer.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
 import type { StatementInfo } from '../sql/statements.ts';
 
 /** The state of `PRAGMA foreign_keys` at one position of an input. */

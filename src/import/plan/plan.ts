@@ -3,13 +3,13 @@
  * is staged, deferred, replacing or skipped.
  */
 
-import { didYouMean } from '../../wire/did-you-mean.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { contentTableOf } from '../../wire/full-text.ts';
+import type { ImportOptions, ImportTable } from '../../client/import-contract.ts';
+import { contentTableOf } from '../../sql/full-text.ts';
+import { foldCase } from '../../sql/names.ts';
+import { definitionIn } from '../../sql/vector-index.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { definitionIn } from '../../wire/vector-index.ts';
-import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
 import { hasKeyAction, replacesOnConflict } from './foreign-keys.ts';

@@ -1,6 +1,7 @@
 /** Computes the cluster settings that an input exceeds, and the values that it needs. */
-import { QuorliteError } from '../../wire/error.ts';
-import type { ImportLimit } from '../contract.ts';
+
+import type { ImportLimit } from '../../client/import-contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Plan } from './plan.ts';
 import type { Tally } from './survey.ts';
 

@@ -1,7 +1,7 @@
 /** A dump copies FTS5 and R-Tree indexes with the rowids in them, but may omit those rowids from the indexed tables. */
-import { contentTableOf } from '../../wire/full-text.ts';
-import { hasImplicitRowid, usesRowidsOf } from '../../wire/implicit-rowids.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
+import { contentTableOf } from '../../sql/full-text.ts';
+import { hasImplicitRowid, usesRowidsOf } from '../../sql/implicit-rowids.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
 import { namesIn } from '../sql/statements.ts';
 import type { Definition, Survey } from './survey.ts';
 

@@ -5,14 +5,14 @@
  * throughout. From the first statement that depends on rows, the input is a script.
  */
 
-import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { tempCreatedBy } from '../../state-machine/temp-statements.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { isRowidName } from '../../wire/implicit-rowids.ts';
+import { isRowidName } from '../../sql/implicit-rowids.ts';
+import { foldCase } from '../../sql/names.ts';
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
+import { tempCreatedBy } from '../../sql/temp-statements.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { lookalikeIn } from '../../util/lookalikes.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
-import { lookalikeIn } from '../../wire/lookalikes.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
 import {

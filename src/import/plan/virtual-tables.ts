@@ -1,6 +1,6 @@
 /** The importable virtual table modules, and their shadow tables, which are copied as is. */
-import { fullTextOption } from '../../wire/full-text.ts';
-import { foldCase } from '../../wire/sql-names.ts';
+import { fullTextOption } from '../../sql/full-text.ts';
+import { foldCase } from '../../sql/names.ts';
 import type { Definition } from './survey.ts';
 
 const SHADOWS: ReadonlyMap<string, readonly string[]> = new Map([

@@ -2,8 +2,9 @@
  * Parses the values of an INSERT without SQLite. It supports literals, and the expressions that
  * dumps use for control characters: `replace`, `char`, `unistr`, `||` and `CAST(X'…' AS TEXT)`.
  */
+
+import { skipBlank } from '../../sql/tokenizer.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { type BoundValue, TAG_POSITIVE, TAG_TEXT, writeValue } from '../../wire/value.ts';
 
 const NUMBER = /[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|Inf\b)/iy;

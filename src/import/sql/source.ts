@@ -1,12 +1,12 @@
 /** A SQL file as an import source. INSERTs of literals become rows and are never compiled. */
 
-import { TextDecoding } from '../../wire/decode-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { LineEnds } from '../../wire/line-ends.ts';
-import { findEndOfStatement } from '../../wire/sql-statements.ts';
-import { firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
+import { findEndOfStatement } from '../../sql/statements.ts';
+import { firstTokens, skipBlank } from '../../sql/tokenizer.ts';
+import { TextDecoding } from '../../util/decode-text.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { LineEnds } from '../../util/line-ends.ts';
 import { BlockBuilder, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
-import type { ImportFile } from '../contract.ts';
 import { piecesOf, type Source } from '../source.ts';
 import { Literals } from './literals.ts';
 import { insertHead, withoutSchemaRow } from './statements.ts';

@@ -1,9 +1,10 @@
 /** Classifies the statements of a dump or script by their first tokens. */
-import { pragmaAt } from '../../state-machine/pragmas.ts';
-import { isAboutTemp } from '../../state-machine/temp-statements.ts';
+
+import { foldCase } from '../../sql/names.ts';
+import { isAboutTemp } from '../../sql/temp-statements.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { pragmaAt } from '../../state-machine/database/pragmas.ts';
 import { CONFLICTS } from '../../wire/import-steps.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { RowsHead } from '../blocks.ts';
 
 const TYPES = ['table', 'index', 'view', 'trigger'] as const;

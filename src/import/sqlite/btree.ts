@@ -3,7 +3,7 @@
  * or used twice, cells that overlap or exceed their page, unordered rowids and broken overflow
  * chains.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { damaged, HEADER_BYTES, type Pages } from './pages.ts';
 import { Varints, viewOf } from './varints.ts';
 

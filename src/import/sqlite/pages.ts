@@ -1,6 +1,7 @@
 /** Reads the pages of a SQLite file as of its last commit, which may be in its write-ahead log. */
-import { QuorliteError } from '../../wire/error.ts';
-import type { ImportFile } from '../contract.ts';
+
+import type { ImportFile } from '../../client/import-contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { viewOf } from './varints.ts';
 import { type CommittedLog, readWal } from './wal.ts';
 

@@ -2,8 +2,10 @@
  * A SQLite file as the source of an import: its schema as statements, then the rows of each table.
  * Indexes are rebuilt, not read.
  */
+
+import type { ImportFile } from '../../client/import-contract.ts';
+import { foldCase } from '../../sql/names.ts';
 import { ByteReader, ByteWriter, repeated } from '../../wire/bytes.ts';
-import { foldCase } from '../../wire/sql-names.ts';
 import {
   readValue,
   type SqlValue,
@@ -15,7 +17,6 @@ import {
   writeValue,
 } from '../../wire/value.ts';
 import { BlockBuilder, type Part, type RowsHead } from '../blocks.ts';
-import type { ImportFile } from '../contract.ts';
 import type { Source } from '../source.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
 import { Btrees, type Cell } from './btree.ts';

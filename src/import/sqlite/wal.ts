@@ -1,6 +1,7 @@
 /** Reads a `-wal` file up to the last commit with valid salt and checksums, as SQLite does. */
-import { QuorliteError } from '../../wire/error.ts';
-import type { ImportFile } from '../contract.ts';
+
+import type { ImportFile } from '../../client/import-contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { viewOf } from './varints.ts';
 
 /** The lowest bit is set if checksums are big-endian. */

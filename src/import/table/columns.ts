@@ -1,8 +1,9 @@
 /** Maps the fields of a file to the columns of a new or existing table, and chooses the types of new columns. */
-import { didYouMean } from '../../wire/did-you-mean.ts';
-import { badRequest } from '../../wire/error.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import type { CsvOptions } from '../contract.ts';
+
+import type { CsvOptions } from '../../client/import-contract.ts';
+import { foldCase } from '../../sql/names.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
+import { badRequest } from '../../util/error.ts';
 import type { TargetColumn } from '../source.ts';
 import { errorAt, type Grid } from './grid.ts';
 import { matchedNames, type NamedField, newNames } from './names.ts';

@@ -1,5 +1,5 @@
 /** What the readers of CSV, JSON and Excel files produce: rows of fields that are not yet assigned to columns. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { BoundValue } from '../../wire/value.ts';
 
 export const SAMPLE_ROWS = 100;

@@ -1,5 +1,5 @@
 /** Checks that the first row of a CSV file or worksheet holds column names, and not a title, a comment or data. */
-import { foldCase } from '../../wire/sql-names.ts';
+import { foldCase } from '../../sql/names.ts';
 import type { TargetColumn } from '../source.ts';
 import { errorAt, type Field, type Grid, isBlank, isQuoted, type Row, textOf } from './grid.ts';
 import { isFormattedNumber, NUMERAL } from './values.ts';

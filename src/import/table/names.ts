@@ -1,6 +1,7 @@
 /** Assigns the named fields of a file to columns. SQLite ignores case in names, and files do not. */
-import { didYouMean } from '../../wire/did-you-mean.ts';
-import { foldCase } from '../../wire/sql-names.ts';
+
+import { foldCase } from '../../sql/names.ts';
+import { didYouMean } from '../../util/did-you-mean.ts';
 import { errorAt, type Grid } from './grid.ts';
 
 /** A name, the line that gives it, and the position of its field in a row. */

@@ -2,10 +2,11 @@
  * The step that CSV, TSV, JSON and Excel files share: it checks the header, maps fields to the columns of the target
  * table, converts the values for those columns, and writes the notes.
  */
-import { badRequest } from '../../wire/error.ts';
-import { quotedName } from '../../wire/sql-names.ts';
+
+import type { ImportFile, ImportOptions, ImportPreview } from '../../client/import-contract.ts';
+import { quotedName } from '../../sql/names.ts';
+import { badRequest } from '../../util/error.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import type { ImportFile, ImportOptions, ImportPreview } from '../contract.ts';
 import type { Source, SourceRows, Target } from '../source.ts';
 import { type Destination, type MappedColumn, mapColumns } from './columns.ts';
 import { errorAt, type Grid } from './grid.ts';

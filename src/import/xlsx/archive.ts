@@ -1,8 +1,8 @@
 /** Streams the XML files of a zip archive, within limits that stop zip bombs. */
 import { type FileEntry, Reader, ZipReader } from '@zip.js/zip.js/lib/zip-core-custom.js';
 import { SaxesParser } from 'saxes';
-import { QuorliteError } from '../../wire/error.ts';
-import type { ImportFile } from '../contract.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { markedEncodingOf } from '../csv/encoding.ts';
 
 const MIB = 1024 * 1024;

@@ -1,5 +1,5 @@
 /** Reads the text of worksheet cells and shared strings. */
-import type { ImportFile } from '../contract.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
 import { tooLarge } from './archive.ts';
 
 /** Excel allows 32,767 characters; other programs allow more. */

@@ -1,6 +1,7 @@
 /** One sheet of an Excel workbook (.xlsx) as the source of an import. */
-import { badRequest } from '../../wire/error.ts';
-import type { ImportFile, ImportOptions } from '../contract.ts';
+
+import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
+import { badRequest } from '../../util/error.ts';
 import type { Source, Target } from '../source.ts';
 import { type Grid, type Row, sampleOf, textOf } from '../table/grid.ts';
 import { destinationOf, openGrid } from '../table/source.ts';

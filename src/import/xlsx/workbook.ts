@@ -1,6 +1,7 @@
 /** Reads what the sheets of an .xlsx file share: their names, the cell formats and the shared strings (ECMA-376, part 1). */
+
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type Archive, damaged, normalizedPath, tooLarge } from './archive.ts';
 import { CellText } from './cell-text.ts';
 import { type NumberFormat, numberFormatOf } from './number-formats.ts';

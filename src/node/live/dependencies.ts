@@ -4,12 +4,16 @@
  * on every write.
  */
 
+import { contentTableOf, ownerOfShadow } from '../../sql/full-text.ts';
 import type { ReadableState, ReadRequest } from '../../state-machine/contract.ts';
-import { selectAllOf } from '../../state-machine/sql-text.ts';
-import { TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../../state-machine/vector-sources.ts';
+import { selectAllOf } from '../../state-machine/database/sql-text.ts';
+import {
+  TOP_K_CALL,
+  VECTOR_SCHEMA,
+  VectorSources,
+} from '../../state-machine/reads/vector-sources.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import { contentTableOf, ownerOfShadow } from '../../wire/full-text.ts';
 import type { Rows } from '../../wire/live.ts';
 import type { QueryRequest } from '../contract.ts';
 

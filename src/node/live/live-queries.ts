@@ -5,9 +5,9 @@
 
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { ReadableState } from '../../state-machine/contract.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { amendError, type QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
 import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
 import { Claim, SharedPool } from '../pools.ts';

@@ -5,8 +5,8 @@
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { ReadableState } from '../../state-machine/contract.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { type Table, withHead } from '../../wire/live.ts';
 import { matchRows } from '../../wire/row-diff.ts';
 import type { Callback, QueryResult } from '../contract.ts';

@@ -3,7 +3,7 @@
  * current.
  */
 
-import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { CACHED, LIVE, withHead } from '../../wire/live.ts';
 import { MeteredReader, STATEMENT_OVERHEAD_BYTES } from '../../wire/metered-reader.ts';

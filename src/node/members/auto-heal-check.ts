@@ -11,7 +11,7 @@ import { type Platform, randomId } from '../../platform/contract.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
 import { type Hello, Lane, type Peer, type Transport } from '../../transport/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import type { ClusterStatus } from '../contract.ts';
 import { readFrame, requestFrame } from '../peers/frames.ts';

@@ -2,7 +2,7 @@
  * Keeps the cluster setting `cpuMs` at the lowest CPU limit of the members (decision 0045). A member that cannot finish a
  * committed entry within its limit is reset, and would run that entry again after every reset.
  */
-import { exceedsCpu, isLongEntry } from '../../state-machine/cpu-budget.ts';
+import { exceedsCpu, isLongEntry } from '../../state-machine/settings/cpu-budget.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';

@@ -6,9 +6,9 @@
  */
 import { memoryMargin } from '../../../wasm/limits.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { DEFAULT_SETTINGS, SETTINGS } from '../../state-machine/settings.ts';
-import { engineLimits } from '../../state-machine/settings-state.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { DEFAULT_SETTINGS, SETTINGS } from '../../state-machine/settings/settings.ts';
+import { engineLimits } from '../../state-machine/settings/state.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 const MIB = 1024 * 1024;
 

@@ -11,16 +11,16 @@ import {
   isUpgrade,
   schemaProblem,
   selectsEngine,
-} from '../../state-machine/engines.ts';
+} from '../../state-machine/database/engines.ts';
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello } from '../../transport/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   decodeEngineChange,
   encodeEngineChange,
   SWITCHES_FROM_LEVEL,
 } from '../../wire/engine-change.ts';
 import { EntryKind, entryPayload, type LogIndex, makeEntry } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import type { EngineStatus } from '../contract.ts';

@@ -4,8 +4,8 @@
  * rejected (rule C8).
  */
 import type { Hello } from '../../transport/contract.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
 import { EntryKind, type LogIndex, makeEntry, type ReplicaId } from '../../wire/entry.ts';
-import { amendError, type QuorliteError } from '../../wire/error.ts';
 import {
   encodeLevelChange,
   FEATURE_LEVELS,

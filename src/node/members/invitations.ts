@@ -1,7 +1,7 @@
 /** Dials a node that an operator is adding, until it responds or the request times out. */
 import type { Hello } from '../../transport/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 
 interface Invitation {

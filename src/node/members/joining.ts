@@ -2,7 +2,7 @@
  * Gets a new node into a cluster: it bootstraps one with its peers or asks a member to join, and
  * then asks for promotion.
  */
-import { LARGE_PAGE_COUNT } from '../../state-machine/settings.ts';
+import { LARGE_PAGE_COUNT } from '../../state-machine/settings/settings.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, stampEntry } from '../../wire/entry.ts';

@@ -6,8 +6,9 @@
  * (`since`). An open connection proves nothing about a machine that has just lost power, and a new
  * leader assumes that every voter is active. Other nodes know only their connections.
  */
+
+import { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { MemberChange } from '../../wire/membership.ts';
 import type { NodeInside } from '../inside.ts';
 

@@ -5,8 +5,8 @@
  */
 import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
 import {
   BARS_FROM_LEVEL,

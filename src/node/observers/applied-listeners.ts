@@ -3,8 +3,8 @@
  * interval.
  */
 import type { Timers } from '../../platform/contract.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { ReadableState } from '../../state-machine/contract.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { AppliedChange } from '../contract.ts';
 import type { Watchers } from '../watchers.ts';
 

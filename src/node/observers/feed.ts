@@ -5,9 +5,9 @@
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
-import { OBSERVED_SECTIONS } from '../../state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../state-machine/modules/dispatch.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { executedEntry } from '../../wire/observer-entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { formatId } from '../reports/format-id.ts';

@@ -1,5 +1,5 @@
 /** Validates the arguments of `onApplied`. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { NodeService, OnApplied } from '../contract.ts';
 
 /**

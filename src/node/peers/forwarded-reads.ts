@@ -3,9 +3,9 @@
  * its trial run, so it can serve them immediately. Responses travel as outcomes, which are encoded in slices and wait
  * for a full connection. Requires feature level 3.
  */
-import { tokens } from '../../modules/tokens/state.ts';
+import { tokens } from '../../state-machine/modules/tokens.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, QueryStream, ReadClient } from '../contract.ts';

@@ -4,9 +4,9 @@
  */
 
 import { Lane } from '../../transport/contract.ts';
+import type { Outcome, QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import type { LevelRange } from '../../wire/feature-level.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-result.ts';

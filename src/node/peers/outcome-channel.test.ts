@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { isLongOutcomes, readFrame } from './frames.ts';
 import { OutcomeChannel } from './outcome-channel.ts';

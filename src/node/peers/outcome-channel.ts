@@ -4,7 +4,7 @@
  * full, and no error may overtake it while it is encoded, queued or decoded. Small results may.
  */
 import type { Platform } from '../../platform/contract.ts';
-import { Fifo } from '../../wire/fifo.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { isLongOutcome, type Steps } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { runSliced } from '../run-sliced.ts';

@@ -4,9 +4,9 @@
  */
 
 import { Lane, type Peer } from '../../transport/contract.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 import type { AdminRequest } from '../contract.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { PeerRequests } from './requests.ts';
 
 test.each([

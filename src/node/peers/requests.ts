@@ -2,8 +2,9 @@
  * Request/response calls between nodes, matched by id. A request fails when the peer disconnects or
  * it times out.
  */
+
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 import type { PeerError, PeerRequest } from './frames.ts';
 import { SILENCE_ROUND_TRIPS } from './link-timeouts.ts';

@@ -3,10 +3,11 @@
  * so all replicas evict the same entries and no read waits. Touches are best effort: those that fail or exceed the limits are dropped,
  * and the next read of the key tries again.
  */
-import { MAX_TOUCHED_KEYS } from '../../modules/cache/operations.ts';
-import type { Capacity, Store } from '../../modules/cache/store/store.ts';
+
 import type { TimerHandle } from '../../platform/contract.ts';
+import type { Capacity, Store } from '../../state-machine/modules/cache/store/store.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
+import { MAX_TOUCHED_KEYS } from '../../wire/modules/cache.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { QueryRequest, WriteRequest } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';

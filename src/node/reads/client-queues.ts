@@ -1,7 +1,7 @@
 /**
  * Round-robin queues, one per client, so that a client that sends many requests delays only itself.
  */
-import { Fifo } from '../../wire/fifo.ts';
+import { Fifo } from '../../util/fifo.ts';
 
 /** `C` identifies a client. */
 export class ClientQueues<C extends object, T> {

@@ -1,5 +1,5 @@
 /** Opens a database export at a given consistency level. */
-import { asQuorliteError } from '../../wire/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import type { Callback, FreshRequest, NodeService } from '../contract.ts';
 
 export type ExportRequest = FreshRequest;

@@ -3,7 +3,7 @@
  * for up to one slice (`readSliceMs`), and usually completes. Once one attempt, or many short ones
  * together, have used a slice, further reads are queued for a later tick.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { ReadClient } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { ClientQueues } from './client-queues.ts';

@@ -6,7 +6,7 @@
 import { INSTANCE_WAIT_TICKS } from '../../../wasm/limits.ts';
 import type { ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
-import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { overdue } from './pooled-read.ts';

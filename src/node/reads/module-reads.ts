@@ -3,11 +3,11 @@
  * lock, long-polls: it waits for a change for as long as its operation allows.
  */
 
-import { moduleOperation } from '../../modules/operations.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import type { PendingRead } from '../../state-machine/pending-read.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { PendingRead } from '../../state-machine/modules/pending-read.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { moduleOperation } from '../../wire/modules/operations.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import type { QueryDeps } from '../live/query-deps.ts';
 import { TrackedReads } from '../live/tracked-reads.ts';

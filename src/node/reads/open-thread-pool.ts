@@ -1,7 +1,7 @@
 /** Creates a node's pool of reader threads. */
 
 import type { Engine } from '../../../wasm/engine.ts';
-import { runsInThreads } from '../../state-machine/engines.ts';
+import { runsInThreads } from '../../state-machine/database/engines.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { ThreadPool } from './thread-pool.ts';
 

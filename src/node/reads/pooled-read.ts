@@ -2,7 +2,7 @@
 import type { SqlValue } from '../../../wasm/engine.ts';
 import type { DetachedRead, ReadRequest } from '../../state-machine/contract.ts';
 import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
 
 /** The error of a read that is still running when its request times out. The statement was too slow, so it is not a `TIMEOUT`. */

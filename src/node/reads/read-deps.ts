@@ -1,7 +1,7 @@
 /** The dependencies of the read path. */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { ReadableState, ReadRequest } from '../../state-machine/contract.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { NodeService, QueryRequest } from '../contract.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { ThreadPool } from './thread-pool.ts';

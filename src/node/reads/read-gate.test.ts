@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { DEFAULT_LIMITS, type NodeLimits } from '../../config/limits.ts';
 import type { Raft } from '../../raft/contract.ts';
 import type { ReadCursor, ReadRequest, StateMachine } from '../../state-machine/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { ReadClient } from '../contract.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { ReadGate } from './read-gate.ts';

@@ -12,9 +12,9 @@
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { refuseLoneSurrogates, SQL_TEXT } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { toSqlParams } from '../../wire/value.ts';
 import type {
   Callback,

@@ -3,7 +3,7 @@
  * holds its rows in memory until it finishes, so their concurrency is limited. Slots are granted
  * round-robin, so that no client starves the others.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { ReadClient } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { ClientQueues } from './client-queues.ts';

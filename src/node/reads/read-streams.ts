@@ -8,9 +8,9 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { DetachedRead, ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
 import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { SLOWEST_BYTES_PER_MS, UnreadBytes } from '../../util/slow-transfer.ts';
 import { memoryOf } from '../../wire/live.ts';
-import { SLOWEST_BYTES_PER_MS, UnreadBytes } from '../../wire/slow-transfer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryStream } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';

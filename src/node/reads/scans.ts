@@ -1,7 +1,7 @@
 /** Runs key scans (list operations) one after another, in time slices, while writes continue. */
 
 import type { Platform } from '../../platform/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { Callback, FreshRequest } from '../contract.ts';
 import { ADMIN, Claim, SharedPool } from '../pools.ts';

@@ -8,10 +8,10 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { ThreadPool } from './thread-pool.ts';
 

@@ -10,10 +10,10 @@
 import type { EngineParts } from '../../../wasm/engine.ts';
 import type { ThreadColumns } from '../../../wasm/reader-thread/protocol.ts';
 import type { NodeLimits } from '../../config/limits.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
 import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
 import { overdue, type PooledHandle, type PooledRead } from './pooled-read.ts';
 import { ReaderThread } from './reader-thread.ts';

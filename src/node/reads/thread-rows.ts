@@ -3,7 +3,7 @@
  * ahead of the consumer.
  */
 import type { SqlValue } from '../../../wasm/engine.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
 import type { QueryStream } from '../contract.ts';
 import type { PooledHandle, PooledRead } from './pooled-read.ts';

@@ -2,8 +2,9 @@
  * Rejects a data directory that belongs to another node id, because one replica would become two
  * members.
  */
+
+import { QuorliteError } from '../../util/error.ts';
 import { type Entry, EntryKind, entryPayload, type ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { MemberInfo, Membership } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
 

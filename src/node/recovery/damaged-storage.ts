@@ -1,6 +1,6 @@
 /** The error for damaged storage. Its hint depends on whether other nodes have the data. */
 import type { Identity } from '../../storage/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 export interface DamageContext {
   /** Every configured member, the damaged one included. */

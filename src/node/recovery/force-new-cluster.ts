@@ -9,11 +9,11 @@
  */
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { replaceMissingEngine } from '../../state-machine/engines.ts';
+import { replaceMissingEngine } from '../../state-machine/database/engines.ts';
 import type { Identity, LogStore, SalvagedLog } from '../../storage/contract.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type Membership, soleVoter } from '../../wire/membership.ts';
 import { formatId } from '../reports/format-id.ts';
 import { asDamage, DamagedStorage } from './damaged-storage.ts';

@@ -2,6 +2,8 @@
  * Reconciles the log, the checkpoint and the identity at startup, and reports what is missing if
  * they do not match.
  */
+
+import type { Logger } from '../../platform/logger.ts';
 import type {
   CheckpointContent,
   Identity,
@@ -9,8 +11,7 @@ import type {
   RecoveredLog,
   SnapshotStore,
 } from '../../storage/contract.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /** A log and a checkpoint that are consistent with each other. */
 export interface ReconciledStorage {

@@ -7,6 +7,7 @@ import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { randomId } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { RaftStart } from '../../raft/contract.ts';
 import type { HeldEngines, PageStorage, StateMachine } from '../../state-machine/contract.ts';
 import {
@@ -15,7 +16,7 @@ import {
   isUpgrade,
   missingEngine,
   needsEngine,
-} from '../../state-machine/engines.ts';
+} from '../../state-machine/database/engines.ts';
 import type {
   Identity,
   IdentityStore,
@@ -24,7 +25,7 @@ import type {
   SyncMode,
 } from '../../storage/contract.ts';
 import { OBSERVER_MARKER } from '../../storage/observer-marker.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { decodeEngineChange, SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
 import {
   type Entry,
@@ -33,7 +34,6 @@ import {
   type LogIndex,
   type ReplicaId,
 } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';

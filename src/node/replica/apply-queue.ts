@@ -6,8 +6,8 @@
  */
 
 import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { type Entry, EntryKind, entryIsSlow, type LogIndex } from '../../wire/entry.ts';
-import { Fifo } from '../../wire/fifo.ts';
 import { STALL_MS } from './timing.ts';
 
 const SLICE_MS = 10;

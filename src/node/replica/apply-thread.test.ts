@@ -16,11 +16,11 @@ import { type TestThreads, testThreads } from '../../../test/kit/reader-threads.
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
-import { ADD, GET } from '../../modules/counters/operations.ts';
+import { createLogger } from '../../platform/logger.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { engineOf } from '../../state-machine/engines.ts';
-import { createLogger } from '../../telemetry/logger.ts';
+import { engineOf } from '../../state-machine/database/engines.ts';
+import { ADD, GET } from '../../wire/modules/counters.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { applyThreadOver } from './apply-thread.ts';

@@ -7,10 +7,10 @@ import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { CONTROL } from '../../../wasm/reader-thread/protocol.ts';
 import { OUTBOX_BYTES, WRITES_AHEAD, WriteBatch } from '../../../wasm/reader-thread/write-batch.ts';
 import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { ReaderThread, ReaderThreads } from '../../platform/reader-threads.ts';
 import type { EntryResult, EntryThread, EntryWork } from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import { PageSlot, staleSince } from '../reads/page-slot.ts';
 import type { FromApplier, ToApplier } from './apply-protocol.ts';
 

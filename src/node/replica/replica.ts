@@ -12,11 +12,11 @@ import { measuredClock, type Platform } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { needsOwnEntry } from '../../state-machine/own-entry.ts';
+import { needsOwnEntry } from '../../state-machine/validation/own-entry.ts';
 import type { LogStore } from '../../storage/contract.ts';
-import type { Probes } from '../../telemetry/monitor.ts';
-import type { NodeTracing } from '../../telemetry/tracing/contract.ts';
-import { assert } from '../../wire/assert.ts';
+import type { NodeTracing } from '../../tracing/contract.ts';
+import { assert } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
 import {
   type Entry,
@@ -28,11 +28,11 @@ import {
   verifyEntry,
   verifyInSteps,
 } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { NodeService } from '../contract.ts';
+import type { Probes } from '../metrics/monitor.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
 import { runSliced } from '../run-sliced.ts';

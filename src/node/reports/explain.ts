@@ -3,11 +3,11 @@
  * store, and replaces the stored wording.
  */
 import type { SchemaSource } from '../../state-machine/contract.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
 import { Constraints } from '../../state-machine/reads/constraints.ts';
-import { withHint } from '../../state-machine/refusal-hints.ts';
-import { reword } from '../../state-machine/rewording.ts';
-import { amendError, type QuorliteError, withParsedDetails } from '../../wire/error.ts';
-import { parseSqliteError } from '../../wire/sqlite-error-details.ts';
+import { withHint } from '../../state-machine/validation/refusal-hints.ts';
+import { amendError, type QuorliteError, withParsedDetails } from '../../util/error.ts';
+import { parseSqliteError } from '../../util/sqlite-error-details.ts';
 
 const known = new WeakMap<SchemaSource, Constraints>();
 

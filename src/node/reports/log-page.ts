@@ -1,5 +1,5 @@
 /** Log listings for operators: decodes a range of entries back into the clients' operations. */
-import { holdsSecrets } from '../../modules/operations.ts';
+
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
@@ -7,6 +7,7 @@ import { decodeEngineChange } from '../../wire/engine-change.ts';
 import { type Entry, EntryKind, entryIsSlow, entryPayload } from '../../wire/entry.ts';
 import { decodeLevelChange } from '../../wire/feature-level.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
+import { holdsSecrets } from '../../wire/modules/operations.ts';
 import { readOperation } from '../../wire/operation.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 

@@ -1,8 +1,9 @@
 /** Finds writes in the log by SQL, time and index, so that an operator can choose a restore point. */
-import { callName } from '../../modules/operations.ts';
+
+import { badRequest } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { badRequest } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { callName } from '../../wire/modules/operations.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
 import type { LoggedStatement, LogMatch, LogSearch } from '../backup-contract.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';

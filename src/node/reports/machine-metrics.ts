@@ -1,6 +1,7 @@
 /** The metrics of a state machine, shared by nodes and observers. */
-import { MODULE_METRIC_NAMES } from '../../modules/metric-names.ts';
+
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { MODULE_METRIC_NAMES } from '../../wire/modules/metric-names.ts';
 import type { Metric } from '../contract.ts';
 
 /** Values by metric name, without the `quorlite_` prefix. */

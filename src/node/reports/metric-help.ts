@@ -1,6 +1,7 @@
 /** The help text of each metric of nodes and observers. */
-import { MODULE_METRICS } from '../../modules/metric-help.ts';
-import { assert } from '../../wire/assert.ts';
+
+import { assert } from '../../util/assert.ts';
+import { MODULE_METRICS } from '../../wire/modules/metric-help.ts';
 import type { Metric } from '../contract.ts';
 
 const HELP: { readonly [name: string]: string } = {

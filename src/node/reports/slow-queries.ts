@@ -3,11 +3,11 @@
  * disk makes thousands of statements slow together, so analysis and planning are rate-limited.
  */
 import type { Platform } from '../../platform/contract.ts';
-import type { LogFields, Logger } from '../../telemetry/logger.ts';
-import { shapeOf, type Unbound, unboundStatements } from '../../telemetry/sql-shape.ts';
-import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
+import type { LogFields, Logger } from '../../platform/logger.ts';
+import { shapeOf, type Unbound, unboundStatements } from '../../sql/shape.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { NodeService, WriteRequest } from '../contract.ts';
+import { type LoggedStatement, shorten, statementOf } from './statement-text.ts';
 
 const MAX_SHAPES = 100;
 const SHAPES_PER_SECOND = 100;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
-import { createLogger } from '../../telemetry/logger.ts';
+import { createLogger } from '../../platform/logger.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { NodeService } from '../contract.ts';
 import { withStatementLog } from './statement-log.ts';

@@ -4,16 +4,16 @@
  * which may be sensitive.
  */
 
-import { callName } from '../../modules/operations.ts';
+import type { LogFields, Logger } from '../../platform/logger.ts';
 import type { SchemaSource } from '../../state-machine/contract.ts';
-import type { LogFields, Logger } from '../../telemetry/logger.ts';
-import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
-import { mapErrors } from '../../wire/constraint-trailer.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
+import { callName } from '../../wire/modules/operations.ts';
 import { type CommandOutcome, failureOf } from '../../wire/result.ts';
+import { mapErrors } from '../../wire/stream/constraint-trailer.ts';
 import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
 import { explain } from './explain.ts';
 import { withHelp } from './metric-help.ts';
+import { type LoggedStatement, shorten, statementOf } from './statement-text.ts';
 
 /** Callbacks for monitoring. */
 export interface StatementHooks {

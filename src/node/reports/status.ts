@@ -1,5 +1,5 @@
 /** Cluster status, liveness and readiness. */
-import { knownDateForm } from '../../wire/date-text.ts';
+import { knownDateForm } from '../../util/date-text.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { knownNumberBinding } from '../../wire/number-binding.ts';

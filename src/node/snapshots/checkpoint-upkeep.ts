@@ -1,5 +1,5 @@
 /** Background work on checkpoints: the verification that startup deferred, and merges. */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { NodeInside } from '../inside.ts';
 
 /** Pause between two verified blocks. */

@@ -5,8 +5,8 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { CheckpointCut } from '../../storage/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { Callback } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';

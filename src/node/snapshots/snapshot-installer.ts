@@ -5,7 +5,7 @@
 
 import type { SnapshotReceiver } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';

@@ -3,8 +3,8 @@
  * Any member can coordinate it, and it continues if the caller disconnects.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';

@@ -11,8 +11,8 @@
  * majority of voters has space, so that followers rarely have to pause together.
  */
 
+import { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -6,7 +6,7 @@
  * repeats the checkpoint, so that the old files and the log after them are no longer the fallback.
  */
 import { RECLAIM_MIN_BYTES } from '../../storage/limits.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { NodeInside } from '../inside.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
 import { pageUsage } from './page-usage.ts';

@@ -6,8 +6,8 @@
  * like a client's. Such an entry counts as a schema change, so it must be rare.
  */
 import type { EngineHost, Writer } from '../../../wasm/engine.ts';
-import type { ClusterSettings } from '../../state-machine/settings.ts';
-import { engineLimits } from '../../state-machine/settings-state.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
+import { engineLimits } from '../../state-machine/settings/state.ts';
 import { STAGED } from '../../wire/import-steps.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { NodeInside } from '../inside.ts';

@@ -1,7 +1,8 @@
 /** Classifies a write by its effect on the size of the data, to decide what a full disk admits. */
-import { moduleOperation } from '../../modules/operations.ts';
-import { endOfStatement, firstTokens, skipBlank } from '../../state-machine/sql-text.ts';
+
+import { endOfStatement, firstTokens, skipBlank } from '../../state-machine/database/sql-text.ts';
 import { ByteReader } from '../../wire/bytes.ts';
+import { moduleOperation } from '../../wire/modules/operations.ts';
 import { decodeOperation, isStep } from '../../wire/operation.ts';
 import { decodeStep } from '../../wire/transaction-steps.ts';
 

@@ -6,11 +6,11 @@
 
 import type { TimerHandle } from '../../platform/contract.ts';
 import { FLAG_SCRIPT, LOST_TRANSCRIPT } from '../../state-machine/interactive/transcript.ts';
-import { reword } from '../../state-machine/rewording.ts';
-import { endOfEncoded } from '../../state-machine/well-formed.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
+import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
+import { amendError, asQuorliteError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { type Command, decodeCommand, SEED_BYTES } from '../../wire/command.ts';
-import { amendError, asQuorliteError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import {
   COMMIT_CODE,
   FLAG_DISTINCT,

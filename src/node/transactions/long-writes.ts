@@ -8,14 +8,17 @@
  */
 
 import { hardStepLimit } from '../../../wasm/limits.ts';
-import { tokens } from '../../modules/tokens/state.ts';
 import { randomId } from '../../platform/contract.ts';
-import { cpuBudget } from '../../state-machine/cpu-budget.ts';
+import { shapeOf } from '../../sql/shape.ts';
 import { LONG_FUEL_PER_STEP, longFuel } from '../../state-machine/database/fuel.ts';
 import type { TrialEnd } from '../../state-machine/database/trial.ts';
-import type { ClusterSettings } from '../../state-machine/settings.ts';
-import { shapeOf } from '../../telemetry/sql-shape.ts';
-import { statementOf } from '../../telemetry/statement-text.ts';
+import { tokens } from '../../state-machine/modules/tokens.ts';
+import { cpuBudget } from '../../state-machine/settings/cpu-budget.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { tablesPart } from '../../wire/access/scope.ts';
 import {
   type Command,
   type CommandHeader,
@@ -24,13 +27,10 @@ import {
   type Resolution,
   SEED_BYTES,
 } from '../../wire/command.ts';
-import { crc32c } from '../../wire/crc32c.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { Op, operationIsSlow } from '../../wire/operation.ts';
-import { tablesPart } from '../../wire/scope.ts';
 import type { NodeInside } from '../inside.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
+import { statementOf } from '../reports/statement-text.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
 import { commandBytes, type LongWrite, type PendingWrite } from '../writes/pending-write.ts';
 import type { WriteLock } from './write-lock.ts';

@@ -9,9 +9,9 @@ import {
   type Recorded,
 } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
-import { rowBytes } from '../../state-machine/result-sizes.ts';
-import { must } from '../../wire/assert.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { must } from '../../util/assert.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import {
   PIPELINE_MAX,

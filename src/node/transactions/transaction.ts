@@ -3,7 +3,7 @@
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { Progress } from '../../state-machine/interactive/view-contract.ts';
-import type { ClusterSettings } from '../../state-machine/settings.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import type { Command } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
@@ -58,7 +58,7 @@ export interface Transaction {
   hasReadClock: boolean;
   /** Null unless it is concurrent, and once it asks for the lock. */
   draft: Draft | null;
-  /** Its token and tables (`wire/scope.ts`). */
+  /** Its token and tables (`wire/access/scope.ts`). */
   readonly scope: string;
   /** The memory of its transcript and its newest response. */
   readonly claim: Claim;

@@ -15,11 +15,11 @@ import type {
   ViewWork,
 } from '../../state-machine/interactive/view-contract.ts';
 import { Pace, type Sliced } from '../../state-machine/time-slicing.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
+import { asQuorliteError } from '../../util/error.ts';
+import { tablesPart } from '../../wire/access/scope.ts';
 import { ByteReader } from '../../wire/bytes.ts';
-import { asQuorliteError } from '../../wire/error.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
-import { tablesPart } from '../../wire/scope.ts';
 import type { PartOptions } from '../part-options.ts';
 import { threadOf } from '../replica/open-machine.ts';
 import { longWriteSteps } from './long-writes.ts';

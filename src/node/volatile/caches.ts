@@ -3,16 +3,16 @@
  * node's replica has caught up. Responses carry index 0, because callers know only the main log.
  */
 
-import { Lookups } from '../../modules/cache/lookups.ts';
-import { GET, KEYS, ofKind, SET, TOUCH } from '../../modules/cache/operations.ts';
-import { type CacheContext, keysIn, keysResult } from '../../modules/cache/rules.ts';
-import { moduleOperation } from '../../modules/operations.ts';
-import { andThen } from '../../state-machine/key-paging.ts';
-import { SETTINGS } from '../../state-machine/settings.ts';
+import { Lookups } from '../../state-machine/modules/cache/lookups.ts';
+import { type CacheContext, keysIn, keysResult } from '../../state-machine/modules/cache/rules.ts';
+import { andThen } from '../../state-machine/modules/key-paging.ts';
+import { SETTINGS } from '../../state-machine/settings/settings.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
+import { GET, KEYS, ofKind, SET, TOUCH } from '../../wire/modules/cache.ts';
+import { moduleOperation } from '../../wire/modules/operations.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';

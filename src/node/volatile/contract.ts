@@ -1,6 +1,6 @@
 /** The interface of a node's volatile caches. */
 import type { Peer } from '../../transport/contract.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { NodeService } from '../contract.ts';
 
 /** `write` and `query` may throw instead of calling `done`. */

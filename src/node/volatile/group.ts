@@ -2,21 +2,17 @@
  * Keeps a node's volatile group in step with the main group. It enters the epoch recorded in the
  * main log, follows the main group's membership and leader, and dispatches incoming frames.
  */
-import {
-  EPOCH,
-  RESERVE,
-  RESERVED_VERSIONS,
-  START_EPOCH,
-} from '../../modules/volatile/operations.ts';
-import type { EpochRow } from '../../modules/volatile/state.ts';
+
+import type { EpochRow } from '../../state-machine/modules/volatile.ts';
 import { NODE_STOPPING, type Peer, REPLACED } from '../../transport/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { onlyVoter } from '../../wire/membership.ts';
 import { readMessage } from '../../wire/message.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
+import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from '../../wire/modules/volatile.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { NodeInside } from '../inside.ts';
 import type { FeatureLevels } from '../members/feature-levels.ts';

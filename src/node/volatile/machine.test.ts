@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { type Change, changeRequest, rowOf } from '../../../test/kit/volatile.ts';
-import { ofKind, RESERVE_KEY, TOUCH } from '../../modules/cache/operations.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
 import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { BatchBuilder } from '../../wire/command.ts';
 import { type Entry, EntryKind, stampEntry } from '../../wire/entry.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
+import { ofKind, RESERVE_KEY, TOUCH } from '../../wire/modules/cache.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { operationBytes } from '../writes/encode-command.ts';

@@ -4,17 +4,8 @@
  * writes them into each entry, in place of the random seed.
  */
 
-import { readArguments } from '../../modules/cache/encoded.ts';
-import {
-  CLEAR,
-  DELETE,
-  MAX_TOUCHED_KEYS,
-  RESERVE_KEY,
-  SET,
-  TOUCH,
-  VOLATILE_CODES,
-} from '../../modules/cache/operations.ts';
-import { setPlain } from '../../modules/cache/plain-set.ts';
+import { readArguments } from '../../state-machine/modules/cache/encoded.ts';
+import { setPlain } from '../../state-machine/modules/cache/plain-set.ts';
 import {
   type CacheContext,
   type CacheRule,
@@ -23,13 +14,22 @@ import {
   reserve,
   set,
   touch,
-} from '../../modules/cache/rules.ts';
-import { readEntries } from '../../modules/cache/store/frozen.ts';
-import { Store } from '../../modules/cache/store/store.ts';
+} from '../../state-machine/modules/cache/rules.ts';
+import { readEntries } from '../../state-machine/modules/cache/store/frozen.ts';
+import { Store } from '../../state-machine/modules/cache/store/store.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import { CommandReader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import {
+  CLEAR,
+  DELETE,
+  MAX_TOUCHED_KEYS,
+  RESERVE_KEY,
+  SET,
+  TOUCH,
+  VOLATILE_CODES,
+} from '../../wire/modules/cache.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
 import { type Answer, outcomeOf } from './retained-outcomes.ts';

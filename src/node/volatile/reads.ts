@@ -2,8 +2,8 @@
  * The read gate of the volatile group. Reads that are not `stale` wait for a shared quorum round.
  */
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 
 interface Waiting {
   deadline: number;

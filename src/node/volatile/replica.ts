@@ -3,16 +3,17 @@
  * group, with an in-memory log whose writes complete immediately. Pending calls survive a change of
  * epoch.
  */
-import { type EpochRow, NO_EPOCH } from '../../modules/volatile/state.ts';
+
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Effects, Raft } from '../../raft/contract.ts';
 import type { InstalledSnapshot } from '../../raft/follower.ts';
 import { nextMembership } from '../../raft/membership.ts';
 import { createRaft } from '../../raft/raft.ts';
+import { type EpochRow, NO_EPOCH } from '../../state-machine/modules/volatile.ts';
 import { Lane } from '../../transport/contract.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter, repeated } from '../../wire/bytes.ts';
 import { type Entry, EntryKind, type LogIndex } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 import { type Message, writeMessage } from '../../wire/message.ts';
 import type { NodeInside } from '../inside.ts';

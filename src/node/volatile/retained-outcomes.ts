@@ -2,7 +2,7 @@
  * The outcomes that one sender has not acknowledged. Memory use depends on their number, not on the
  * range of their sequence numbers, because any client may start a session at any sequence.
  */
-import { setResult } from '../../modules/cache/rules.ts';
+import { setResult } from '../../state-machine/modules/cache/rules.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 

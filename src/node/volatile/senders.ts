@@ -3,9 +3,10 @@
  * that a resent write takes effect once. A session starts implicitly with its first write. An
  * idempotency key is a session of one write.
  */
+
+import { QuorliteError } from '../../util/error.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
 import { type Answer, RetainedOutcomes } from './retained-outcomes.ts';

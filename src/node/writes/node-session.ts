@@ -3,7 +3,7 @@
  * key (rule C1). It is opened through the log when first needed.
  */
 import { randomId } from '../../platform/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';

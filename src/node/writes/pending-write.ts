@@ -1,8 +1,8 @@
 /** The state of a write that waits for its outcome. */
 
+import type { QuorliteError } from '../../util/error.ts';
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { Running } from '../statements-contract.ts';
 

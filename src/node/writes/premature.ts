@@ -2,7 +2,7 @@
  * Detects errors that a node must not return before it has caught up. The feature level and
  * `entryBytes` come from the log, so a restarted node knows only the values of its last checkpoint.
  */
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { NodeInside } from '../inside.ts';
 
 const BY_STATE: readonly string[] = ['NOT_SUPPORTED', 'SQL_NOT_ALLOWED', 'ENTRY_TOO_LARGE'];

@@ -10,10 +10,11 @@
  */
 
 import type { NodeLimits } from '../../config/limits.ts';
-import { RENEW } from '../../modules/locks/operations.ts';
-import { DEFER } from '../../modules/topics/group-operations.ts';
 import type { Raft } from '../../raft/contract.ts';
-import { isDeferred, isPostponed } from '../../state-machine/deferral.ts';
+import { NAME_WORK_MIN_LENGTH } from '../../sql/cost.ts';
+import { isDeferred, isPostponed } from '../../state-machine/sessions/deferral.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { asQuorliteError, type Outcome, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { type BatchBuilder, type CommandHeader, decodeCommand } from '../../wire/command.ts';
 import {
@@ -23,8 +24,8 @@ import {
   type ReplicaId,
   type Term,
 } from '../../wire/entry.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { asQuorliteError, type Outcome, QuorliteError } from '../../wire/error.ts';
+import { RENEW } from '../../wire/modules/locks/operations.ts';
+import { DEFER } from '../../wire/modules/topics/group-operations.ts';
 import {
   COMMIT_CODE,
   hasCalls,
@@ -36,7 +37,6 @@ import {
   writeOperation,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { NAME_WORK_MIN_LENGTH } from '../../wire/sql-cost.ts';
 import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches } from './batches.ts';

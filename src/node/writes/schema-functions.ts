@@ -4,12 +4,12 @@
  * that is used. Such a definition is therefore refused before it enters the log, with SQLite's error.
  */
 import type { ReadFunctions } from '../../../wasm/engine.ts';
+import { foldCase } from '../../sql/names.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { skipBlank, Tokens } from '../../sql/tokenizer.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter, SQL_TEXT } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { FIRST_MODULE_CODE, isStep, readOperation } from '../../wire/operation.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank, Tokens } from '../../wire/sql-tokenizer.ts';
 import { decodeStep } from '../../wire/transaction-steps.ts';
 import type { NodeService, WriteRequest } from '../contract.ts';
 import { explain } from '../reports/explain.ts';

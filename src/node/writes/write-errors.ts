@@ -1,5 +1,5 @@
 /** The errors of failed writes. Each states whether the write may have been applied, and never guesses (rule C2). */
-import { type ErrorCode, type Outcome, QuorliteError } from '../../wire/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 /** A failure that did not come from a log entry. */

@@ -3,7 +3,7 @@
  * A later write that uses the key therefore *needs* that write, and is rejected with it.
  */
 import type { RowValues, TracedStatement } from '../../state-machine/capture/row-trace.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Schema } from '../schema.ts';
 import { storedIn } from './id-uses.ts';
 import { keyText, type PassedValues } from './passed-values.ts';

@@ -6,7 +6,7 @@
  * cluster checks that the id has not moved.
  */
 import type { RowChange, TracedStatement } from '../../state-machine/capture/row-trace.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { Schema } from '../schema.ts';
 import { ANY } from './computed-keys.ts';

@@ -1,7 +1,8 @@
 /** Refuses an INSERT that leaves its INTEGER PRIMARY KEY to SQLite, because the cluster would choose another one. */
-import { QuorliteError } from '../../wire/error.ts';
+
+import { quotedName } from '../../sql/names.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Statement } from '../../wire/operation.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import { mapParams, type Ref } from '../../wire/value.ts';
 import { type Insert, parameterNumbers } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';

@@ -1,5 +1,5 @@
 /** The values that the application has put into a write, as parameters or literals, also inside JSON. */
-import { hexOf } from '../../wire/hex.ts';
+import { hexOf } from '../../util/hex.ts';
 import { Op, type Statement } from '../../wire/operation.ts';
 import { mapParams, type Ref } from '../../wire/value.ts';
 import { stringsIn } from '../insert-syntax.ts';

@@ -5,11 +5,12 @@
  * An id is forgotten when the replica has its write. But if the application has received the id, and the row has got
  * another one, the id stays as *outdated* until a query returns it again.
  */
+
+import { foldCase, quotedName } from '../../sql/names.ts';
 import type { RowValues, TracedStatement } from '../../state-machine/capture/row-trace.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Statement } from '../../wire/operation.ts';
 import { decodeOutcome, type StatementResult } from '../../wire/result.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Outbox, SettledWrite } from '../outbox.ts';
 import type { Overlay } from '../overlay.ts';

@@ -4,14 +4,14 @@
  * row like the one on the device.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import { quotedName } from '../../sql/names.ts';
 import type {
   RowChange,
   RowValues,
   TracedStatement,
 } from '../../state-machine/capture/row-trace.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { Statement } from '../../wire/operation.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { stringsIn } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseNodeUrl } from '../../config/address.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { LeaderHint } from '../../wire/stream-handshake.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { LeaderHint } from '../../wire/stream/handshake.ts';
 import { MEMBERS_MS, PROBE_MS, PROBE_TIMEOUT_MS } from '../limits.ts';
 import type { Health, Upstream } from '../upstream/upstream.ts';
 import type { Pool } from './pool.ts';

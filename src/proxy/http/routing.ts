@@ -3,7 +3,7 @@
  * go to the leader, once. Consistency is only a preference here; the responding node enforces it.
  */
 import type { IncomingMessage } from 'node:http';
-import { STREAM_PATH } from '../../wire/stream.ts';
+import { STREAM_PATH } from '../../wire/stream/stream.ts';
 import type { Preference } from '../cluster/pool.ts';
 import { PARSED_BYTES } from '../limits.ts';
 import { preferenceOfMessage } from '../stream/frames.ts';

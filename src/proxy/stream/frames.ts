@@ -1,20 +1,20 @@
 /** Inspects, filters and creates frames of the client protocol for the proxy. */
 
 import { ClientHandshake } from '../../client/remote/handshake.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import { type FrameBounds, framesOf } from '../../wire/frame-splitter.ts';
 import { readError, writeError } from '../../wire/result.ts';
-import { type FrameType, FrameWriter } from '../../wire/stream.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import { type FrameBounds, framesOf } from '../../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import {
   type LeaderHint,
   NONCE_BYTES,
   readChallenge,
   readLeader,
-} from '../../wire/stream-handshake.ts';
-import { writeLeader } from '../../wire/stream-handshake-server.ts';
-import { FLAG_CALL, FLAG_STREAM, FLAG_TABLES, LEVELS } from '../../wire/stream-requests.ts';
+} from '../../wire/stream/handshake.ts';
+import { writeLeader } from '../../wire/stream/handshake-server.ts';
+import { FLAG_CALL, FLAG_STREAM, FLAG_TABLES, LEVELS } from '../../wire/stream/requests.ts';
+import { type FrameType, FrameWriter } from '../../wire/stream/stream.ts';
 import type { Preference } from '../cluster/pool.ts';
 
 /** A read with another flag may depend on its connection. */

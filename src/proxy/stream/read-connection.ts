@@ -6,10 +6,10 @@
 
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { TRANSIENT_ERRORS } from '../../client/remote/retry-policy.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
-import type { FrameBounds } from '../../wire/frame-splitter.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { readError } from '../../wire/result.ts';
-import * as StreamFrame from '../../wire/stream-frames.ts';
+import type { FrameBounds } from '../../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import { MAX_REQUEST_BUFFER_BYTES } from '../limits.ts';
 import type { HeaderFields } from '../upstream/response-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';

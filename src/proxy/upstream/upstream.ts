@@ -5,7 +5,7 @@ import { WebSocket } from 'ws';
 import type { Credentials } from '../../client/remote/credentials.ts';
 import { addressOfUrl, basePathOf } from '../../config/address.ts';
 import { RAFT_SOCKET_OPTIONS } from '../../runtime/node/links.ts';
-import { STREAM_PATH } from '../../wire/stream.ts';
+import { STREAM_PATH } from '../../wire/stream/stream.ts';
 import { IDLE_MS } from '../limits.ts';
 import { NodeConnection, type NodeRequest, type NodeResponse } from './connection.ts';
 import type { HeaderFields } from './response-parser.ts';

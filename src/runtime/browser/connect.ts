@@ -1,6 +1,6 @@
 /** `connect` in a browser: a client of servers, or of nodes in other tabs of this origin. */
 import type { Client } from '../../client/contract.ts';
-import { type ConnectOptions, connect as connectRemote } from '../../client/remote/connect.ts';
+import { type ConnectOptions, connect as connectRemote } from '../connect.ts';
 import { browserClientRuntime, isTabUrl } from './links/dialer.ts';
 import { createTabLinks } from './links/tab-links.ts';
 import { createBrowserPlatform } from './platform.ts';

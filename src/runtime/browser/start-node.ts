@@ -8,7 +8,7 @@ import type { OnApplied } from '../../node/contract.ts';
 import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { BrowserNodeConfig } from './config.ts';
 import { withStorage } from './storage/default-storage.ts';
 import { subscribeApplied } from './tabs/applied-channel.ts';

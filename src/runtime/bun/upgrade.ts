@@ -1,7 +1,7 @@
 /**
  * WebSocket upgrades and links on Bun. The admission rules are in `../servers/upgrade-rules.ts`.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import { endpointsOf, type UpgradeOptions } from '../servers/upgrade-rules.ts';
 import type { BunServer, BunSocket, BunSocketHandlers } from './api.ts';

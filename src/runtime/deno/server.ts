@@ -2,7 +2,7 @@
 import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import {
   boundServer,
   closeWithin,

@@ -10,7 +10,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ReadClient } from '../../node/contract.ts';
-import { SLOWEST_BYTES_PER_MS } from '../../wire/slow-transfer.ts';
+import { SLOWEST_BYTES_PER_MS } from '../../util/slow-transfer.ts';
 
 export interface ConnectionOptions {
   /** Timeout for receiving the headers, counted in ticks of `TICK_MS`. */

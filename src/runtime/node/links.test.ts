@@ -14,7 +14,7 @@ import {
 } from '../../../test/conformance/transport.ts';
 import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { raftEndpoint } from '../websocket.ts';

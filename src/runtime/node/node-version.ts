@@ -1,5 +1,5 @@
 /** The minimum Node.js version check. */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /** Must match `engines` in package.json. */
 const NODE_MIN = [20, 19] as const;

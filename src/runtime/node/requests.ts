@@ -9,7 +9,7 @@ import type { Api } from '../../api/app.ts';
 import type { RequestEnvironment } from '../../api/context.ts';
 import { type ApiResponse, BufferedResponse } from '../../api/http-types.ts';
 import { problemResponse } from '../../api/problem.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { fastPathRequest } from './http-fast-path.ts';
 
 /** The maximum number of requests started before the first response is written. */

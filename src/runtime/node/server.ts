@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream';
 import type { Api } from '../../api/app.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   boundServer,
   closeWithin,

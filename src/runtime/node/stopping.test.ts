@@ -1,7 +1,7 @@
 /** A graceful shutdown of the leader under load causes one planned election and no failed call. */
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../test/kit/process-cluster.ts';
-import type { LogFields, Logger } from '../../telemetry/logger.ts';
+import type { LogFields, Logger } from '../../platform/logger.ts';
 import { connect } from '../servers/connect.ts';
 import type { RunningNode } from '../servers/running-node.ts';
 import { startNode } from './start-node.ts';

@@ -6,7 +6,7 @@ import { WebSocketServer } from 'ws';
 import { hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
 import { NODE_STOPPING } from '../../transport/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import {
   admitUpgrade,
   type Endpoint,

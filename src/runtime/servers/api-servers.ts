@@ -9,7 +9,7 @@ import type { ConsoleSource } from '../../api/context.ts';
 import { HRANA, provideProtocol, RQLITE } from '../../api/protocols.ts';
 import type { ConsoleFiles } from '../../config/console-files.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type ApiServers, type ApiServersOptions, openApiServers } from '../api-servers.ts';
 
 export function openNodeApiServers(

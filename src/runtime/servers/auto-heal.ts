@@ -6,10 +6,10 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
 import type { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { moveAside } from './move-aside.ts';
 import type { DiskFolder, OpenStorage } from './storage.ts';
 

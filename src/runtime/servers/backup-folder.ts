@@ -7,7 +7,7 @@ import type { Dirent } from 'node:fs';
 import { link, mkdir, open, readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { DIRECTORY_SYNC_MODE, isDiskFailure, renameEntryAsync } from './directory-entries.ts';
 
 /** The directory is created with the first object. */

@@ -12,7 +12,7 @@ import { type Codec, type CodecKeys, createCodec } from '../../backup/format/cod
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { openByUrl, type S3Host, type StoreOptions } from '../../backup/stores/open.ts';
 import type { S3CredentialsProvider } from '../../config/backup-config.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { FolderStore, plainBytes } from './backup-folder.ts';
 
 /** An optional peer dependency. A variable hides it from users' bundlers, which would require it. */

@@ -12,7 +12,7 @@ import {
 import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /**
  * Returns an engine object as is, or loads an engine by name. sql.js is imported by a computed URL

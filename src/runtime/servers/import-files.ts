@@ -2,8 +2,8 @@
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ImportFile } from '../../import/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 /** Read-ahead for sequential reads. */
 const READ_AHEAD_BYTES = 512 * 1024;

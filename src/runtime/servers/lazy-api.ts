@@ -12,7 +12,7 @@ import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { acceptDeferred } from '../../platform/deferred-link.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Transport } from '../../transport/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { ApiServers } from '../api-servers.ts';
 
 const STARTING = 'the node is starting';

@@ -2,10 +2,10 @@
 
 import { createHash } from 'node:crypto';
 import type { CallOptions, Client } from '../../client/contract.ts';
-import { beginOfStatement } from '../../state-machine/sql-text.ts';
-import { countLineEnds } from '../../wire/decode-text.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
-import { lookalikeAt } from '../../wire/lookalikes.ts';
+import { beginOfStatement } from '../../state-machine/database/sql-text.ts';
+import { countLineEnds } from '../../util/decode-text.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
+import { lookalikeAt } from '../../util/lookalikes.ts';
 import type { Migration } from '../../wire/operation.ts';
 import { type MigrationFile, readMigrations } from './read-migrations.ts';
 

@@ -6,10 +6,10 @@ import {
   openClusterRecovery,
 } from '../../node/recovery/force-new-cluster.ts';
 import { timing } from '../../node/replica/timing.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import { salvageLog } from '../../storage/file-log/salvage.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { loadEngines } from './engine.ts';
 import { linkAside } from './move-aside.ts';
 import { createNodePlatform } from './platform.ts';

@@ -9,7 +9,7 @@ import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './find-websocket.ts';

@@ -6,7 +6,7 @@ import { openOfflineClients } from '../../offline/client.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import { openOffline } from '../../offline/service.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { OperationsOptions } from './operations.ts';
 
 type Parts = Pick<OperationsOptions, 'resolved' | 'platform'> & { readonly logger: Logger };

@@ -3,7 +3,7 @@
  * reader), lines are dropped and counted, and the node keeps running.
  */
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { createLogger, type LogFields, type Logger } from '../../telemetry/logger.ts';
+import { createLogger, type LogFields, type Logger } from '../../platform/logger.ts';
 
 /** The maximum number of characters buffered for a slow reader. */
 const MAX_WAITING = 1024 * 1024;

@@ -1,8 +1,8 @@
 /** Reads and validates the migration files of a directory. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { decodeText } from '../../wire/decode-text.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { decodeText } from '../../util/decode-text.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Migration } from '../../wire/operation.ts';
 import { whyUnreadable } from './text-file.ts';
 

@@ -9,7 +9,7 @@ import type { ToThread } from '../../../wasm/reader-thread/protocol.ts';
 import { createReaderThread } from '../../../wasm/reader-thread/serve.ts';
 import type { ToApplier } from '../../node/replica/apply-protocol.ts';
 import { checkInThread } from '../../state-machine/reads/prepare.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
 import { createSystemEntropy } from '../entropy.ts';
 import { openApplier } from './apply-thread.ts';
 import { threadScratch } from './thread-scratch.ts';

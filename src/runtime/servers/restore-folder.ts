@@ -15,7 +15,7 @@ import { FileError, type FileFolder } from '../../platform/files.ts';
 import { createFileLogStore } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import type { Transport } from '../../transport/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { removeEntry, renameEntry } from './directory-entries.ts';
 import { openNodeFolder } from './files.ts';
 import { finishMoving, markRestoreAside, RESTORED } from './move-aside.ts';

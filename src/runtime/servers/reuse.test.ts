@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { startNode } from '../node/start-node.ts';
 import { resolveNodeConfig } from './config.ts';
 import { reuseNode } from './reuse.ts';

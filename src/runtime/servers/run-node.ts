@@ -4,11 +4,11 @@
  */
 
 import type { Engine } from '../../../wasm/engine.ts';
+import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
@@ -23,7 +23,7 @@ import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { openMonitor } from '../monitoring.ts';
 import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { createLifecycle } from '../shutdown.ts';

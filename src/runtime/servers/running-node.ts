@@ -5,7 +5,7 @@ import type { NodeConfig } from '../../config/node-config.ts';
 import type { Reloaded } from '../../config/reload.ts';
 import type { NodeService, OnApplied } from '../../node/contract.ts';
 import type { Observing } from '../../observer/observing.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { BunWebSockets, UpgradeRequest, UpgradeSocket } from './driver.ts';
 
 /** Options of `startNode` on Node.js, Deno and Bun: the node's configuration, and `reuse`. */

@@ -3,6 +3,7 @@
  */
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { Histogram } from '../../node/metrics/histogram.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { FileError, type FileFolder } from '../../platform/files.ts';
@@ -13,10 +14,9 @@ import { createIdentityStore } from '../../storage/identity.ts';
 import { CHECKPOINT_START_BYTES, LOG_FIRST_SEGMENT_BYTES } from '../../storage/limits.ts';
 import { createMemoryFolder } from '../../storage/memory-folder.ts';
 import { openFileBacking, removeFileBacking } from '../../storage/page-backing/file.ts';
-import type { Histogram } from '../../telemetry/metrics/histogram.ts';
+import { speedUpCrc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
-import { speedUpCrc32c } from '../../wire/crc32c.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
 import { damageNote, finishMoving } from './move-aside.ts';

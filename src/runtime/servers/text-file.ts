@@ -1,8 +1,8 @@
 /** Reads user-written text files: configurations, secrets, scripts and migrations. */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { decodeText } from '../../wire/decode-text.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { decodeText } from '../../util/decode-text.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 
 /** Throws an error with `code` that explains the problem. */
 export function readTextFile(path: string, code: ErrorCode): string {

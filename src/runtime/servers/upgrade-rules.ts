@@ -6,8 +6,8 @@ import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/neg
 import { problemResponse } from '../../api/problem.ts';
 import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { STREAM_PATH } from '../../wire/stream.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { STREAM_PATH } from '../../wire/stream/stream.ts';
 import { RAFT_PATH } from '../websocket.ts';
 
 /**

@@ -9,8 +9,8 @@ import type { TLSSocket } from 'node:tls';
 import { hranaOffer } from '../../api/hrana/negotiation.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import type { Logger } from '../../platform/logger.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { RAFT_PATH } from '../websocket.ts';
 import { isAllowed, namesOf } from './names.ts';
 

@@ -7,7 +7,7 @@ import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { servesTls } from '../../config/tls.ts';
 import type { Dialer } from '../../platform/links.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { createWebSocketDialer } from '../node/links.ts';
 import { listenNode } from '../node/server.ts';
 import type { ServerDriver } from '../servers/driver.ts';

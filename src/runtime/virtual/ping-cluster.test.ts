@@ -5,7 +5,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import {
   type Hello,
   Lane,

@@ -6,7 +6,7 @@ import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
 import type { Survival, Unsynced } from '../../storage/memory-folder.ts';
-import { assert, must } from '../../wire/assert.ts';
+import { assert, must } from '../../util/assert.ts';
 import type { VirtualProcess } from './contract.ts';
 import type { Disk } from './disk.ts';
 import { Incarnation } from './incarnation.ts';

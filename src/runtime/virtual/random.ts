@@ -4,7 +4,7 @@
  * gives the same output on every runtime. Streams are split by name, so an extra draw in one stream
  * does not shift the others.
  */
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
 
 const TWO_32 = 4294967296;
 

@@ -1,5 +1,5 @@
 /** The discrete event scheduler, which advances virtual time. */
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
 import type { VirtualEvent } from './contract.ts';
 import { Trace } from './trace.ts';
 

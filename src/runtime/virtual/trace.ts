@@ -1,5 +1,5 @@
 /** A running hash of all events, which shows whether two runs were identical. */
-import { crc32c } from '../../wire/crc32c.ts';
+import { crc32c } from '../../util/crc32c.ts';
 import type { VirtualEvent } from './contract.ts';
 
 const KINDS: readonly VirtualEvent['kind'][] = [

@@ -1,5 +1,5 @@
 /** The virtual world, which ties together the scheduler, network and processes. */
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
 import type {
   VirtualEvent,
   VirtualNetwork,

@@ -11,7 +11,7 @@ import type { NodeConfig } from '../../config/node-config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { nodePath, STANDALONE, type WorkerEnvironment } from './contract.ts';
 
 const MIB = 1024 * 1024;

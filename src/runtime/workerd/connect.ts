@@ -5,7 +5,7 @@ import {
   type ConnectOptions,
   connect as connectRemote,
 } from '../../client/remote/worker-connect.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   type Fetcher,
   nodePath,

@@ -1,9 +1,9 @@
 /** Standalone databases: one Durable Object per name. */
 
 import { type Problem, refusalOf } from '../../api/problem.ts';
-import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
-import { type Grant, readGrant } from '../../wire/grant.ts';
-import { bearerHeader, type TokenFunction } from '../../wire/token-format.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
+import { type Grant, readGrant } from '../../wire/access/grant.ts';
+import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
 import { forwardToObject } from './forward.ts';
 import { INCARNATION_HEADER } from './incarnation.ts';

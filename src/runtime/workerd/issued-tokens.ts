@@ -4,9 +4,9 @@
  */
 import type { JwtClaims, ResolvedJwt } from '../../config/jwt-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { PROOF_ITERATIONS } from '../../wire/token-limits.ts';
+import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { PROOF_ITERATIONS } from '../../wire/access/token-limits.ts';
 
 /** `{"alg":"HS256","kid":"quorlite"}`, which distinguishes them from the JWTs of a provider. */
 const HEADER = 'eyJhbGciOiJIUzI1NiIsImtpZCI6InF1b3JsaXRlIn0';

@@ -6,7 +6,7 @@ import {
 } from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import type { NodeService } from '../../node/contract.ts';
-import { asQuorliteError } from '../../wire/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import { type Migration, writeOperation } from '../../wire/operation.ts';
 import type { ObjectNode } from './object-server.ts';
 

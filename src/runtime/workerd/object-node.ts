@@ -2,14 +2,16 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
+import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { Monitor } from '../../node/metrics/monitor.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
@@ -17,11 +19,9 @@ import { openRowBacking, type RowStorage } from '../../storage/page-backing/rows
 import { openRowFolder } from '../../storage/row-folder.ts';
 import { createRowLogStore } from '../../storage/row-log.ts';
 import { numberOf } from '../../storage/row-storage.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Monitor } from '../../telemetry/monitor.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { openLog } from '../logging.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';

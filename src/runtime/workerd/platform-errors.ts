@@ -1,6 +1,6 @@
 /** Translates the exceptions with which a stub reports that the platform has reset or throttled its Durable Object. */
 import { refusalOf } from '../../api/problem.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Fetcher } from './contract.ts';
 
 /** Resets for CPU time, memory and slow storage are not marked `retryable`, and may be marked `overloaded`. */

@@ -3,7 +3,7 @@
 import type { Engine, EngineHost } from '../../../wasm/engine.ts';
 import { webCodec } from '../../flow/web-codec.ts';
 import type { Clock, Platform } from '../../platform/contract.ts';
-import { STEP_MS } from '../../state-machine/cpu-budget.ts';
+import { STEP_MS } from '../../state-machine/settings/cpu-budget.ts';
 import type { RowStorage } from '../../storage/page-backing/rows.ts';
 import { createSystemEntropy } from '../entropy.ts';
 import type { ObjectStorage } from './contract.ts';

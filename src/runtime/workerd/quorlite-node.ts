@@ -3,8 +3,8 @@ import { checkRight } from '../../api/access/guard/rights.ts';
 import { refusalOf } from '../../api/problem.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { numberOf } from '../../storage/row-storage.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { Grant } from '../../wire/grant.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import type { Grant } from '../../wire/access/grant.ts';
 import type { Migration } from '../../wire/operation.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {

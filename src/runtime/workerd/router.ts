@@ -1,6 +1,6 @@
 /** The Worker that routes requests to the nodes' Durable Objects. */
 import { refusalOf } from '../../api/problem.ts';
-import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { configOfEnvironment } from './config.ts';
 import {
   BINDING,

@@ -4,7 +4,7 @@ import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { OnApplied } from '../../node/contract.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { resolveObjectConfig } from './config.ts';
 import {
   nodeOfPath,

@@ -11,8 +11,8 @@ import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import type { Timers } from '../../platform/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { FaultContext } from '../faults/contract.ts';
 import type { Run } from '../run.ts';
 

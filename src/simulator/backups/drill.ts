@@ -3,11 +3,11 @@
  * A restore into the running cluster must be atomic, and match the outcome that its caller saw.
  */
 import type { Client } from '../../client/contract.ts';
-import { restore } from '../../modules/restore/state.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { restore } from '../../state-machine/modules/restore/state.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
 import type { Invariants } from '../invariants/safety.ts';

@@ -3,7 +3,7 @@
  * starts empty. Versions give the order of the calls, which must agree with real time and with the
  * values that they saw.
  */
-import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import { RESERVED_VERSIONS } from '../../wire/modules/volatile.ts';
 import { type Call, describeCall, GOOD, type Verdict } from './history.ts';
 
 /** The value that a call saw, and the version that it wrote or read. 0 means none. */

@@ -4,9 +4,9 @@
  */
 import { type Engine, SqlError, type SqlValue, type Writer } from '../../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
-import { DEFAULT_SETTINGS } from '../../state-machine/settings.ts';
-import { engineLimits } from '../../state-machine/settings-state.ts';
-import { must } from '../../wire/assert.ts';
+import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
+import { engineLimits } from '../../state-machine/settings/state.ts';
+import { must } from '../../util/assert.ts';
 import { demand } from '../contract.ts';
 
 /** What a client saw of a statement. Only the fields that are present are compared. */

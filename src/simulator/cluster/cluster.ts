@@ -2,7 +2,7 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
-import { type Logger, silentLogger } from '../../telemetry/logger.ts';
+import { type Logger, silentLogger } from '../../platform/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
 import { Machine, type MachineDeps, type Release } from './machine.ts';

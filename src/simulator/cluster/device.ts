@@ -7,8 +7,8 @@ import type { ObserverOptions, ObserverService } from '../../observer/contract.t
 import { openOfflineClients } from '../../offline/client.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import { openOffline } from '../../offline/service.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
 import { type SimulatedDevice, Violation } from '../contract.ts';
 import { type Cluster, loggerOf } from './cluster.ts';
 import { copyDisk } from './copy-disk.ts';

@@ -3,12 +3,12 @@
  * idempotency key.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import type { TokenOptions } from '../../client/modules/tokens.ts';
+import { createTokens } from '../../client/modules/tokens.ts';
 import { statementOf } from '../../client/results.ts';
-import type { TokenOptions } from '../../modules/tokens/client.ts';
-import { createTokens } from '../../modules/tokens/client.ts';
 import type { WriteRequest } from '../../node/contract.ts';
 import { operationBytes } from '../../node/writes/encode-command.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { PostedWrite } from '../contract.ts';

@@ -5,8 +5,8 @@
 
 import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
 import { serveClients, servingWith } from './virtual-clients.ts';
 import {

@@ -10,9 +10,13 @@ import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';
 import { withStatementLog } from '../../node/reports/statement-log.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
-import { createTokenVerifier, SALT_BYTES, type TokenVerifier } from '../../wire/token-proof.ts';
+import {
+  createTokenVerifier,
+  SALT_BYTES,
+  type TokenVerifier,
+} from '../../wire/access/token-proof.ts';
 import { urlOf } from './virtual-node.ts';
 
 export interface ServingOptions {

@@ -2,8 +2,8 @@
  * Simulated webhook receivers. Leaders run the real delivery code; only the signed HTTP request is
  * replaced.
  */
-import { Delivery, sendWebhooks } from '../../modules/webhooks/delivery.ts';
-import type { Post } from '../../modules/webhooks/post.ts';
+import { Delivery, sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
+import type { Post } from '../../api/modules/webhooks/post.ts';
 import type { NodeParts } from '../../node/parts.ts';
 import type { Receiver } from '../contract.ts';
 import type { Run } from '../run.ts';

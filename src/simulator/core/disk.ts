@@ -1,6 +1,6 @@
 /** An in-memory Raft disk that distinguishes written from durable data. */
 import type { HardState, RaftStart, StorageWrite } from '../../raft/contract.ts';
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 

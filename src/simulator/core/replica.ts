@@ -1,7 +1,7 @@
 /** One Raft core with a virtual disk and a toy state machine: a node without timers or threads. */
 import type { Effects, Raft, RaftLimits, ReadGrant, SoftState } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
-import { assert, must } from '../../wire/assert.ts';
+import { assert, must } from '../../util/assert.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import {
   ENTRY_HEADER_BYTES,

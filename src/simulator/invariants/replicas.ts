@@ -3,7 +3,7 @@
  * trusting their hashes.
  */
 import type { CheckpointCut } from '../../storage/contract.ts';
-import { hexOf } from '../../wire/hex.ts';
+import { hexOf } from '../../util/hex.ts';
 import { Violation } from '../contract.ts';
 
 export interface ReplicaState {

@@ -4,7 +4,7 @@
  */
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
-import type { ErrorCode } from '../../wire/error.ts';
+import type { ErrorCode } from '../../util/error.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';

@@ -4,7 +4,7 @@
  * so the oracle allows a read to save an entry but does not require it. `test/sim/cache-lru.test.ts` checks that it does.
  */
 import type { Client } from '../../client/contract.ts';
-import type { CacheEntry } from '../../modules/cache/client.ts';
+import type { CacheEntry } from '../../client/modules/cache/client.ts';
 import type { CallStatus } from '../checkers/history.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';

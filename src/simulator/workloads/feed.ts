@@ -5,10 +5,10 @@
  * every index that was read.
  */
 import type { Client } from '../../client/contract.ts';
-import type { ChangeEvent } from '../../modules/changes/client.ts';
+import type { ChangeEvent } from '../../client/modules/changes/client.ts';
 import type { Consistency } from '../../node/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
-import type { ErrorCode } from '../../wire/error.ts';
+import type { ErrorCode } from '../../util/error.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';

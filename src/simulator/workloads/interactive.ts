@@ -5,7 +5,7 @@
  */
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
-import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { MODES, type TransactionMode } from '../../wire/transaction-steps.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';

@@ -4,7 +4,7 @@
  * Oracles: by the holders' own view, they never exceed the permits; no lease expires early; fencing
  * tokens increase; an earlier holder never writes after a later one.
  */
-import type { Lock } from '../../modules/locks/client.ts';
+import type { Lock } from '../../client/modules/locks/client.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, neverExpiresEarly, slackMs } from './kit/attempt.ts';

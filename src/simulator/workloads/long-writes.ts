@@ -6,7 +6,7 @@
  * `not-applied` or cancelled. No client sees a deferral. Without faults, a client's concurrent writes keep their order.
  */
 import { ref } from '../../client/ref.ts';
-import { amendError, type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { amendError, type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { type Attempt, columnOf, eventually } from './kit/attempt.ts';

@@ -5,7 +5,7 @@
  */
 import type { Client } from '../../client/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
-import type { ErrorCode } from '../../wire/error.ts';
+import type { ErrorCode } from '../../util/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { attempt, columnOf, eventually } from './kit/attempt.ts';

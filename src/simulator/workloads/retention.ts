@@ -4,7 +4,7 @@
  * Oracle: a listener receives the next event or `INDEX_GONE`, never a silent gap. The error occurs
  * only if the next event may have expired.
  */
-import type { TopicEvent } from '../../modules/topics/client.ts';
+import type { TopicEvent } from '../../client/modules/topics/client.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, columnOf } from './kit/attempt.ts';

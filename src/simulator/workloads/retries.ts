@@ -5,7 +5,7 @@
  * Oracle: each takes effect at most once, and never if it was `not-applied`. All its responses are
  * equal and match the stored row.
  */
-import type { ErrorCode } from '../../wire/error.ts';
+import type { ErrorCode } from '../../util/error.ts';
 import {
   demand,
   type PostedWrite,

@@ -5,8 +5,8 @@
  */
 import type { ExecuteResult } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
-import { must } from '../../wire/assert.ts';
-import type { ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { must } from '../../util/assert.ts';
+import type { ErrorCode, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { type Seen, SerialReplay } from '../checkers/serial.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';

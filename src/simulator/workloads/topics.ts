@@ -6,8 +6,8 @@
  * event exactly once.
  */
 import type { Client } from '../../client/contract.ts';
-import type { TopicEvent } from '../../modules/topics/client.ts';
-import type { GroupEvent } from '../../modules/topics/consume.ts';
+import type { TopicEvent } from '../../client/modules/topics/client.ts';
+import type { GroupEvent } from '../../client/modules/topics/consume.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';

@@ -4,7 +4,7 @@
  * the durable cache's oracles.
  */
 import type { Client } from '../../client/contract.ts';
-import type { Cache } from '../../modules/cache/client.ts';
+import type { Cache } from '../../client/modules/cache/client.ts';
 import { checkEpochs, epochOf, type Found } from '../checkers/epochs.ts';
 import { History } from '../checkers/history.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';

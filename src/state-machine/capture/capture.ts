@@ -5,12 +5,12 @@
  */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
-import { Item } from '../../modules/changes/format.ts';
-import { quotedName } from '../../wire/sql-names.ts';
-import { Tokens } from '../../wire/sql-tokenizer.ts';
+import { quotedName } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { Item } from '../../wire/modules/changes/format.ts';
 import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
-import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../sql-text.ts';
+import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../database/sql-text.ts';
 import { type Block, Items, type KeepBlock } from './items.ts';
 import {
   type Definition,

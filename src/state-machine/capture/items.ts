@@ -3,8 +3,9 @@
  * discarded when SQL rolls back, and are finally split into blocks. A transaction that exceeds its
  * size limit is recorded as a `reset` of its tables.
  */
-import { Item, LAST_ITEM } from '../../modules/changes/format.ts';
+
 import { ByteWriter } from '../../wire/bytes.ts';
+import { Item, LAST_ITEM } from '../../wire/modules/changes/format.ts';
 import { type FeedTable, feedTable } from './tables.ts';
 
 /**

@@ -1,10 +1,10 @@
 /** Reports the rows that each statement changes on a device's overlay. It takes the place of the change feed's capture. */
 import type { Statement, Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
-import type { TableLayout } from '../../modules/changes/format.ts';
+import { foldCase } from '../../sql/names.ts';
+import { endOfStatement } from '../../sql/statements.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { endOfStatement } from '../../wire/sql-statements.ts';
+import type { TableLayout } from '../../wire/modules/changes/format.ts';
 import { readValue, type SqlValue, TAG_TEXT } from '../../wire/value.ts';
 import type { EntryHost } from '../database/executor.ts';
 import { Capture } from './capture.ts';

@@ -6,10 +6,10 @@
 
 import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
 import type { RowHook } from '../../../wasm/sqlite/row-hook.ts';
-import { foldedName, type TableLayout } from '../../modules/changes/format.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
+import { foldedName, type TableLayout } from '../../wire/modules/changes/format.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { firstTokens } from '../sql-text.ts';
+import { firstTokens } from '../database/sql-text.ts';
 
 /**
  * Every block repeats the column names, so the rows of a table with a longer layout are not

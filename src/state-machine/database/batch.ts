@@ -6,11 +6,10 @@
  * TABLE after a failed copy would lose the rows. A batch that rebuilds a table fails as a whole if
  * it would leave child rows without parents.
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { readLongText } from '../../wire/long-text.ts';
 import { FLAG_ATOMIC } from '../../wire/operation.ts';
 import type { OperationResult, StatementFailure, StatementResult } from '../../wire/result.ts';
-import { withoutRollback } from '../sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
@@ -18,6 +17,7 @@ import { loosensForeignKeys } from './foreign-keys.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { planStatement, rebuildsIn, runScript, runScriptStep } from './script.ts';
+import { withoutRollback } from './sql-text.ts';
 import { withTemp } from './temp-objects.ts';
 
 /** `context.input` is positioned after the op code. */

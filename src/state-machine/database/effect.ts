@@ -2,7 +2,7 @@
  * Classifies which statements report `rowsAffected` and `lastInsertRowid`. SQLite's counters also
  * change on its internal writes.
  */
-import { firstTokens } from '../sql-text.ts';
+import { firstTokens } from './sql-text.ts';
 
 /** `rows` reports `rowsAffected`. `inserts` also reports `lastInsertRowid`. */
 export type Effect = 'none' | 'rows' | 'inserts';

@@ -14,10 +14,10 @@
 import type { Engine, InstanceClaim, Writer } from '../../../wasm/engine.ts';
 import { INSTANCE_WAIT_TICKS, memoryMargin } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
-import { assert } from '../../wire/assert.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import type { ClusterSettings } from '../settings.ts';
-import { engineLimits } from '../settings-state.ts';
+import { assert } from '../../util/assert.ts';
+import type { QuorliteError } from '../../util/error.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
+import { engineLimits } from '../settings/state.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { CannotApply, isCrash, isLimit } from './errors.ts';
 import type { CommandContext, EntryHost } from './executor.ts';

@@ -2,7 +2,7 @@
  * Errors that arise while an entry is applied, and the conversion of engine errors to public ones.
  */
 import { SqlError } from '../../../wasm/engine.ts';
-import { amendError, type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { amendError, type ErrorCode, QuorliteError } from '../../util/error.ts';
 
 /** Maximum length of a stored message. SQLite quotes the offending SQL, which may be long. */
 const MESSAGE_UNITS = 1000;

@@ -7,10 +7,10 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
 import {
   type Column,
@@ -21,15 +21,15 @@ import {
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
-import { noOpSql, type Pragma, refuseMore } from '../pragmas.ts';
-import { rowBytes } from '../result-sizes.ts';
-import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
-import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from '../sql-text.ts';
+import { rowBytes } from '../sessions/result-sizes.ts';
+import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings/settings.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
 import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
+import { noOpSql, type Pragma, refuseMore } from './pragmas.ts';
 import { danglingKeysError } from './savepoint.ts';
+import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from './sql-text.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './statement-facts.ts';
 import type { TableMarks } from './table-marks.ts';
 import { TableSources } from './table-sources.ts';
@@ -95,7 +95,7 @@ export class CommandContext {
   #distinct = false;
   /** Offset in `input` of the SQL of an `execute`. */
   textAt = 0;
-  /** The tables that the command may touch (`wire/scope.ts`); '' for all. */
+  /** The tables that the command may touch (`wire/access/scope.ts`); '' for all. */
   scope = '';
   index: LogIndex = 0;
   wall = 0;

@@ -5,12 +5,18 @@
  * the command, when all keys must hold and enforcement resumes. A PRAGMA that no statement follows
  * is rejected, because a DROP TABLE in the next command would unexpectedly delete child rows.
  *
- * From feature level 3, the DROP TABLE of a rebuild (`../rebuilds.ts`) runs without enforcement
+ * From feature level 3, the DROP TABLE of a rebuild (`../../sql/rebuilds.ts`) runs without enforcement
  * even without a PRAGMA, and the final check covers only the tables that were changed without
  * enforcement.
  */
 import type { Statement } from '../../../wasm/engine.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { tableChangeAt } from '../../sql/rebuilds.ts';
+import { QuorliteError } from '../../util/error.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
+import type { Pace, Sliced } from '../time-slicing.ts';
+import { isCrash } from './errors.ts';
+import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
+import { endOfNext } from './next-statement.ts';
 import {
   emulateLonePragma,
   emulatePragma,
@@ -20,15 +26,9 @@ import {
   type Pragma,
   pragmaAt,
   switchOf,
-} from '../pragmas.ts';
-import { tableChangeAt } from '../rebuilds.ts';
-import type { ClusterSettings } from '../settings.ts';
-import { firstTokens } from '../sql-text.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
-import { isCrash } from './errors.ts';
-import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
-import { endOfNext } from './next-statement.ts';
+} from './pragmas.ts';
 import { refuseDanglingKeys, type Undoable } from './savepoint.ts';
+import { firstTokens } from './sql-text.ts';
 import { allowTemp, dropTemp, withTemp } from './temp-objects.ts';
 
 interface Command extends Undoable {

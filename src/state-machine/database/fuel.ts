@@ -7,8 +7,8 @@
 import type { Writer } from '../../../wasm/engine.ts';
 import { FUEL_PER_STEP, HOST_FUEL } from '../../../wasm/limits.ts';
 import type { LongRun } from '../../wire/command.ts';
-import { cpuBudget } from '../cpu-budget.ts';
-import type { ClusterSettings } from '../settings.ts';
+import { cpuBudget } from '../settings/cpu-budget.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 
 /** A trial or a transaction may use this much for each step of its budget, because exceeding it fails the write. */
 export const LONG_FUEL_PER_STEP: number = 4 * FUEL_PER_STEP;

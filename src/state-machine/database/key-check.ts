@@ -1,9 +1,9 @@
 /** Checks foreign keys at the end of a command that wrote without enforcing them. */
 import type { Writer } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { quotedName, quotedText } from '../../wire/sql-names.ts';
-import { referencesQuery, replacementNames } from '../rebuilds.ts';
+import { quotedName, quotedText } from '../../sql/names.ts';
+import { referencesQuery, replacementNames } from '../../sql/rebuilds.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { isCrash, isLimit } from './errors.ts';
 import type { Undoable } from './savepoint.ts';
 

@@ -4,9 +4,9 @@
  * lines and comments.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { hexOf } from '../../wire/hex.ts';
-import { endOfToken, skipBlank } from '../sql-text.ts';
+import { hexOf } from '../../util/hex.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
+import { endOfToken, skipBlank } from './sql-text.ts';
 
 /** Characters or bytes processed between two clock checks. */
 const PIECE = 256 * 1024;

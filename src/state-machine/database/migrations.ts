@@ -3,12 +3,12 @@
  * `quorlite_migrations`. Changed and out-of-order files are rejected. A file and its row share a
  * savepoint: a failing file is rolled back and ends the command, and earlier files stay applied.
  */
-import { QuorliteError } from '../../wire/error.ts';
-import { hexOf } from '../../wire/hex.ts';
-import { BASELINE, findUpSection, sectionError } from '../../wire/migration-sections.ts';
+
+import { BASELINE, findUpSection, sectionError } from '../../sql/migration-sections.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
-import { foreignKeysPragma } from '../sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
@@ -17,6 +17,7 @@ import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migratio
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript, runScriptStep } from './script.ts';
+import { foreignKeysPragma } from './sql-text.ts';
 
 export const CREATE_MIGRATIONS = `CREATE TABLE IF NOT EXISTS quorlite_migrations (
   id INTEGER PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL, applied_at INTEGER NOT NULL)`;

@@ -5,7 +5,7 @@
 import { ByteReader } from '../../wire/bytes.ts';
 import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import type { AdmittedEntry } from '../admission.ts';
+import type { AdmittedEntry } from '../sessions/admission.ts';
 import { publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
 

@@ -6,7 +6,7 @@
  */
 import { Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { type AdmittedEntry, Verdict } from '../admission.ts';
+import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import type { Sliced } from '../time-slicing.ts';
 import type { CommandContext, CommandModules } from './executor.ts';
 import { startCalls } from './module-calls.ts';

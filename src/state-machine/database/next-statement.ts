@@ -3,8 +3,8 @@
  * megabytes long.
  */
 
-import { findEndOfStatement, skipBlank } from '../sql-text.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
+import { findEndOfStatement, skipBlank } from './sql-text.ts';
 
 /** Characters scanned between two clock checks. */
 const SCAN_SLICE = 100_000;

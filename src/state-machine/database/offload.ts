@@ -4,15 +4,15 @@
  * ones.
  */
 import type { PageStore } from '../../../wasm/page-store.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
 import { type CommandOutcome, writeStatement } from '../../wire/result.ts';
-import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Block } from '../capture/items.ts';
 import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
-import type { ClusterSettings } from '../settings.ts';
+import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
 import { type Forecast, runModules } from './module-forecast.ts';

@@ -5,8 +5,8 @@
  * without their prefix. Every parameter needs a value and every value a parameter (`BAD_REQUEST`).
  */
 import type { Statement } from '../../../wasm/engine.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import {
   type BoundValue,
   PARAMS_NAMED,
@@ -25,7 +25,7 @@ import {
   TAG_REF,
   TAG_TEXT,
 } from '../../wire/value.ts';
-import { hasPlainParameter } from '../sql-text.ts';
+import { hasPlainParameter } from './sql-text.ts';
 
 /**
  * Looks up a value from an earlier statement of the same transaction, and whether it is a REAL that looks like an INTEGER.

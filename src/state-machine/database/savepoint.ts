@@ -1,7 +1,7 @@
 /** Savepoints for commands of several statements, and the check of deferred foreign keys. */
 import type { Writer } from '../../../wasm/engine.ts';
 import { HOST_FUEL } from '../../../wasm/limits.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Capture } from '../capture/capture.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit } from './errors.ts';

@@ -1,15 +1,15 @@
 /** Runs a script. Each statement is compiled after the previous one has run. */
 import type { Statement } from '../../../wasm/engine.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { pragmaAt } from '../pragmas.ts';
-import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
-import { endOfStatement, maintenanceOf } from '../sql-text.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { type CommandContext, refuseOversized, refuseUnlessAlone } from './executor.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
+import { pragmaAt } from './pragmas.ts';
+import { endOfStatement, maintenanceOf } from './sql-text.ts';
 
 /** The result of one statement (null if only white space was left), and the offset of the next. */
 export interface ScriptStep {

@@ -3,13 +3,13 @@
  * encoded bytes, so that a repeated statement is not decoded.
  */
 import type { Statement } from '../../../wasm/engine.ts';
+import { type TableChange, tableChangeAt } from '../../sql/rebuilds.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import type { Column } from '../../wire/result.ts';
-import { type Pragma, pragmaAt } from '../pragmas.ts';
-import { type TableChange, tableChangeAt } from '../rebuilds.ts';
-import { type Maintenance, maintenanceOf } from '../sql-text.ts';
 import { type Effect, effectOf } from './effect.ts';
 import { type ParamShape, shapeOf } from './params.ts';
+import { type Pragma, pragmaAt } from './pragmas.ts';
+import { type Maintenance, maintenanceOf } from './sql-text.ts';
 
 /** A collision evicts the slot's previous statement. */
 const SLOTS = 1024;

@@ -3,9 +3,9 @@
  * lower case.
  */
 import { VersionedMap } from '../../storage/versioned-map.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 
 /** Version of the encoding. */

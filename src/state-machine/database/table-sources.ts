@@ -5,10 +5,10 @@
  */
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { ownerOfShadow, sourceOf } from '../../wire/full-text.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { selectAllOf } from '../sql-text.ts';
-import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../vector-sources.ts';
+import { ownerOfShadow, sourceOf } from '../../sql/full-text.ts';
+import { foldCase } from '../../sql/names.ts';
+import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
+import { selectAllOf } from './sql-text.ts';
 
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";

@@ -4,15 +4,15 @@
  * open transaction, or could change the result, discards the trial first.
  */
 import type { PageStore } from '../../../wasm/page-store.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { tablesPart } from '../../wire/access/scope.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { BatchBuilder, type LongRun } from '../../wire/command.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { hasCalls, Op } from '../../wire/operation.ts';
 import { decodeOutcome } from '../../wire/result.ts';
-import { tablesPart } from '../../wire/scope.ts';
-import { type AdmittedEntry, Verdict } from '../admission.ts';
+import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { runToCompletion } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
 import { type Forecast, runModules } from './module-forecast.ts';

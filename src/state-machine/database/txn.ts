@@ -3,10 +3,11 @@
  * `expect` and `$ref`. Statements are decoded as they run.
  */
 import { SqlError } from '../../../wasm/engine.ts';
-import { assert } from '../../wire/assert.ts';
+import { RebuildFinder } from '../../sql/rebuilds.ts';
+import { assert } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { EXPECTATION, type Expectation } from '../../wire/expectation.ts';
 import {
   FLAG_TRANSCRIPT,
@@ -18,14 +19,13 @@ import {
 } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
-import { RebuildFinder } from '../rebuilds.ts';
-import { selectAllOf } from '../sql-text.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
-import { endOfEncoded } from '../well-formed.ts';
+import { endOfEncoded } from '../validation/well-formed.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { type CommandContext, prepareText, refuseUnlessAlone, runBound } from './executor.ts';
 import type { RefReader } from './params.ts';
 import { slicedSavepoint } from './savepoint.ts';
+import { selectAllOf } from './sql-text.ts';
 import type { SqlText } from './statement-facts.ts';
 
 /** Runs of one statement between two clock checks. A run may take only a microsecond. */

@@ -9,9 +9,9 @@
  * starts it again, with a savepoint for each.
  */
 import { forgetHistory, Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { list, record, UINT } from '../../wire/layout.ts';
 import { isQueueable, Op } from '../../wire/operation.ts';
 import { decodeOutcome, encodeOutcome, type OperationResult } from '../../wire/result.ts';

@@ -3,8 +3,8 @@
  * entry.
  */
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import type { EntryTransaction } from './entry-transaction.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';

@@ -1,7 +1,7 @@
 /** Parses transaction control statements: BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT and RELEASE. */
-import { Tokens, unquoted } from '../../wire/sql-tokenizer.ts';
+import { Tokens, unquoted } from '../../sql/tokenizer.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
-import { endOfToken, skipBlank } from '../sql-text.ts';
+import { endOfToken, skipBlank } from '../database/sql-text.ts';
 
 /** Savepoint names are unquoted. A plain BEGIN has no mode. */
 export type Control =

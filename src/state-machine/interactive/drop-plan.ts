@@ -5,11 +5,12 @@
  * leader's view must run a DROP TABLE before it knows what follows. It keeps the children provisionally, for as long as
  * the statements that follow cannot see rows. When a statement overturns a decision, the view runs the transaction again.
  */
+
+import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { beginOfNext, endOfNext } from '../database/next-statement.ts';
-import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
-import { firstTokens } from '../sql-text.ts';
+import { firstTokens } from '../database/sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { FLAG_SCRIPT, type StatementInputs } from './transcript.ts';
 

@@ -10,7 +10,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { decodeStep, encodeStatement, writeStep } from '../../wire/transaction-steps.ts';
 import type { StateMachine } from '../contract.ts';
-import type { ClusterSettings } from '../settings.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 import { Pace, runToCompletion } from '../time-slicing.ts';
 import { controlOf } from './control.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './transcript.ts';

@@ -9,7 +9,7 @@ import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { type CommandContext, CommandEntropy } from '../database/executor.ts';
 import { slicedSavepoint } from '../database/savepoint.ts';
 import type { Sliced } from '../time-slicing.ts';
-import { endOfEncoded } from '../well-formed.ts';
+import { endOfEncoded } from '../validation/well-formed.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf, FLAG_ANY_ID, FLAG_ENTRY_TIME, rowIdsOf, withAnyIds } from './transcript.ts';

@@ -4,18 +4,18 @@
  * ROLLBACK TO are handled here.
  */
 import { forgetHistory } from '../../../wasm/sqlite/trusted.ts';
+import { type TableChange, tableChangeAt } from '../../sql/rebuilds.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { type CommandContext, prepareText, refuseUnlessAlone } from '../database/executor.ts';
 import { beginOfNext } from '../database/next-statement.ts';
 import { bindEncoded } from '../database/params.ts';
+import { pragmaAt, refuseMore } from '../database/pragmas.ts';
 import { runScriptStep, type ScriptStep } from '../database/script.ts';
+import { endOfStatement } from '../database/sql-text.ts';
 import type { SqlText } from '../database/statement-facts.ts';
-import { pragmaAt, refuseMore } from '../pragmas.ts';
-import { type TableChange, tableChangeAt } from '../rebuilds.ts';
-import { endOfStatement } from '../sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { type Control, loggedControlOf } from './control.ts';
 import { type DropPlan, statementKey } from './drop-plan.ts';

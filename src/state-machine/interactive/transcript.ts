@@ -6,9 +6,9 @@
  *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest
  *     (empty if the transaction was lost)
  */
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';

@@ -1,7 +1,7 @@
 /** Requests and results of a transaction view. They can be sent to and from a thread. */
 import type { Counters } from '../../../wasm/engine.ts';
-import type { QuorliteError } from '../../wire/error.ts';
-import type { ClusterSettings } from '../settings.ts';
+import type { QuorliteError } from '../../util/error.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 import type { Answer, Recorded } from './transcript.ts';
 
 /** What a transaction's earlier statements left behind besides their pages. */

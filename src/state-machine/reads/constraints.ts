@@ -3,9 +3,9 @@
  * with dots or commas, composite keys, and expression indexes. Anything that the schema leaves
  * uncertain is omitted.
  */
-import { type Constraint, violatedIndex, violatedNames } from '../../wire/constraint.ts';
+import { type Constraint, violatedIndex, violatedNames } from '../../util/constraint.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { QuorliteError } from '../../wire/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { SchemaSource } from '../contract.ts';
 

@@ -2,8 +2,8 @@
 
 import type { EngineHost, Statement } from '../../../wasm/engine.ts';
 import { SqlError } from '../../../wasm/engine.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';

@@ -1,8 +1,8 @@
 /** Parameters and errors of reads that run in another thread. */
 import { SqlError } from '../../../wasm/engine.ts';
 import type { ThreadError } from '../../../wasm/reader-thread/protocol.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { readError as readWireError } from '../../wire/result.ts';
 import type { BoundValue, Params } from '../../wire/value.ts';
 import type { ReadRequest } from '../contract.ts';

@@ -1,6 +1,6 @@
 /** The JavaScript functions of a node's `functions` option, which only its own readers can run. */
 import type { ReadFunction, ReadFunctions } from '../../../wasm/engine.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 
 export class LocalFunctions {
   /** The functions for the engine. */

@@ -12,7 +12,7 @@ import type {
   ReaderHost,
 } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LocalFunctions } from './local-functions.ts';
 
 const IDLE_READERS = 8;

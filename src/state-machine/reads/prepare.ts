@@ -1,13 +1,13 @@
 /** Compiles a client's read, on the main thread or in a reader thread. */
 import type { EngineLimits, Reader, Statement } from '../../../wasm/engine.ts';
 import type { UncheckedRead } from '../../../wasm/reader-thread/protocol.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { bindValues, shapeOf } from '../database/params.ts';
+import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../database/pragmas.ts';
+import { selectAllOf } from '../database/sql-text.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
-import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../pragmas.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
-import { selectAllOf } from '../sql-text.ts';
 
 /** The statement is too large to compile on the event loop. No client sees this error: the read moves to a thread. */
 export class ThreadRequired extends QuorliteError {

@@ -1,6 +1,6 @@
 /** Errors of reads that exceed their time, result size or memory limits (`config/limits.ts`). */
 import { SqlError } from '../../../wasm/engine.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { publicError } from '../database/errors.ts';
 
 /** Converts a read's error to a public one. A crash is returned unchanged. */

@@ -10,21 +10,21 @@ import {
   type Statement,
 } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { TOO_MANY_NAMES } from '../../sql/cost.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
-import { TOO_MANY_NAMES } from '../../wire/sql-cost.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash } from '../database/errors.ts';
 import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
+import { type Pragma, pragmaAt } from '../database/pragmas.ts';
 import { columnsOf } from '../database/statement-facts.ts';
-import { type Pragma, pragmaAt } from '../pragmas.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
-import type { ClusterSettings } from '../settings.ts';
-import { engineLimits } from '../settings-state.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
+import { engineLimits } from '../settings/state.ts';
 import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { LocalFunctions } from './local-functions.ts';

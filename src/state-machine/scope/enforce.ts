@@ -4,9 +4,9 @@
  */
 import type { Connection, Reader, SqlValue, Statement } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { mayTouch, type TableScope } from '../../wire/access/scope.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
-import { mayTouch, type TableScope } from '../../wire/scope.ts';
 import { type Footprint, Footprints } from './footprint.ts';
 
 /** The cached check of a compiled statement. */

@@ -6,11 +6,11 @@
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { shadowTablesOf, sourceOf } from '../../wire/full-text.ts';
-import { foldCase } from '../../wire/sql-names.ts';
-import { pragmaAt } from '../pragmas.ts';
-import { firstTokens, selectAllOf, skipBlank } from '../sql-text.ts';
-import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../vector-sources.ts';
+import { shadowTablesOf, sourceOf } from '../../sql/full-text.ts';
+import { foldCase } from '../../sql/names.ts';
+import { pragmaAt } from '../database/pragmas.ts';
+import { firstTokens, selectAllOf, skipBlank } from '../database/sql-text.ts';
+import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
 
 export interface Footprint {
   readonly read: Set<string>;

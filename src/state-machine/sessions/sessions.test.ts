@@ -14,7 +14,7 @@ import { Trio } from '../../../test/kit/trio.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { Operation } from '../../wire/operation.ts';
-import { SETTINGS } from '../settings.ts';
+import { SETTINGS } from '../settings/settings.ts';
 
 const INSERT = execute('INSERT INTO t (x) VALUES (random()) RETURNING id');
 const TABLE = execute('CREATE TABLE t (id INTEGER PRIMARY KEY, x)');

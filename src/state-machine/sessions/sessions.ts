@@ -5,14 +5,14 @@
  * checkpoint.
  */
 import { VersionedMap } from '../../storage/versioned-map.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
-import { isUnresolved } from '../deferral.ts';
-import { IdleQueue } from '../idle-queue.ts';
-import type { RetainedResults } from '../result-sizes.ts';
-import type { ClusterSettings } from '../settings.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
+import { isUnresolved } from './deferral.ts';
+import { IdleQueue } from './idle-queue.ts';
+import type { RetainedResults } from './result-sizes.ts';
 
 export class Sessions implements StateModule {
   readonly section = 'sessions';

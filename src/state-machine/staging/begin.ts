@@ -4,12 +4,12 @@
  * recorded and then hidden.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
-import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
+import { quotedName } from '../../sql/names.ts';
+import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { type CommandContext, refuseOversized } from '../database/executor.ts';
-import { firstTokens } from '../sql-text.ts';
+import { firstTokens } from '../database/sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import {

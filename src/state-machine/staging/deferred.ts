@@ -4,16 +4,16 @@
  * at their end.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { foldCase } from '../../sql/names.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type Publish, type StatementStep, type Step, stepsIn } from '../../wire/import-steps.ts';
-import { foldCase } from '../../wire/sql-names.ts';
 import { isCrash } from '../database/errors.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { checkForeignKeys } from '../database/foreign-keys.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { runScriptStep } from '../database/script.ts';
+import { foreignKeysPragma } from '../database/sql-text.ts';
 import { withTemp } from '../database/temp-objects.ts';
-import { foreignKeysPragma } from '../sql-text.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { DEFERRED } from './journal.ts';
 import { atLine, type Inserter, insertRows } from './rows.ts';

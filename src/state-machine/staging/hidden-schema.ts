@@ -3,9 +3,9 @@
  * has the same pages and constraints under a prefixed name. It has no foreign keys or
  * AUTOINCREMENT, which would touch other tables.
  */
-import { APPLY_DIALECT } from '../../wire/sql-dialects.ts';
-import { foldCase, quotedName } from '../../wire/sql-names.ts';
-import { Tokens as AnyTokens } from '../../wire/sql-tokenizer.ts';
+import { APPLY_DIALECT } from '../../sql/dialects.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
+import { Tokens as AnyTokens } from '../../sql/tokenizer.ts';
 
 const AUTOINDEX = 'sqlite_autoindex_';
 

@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   type Begin,
   type ImportState,

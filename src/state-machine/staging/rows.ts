@@ -1,10 +1,10 @@
 /** Inserts the rows of an import, and locates the row that fails. */
 import type { Statement } from '../../../wasm/engine.ts';
 import { COLUMNS_MAX, LIMITS_BELOW_LEVEL_3 } from '../../../wasm/limits.ts';
+import { quotedName } from '../../sql/names.ts';
+import { amendError, badRequest } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { amendError, badRequest } from '../../wire/error.ts';
 import { CONFLICTS, GROUP_ROWS, type RowsStep } from '../../wire/import-steps.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import { readValue, TAG_TEXT } from '../../wire/value.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import type { CommandContext } from '../database/executor.ts';

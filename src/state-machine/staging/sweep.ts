@@ -3,8 +3,8 @@
  * TABLE would hold all pages of a table in memory for its rollback.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { quotedName } from '../../sql/names.ts';
 import { JOURNAL, type Sweep } from '../../wire/import-steps.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import type { CommandContext } from '../database/executor.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { readJournal } from './journal.ts';

@@ -3,8 +3,8 @@
  * migrations.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { quotedName } from '../../sql/names.ts';
 import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
-import { quotedName } from '../../wire/sql-names.ts';
 import { CREATE_MIGRATIONS } from '../database/migrations.ts';
 import { type SchemaRow, Tokens } from './hidden-schema.ts';
 import { hasTable } from './journal.ts';

@@ -1,6 +1,6 @@
 /** Buffered writing and verified reading of files that have one checksum per fixed-size block. */
 import type { FileHandle } from '../../platform/files.ts';
-import { crc32c } from '../../wire/crc32c.ts';
+import { crc32c } from '../../util/crc32c.ts';
 import { corruptFile, readFully, writeFully } from '../file-io.ts';
 import { CHECKPOINT_BLOCK_BYTES } from '../limits.ts';
 import type { GenerationFile } from './manifest.ts';

@@ -3,8 +3,8 @@
  * deletion.
  */
 import { FileError, type FileFolder } from '../../platform/files.ts';
-import { assert } from '../../wire/assert.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { assert } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { CheckpointContent } from '../contract.ts';
 import { CorruptFile, corruptFile, readWhole, replaceFile, writeFully } from '../file-io.ts';
 import { CHECKPOINT_RESERVE_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';

@@ -1,7 +1,7 @@
 /** Reads a checkpoint as a single state, by layering its deltas over its base. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
 import { keyOfBytes } from '../byte-key.ts';
 import type { CheckpointContent, CheckpointMeta } from '../contract.ts';
 import { corruptFile } from '../file-io.ts';

@@ -14,9 +14,9 @@
  */
 import { isZeroPage, PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FileFolder, FileHandle } from '../../platform/files.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { crc32c } from '../../wire/crc32c.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { SectionDelta } from '../contract.ts';
 import { corruptFile, readFully } from '../file-io.ts';
 import {

@@ -5,9 +5,10 @@
  * Format, little-endian: u32 magic `QLCP`, u32 format version, u32 payload length, u32 CRC-32C of
  * the payload, payload.
  */
+
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { crc32c } from '../../wire/crc32c.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
 import type { CheckpointMeta } from '../contract.ts';
 import { CHECKPOINT_BLOCK_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';

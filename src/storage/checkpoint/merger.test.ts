@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { expectHolds, transfer, World } from '../../../test/conformance/snapshot-store.ts';
 import { Later, opened } from '../../../test/kit/checkpoint-runs.ts';
 import { change, worldChanges } from '../../../test/kit/world-changes.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { SnapshotStore } from '../contract.ts';
 import { createFaultyFolder } from '../faulty-folder.ts';
 import { createMemoryFolder, type MemoryFolder } from '../memory-folder.ts';

@@ -4,7 +4,7 @@
  * come after the merged range, so a manifest can swap in the result at any time.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { settle } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { bytesOf, type GenerationFile } from './manifest.ts';

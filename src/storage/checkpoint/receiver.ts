@@ -4,9 +4,9 @@
  * checkpoint in one atomic switch (rule S4).
  */
 import { FileError, type FileHandle } from '../../platform/files.ts';
-import { assert } from '../../wire/assert.ts';
-import { crc32c } from '../../wire/crc32c.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { assert } from '../../util/assert.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { BAD_BLOCK, type CheckpointMeta, type SnapshotReceiver } from '../contract.ts';
 import { readFully, storageFailed, writeFully } from '../file-io.ts';
 import { CHECKPOINT_BLOCK_BYTES } from '../limits.ts';

@@ -3,7 +3,7 @@
  * if that is corrupt. Only installing its manifest makes a checkpoint the newest (rules S4, S5).
  */
 import { FileError } from '../../platform/files.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { CheckpointContent, CheckpointMeta, SnapshotStore } from '../contract.ts';
 import { storageFailed } from '../file-io.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';

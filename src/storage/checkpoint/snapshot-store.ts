@@ -5,8 +5,8 @@
  */
 import { type OpenPageImages, PAGE_SIZE, type PageImages } from '../../../wasm/page-store.ts';
 import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
-import { assert, must } from '../../wire/assert.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { assert, must } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type {
   CheckpointCut,
   CheckpointImages,

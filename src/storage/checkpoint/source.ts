@@ -1,6 +1,6 @@
 /** Sources for a new generation: a cut, a merge of consecutive generations, or both. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { must } from '../../wire/assert.ts';
+import { must } from '../../util/assert.ts';
 import { keyOfBytes } from '../byte-key.ts';
 import type { CheckpointCut, SectionDelta } from '../contract.ts';
 import { ShardedMap } from '../sharded-map.ts';

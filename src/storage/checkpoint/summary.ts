@@ -8,8 +8,9 @@
  * It lies between the sections and the directory. Nothing points to it, so releases that do not
  * know it skip it. Their own files have none.
  */
+
+import { crc32c } from '../../util/crc32c.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { crc32c } from '../../wire/crc32c.ts';
 
 const MAGIC = 0x31534c51;
 

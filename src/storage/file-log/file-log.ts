@@ -10,9 +10,9 @@
 import type { Clock, Entropy, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { FileError, FileFolder } from '../../platform/files.ts';
 import type { StorageWrite } from '../../raft/contract.ts';
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import type { LogStore, RecoveredLog, SyncMode } from '../contract.ts';
 import { fileErrorOf, storageFailed } from '../file-io.ts';
 import {

@@ -1,7 +1,7 @@
 /** Opens or creates the log at startup. Truncates a torn write, and leaves everything durable. */
 import type { Entropy } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { RecoveredLog } from '../contract.ts';
 import { writeFully } from '../file-io.ts';
 import { ZERO_SLICE_BYTES } from '../limits.ts';

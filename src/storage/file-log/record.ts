@@ -27,10 +27,11 @@
  * covers the rest of the entry. All bytes except padding are therefore verified, and payloads only
  * once.
  */
+
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { getU53, setU53 } from '../../wire/bytes.ts';
-import { crc32c } from '../../wire/crc32c.ts';
 import { type Entry, readEntry } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 
 export const RECORD_HEADER_BYTES = 120;
 /** Records start at multiples of this. */

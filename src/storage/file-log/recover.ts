@@ -7,8 +7,8 @@
  * of an unsynced batch may reach the disk in any order.
  */
 import type { FileFolder } from '../../platform/files.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { Entry } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
 import { corruptFile, readFully } from '../file-io.ts';
 import { LOG_SEGMENT_BYTES_MIN } from '../limits.ts';
 import {

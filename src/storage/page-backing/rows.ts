@@ -8,7 +8,7 @@
  * statement.
  */
 import { PAGE_SIZE, type PageBacking } from '../../../wasm/page-store.ts';
-import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
 
 /** A value that can be bound to a statement of the row storage. */
 export type RowParam = number | string | Uint8Array;

@@ -2,8 +2,9 @@
  * A small decoder in a correct version, and in one version for each kind of bug that the fuzzer
  * must find.
  */
+
+import { asQuorliteError } from '../../../src/util/error.ts';
 import { ByteReader, malformed, readCounted, repeated } from '../../../src/wire/bytes.ts';
-import { asQuorliteError } from '../../../src/wire/error.ts';
 import * as any from '../inputs/values.ts';
 import { agreed, roundTrip, written } from './oracles.ts';
 import { serve } from './serve.ts';

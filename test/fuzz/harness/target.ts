@@ -1,6 +1,6 @@
 /** The interfaces of a fuzz target and of one trial. */
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import type { ErrorCode } from '../../../src/wire/error.ts';
+import type { ErrorCode } from '../../../src/util/error.ts';
 
 /** Makes a damaged copy of a valid input. */
 export type Mutator = (valid: Uint8Array, random: Random) => Uint8Array;

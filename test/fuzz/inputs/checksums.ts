@@ -1,5 +1,5 @@
 /** Mutators that repair checksums and lengths afterwards, so that the input reaches the decoder. */
-import { crc32c } from '../../../src/wire/crc32c.ts';
+import { crc32c } from '../../../src/util/crc32c.ts';
 import { ENTRY_HEADER_BYTES } from '../../../src/wire/entry.ts';
 import { mutateBytes } from '../harness/mutate.ts';
 import type { Mutator } from '../harness/target.ts';

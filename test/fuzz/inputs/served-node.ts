@@ -10,9 +10,9 @@ import { HRANA, provideProtocol, RQLITE } from '../../../src/api/protocols.ts';
 import * as rqlite from '../../../src/api/rqlite/routes.ts';
 import { createEmbeddedClient } from '../../../src/client/embedded.ts';
 import { DEFAULT_LIMITS, type NodeLimits } from '../../../src/config/limits.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { Bucket } from '../../../src/simulator/backups/bucket.ts';
-import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { ServedCluster } from '../../kit/virtual-clients.ts';
 import { CREATE_TABLE } from './sql.ts';
 

@@ -1,8 +1,8 @@
 /** Seeded generators of the values that encoders turn into valid inputs. */
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { Hello } from '../../../src/transport/contract.ts';
+import { ERROR_CODES, QuorliteError } from '../../../src/util/error.ts';
 import { type Entry, type EntryKind, makeEntry } from '../../../src/wire/entry.ts';
-import { ERROR_CODES, QuorliteError } from '../../../src/wire/error.ts';
 import type { MemberInfo, Membership } from '../../../src/wire/membership.ts';
 import type { Message, MessageType } from '../../../src/wire/message.ts';
 import type { Operation, Statement } from '../../../src/wire/operation.ts';

@@ -18,7 +18,7 @@ import type { BackupStore, Bytes } from '../../../src/backup/stores/contract.ts'
 import { createServerCodec } from '../../../src/runtime/servers/backup-store.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { SnapshotReader } from '../../../src/storage/contract.ts';
-import { crc32c } from '../../../src/wire/crc32c.ts';
+import { crc32c } from '../../../src/util/crc32c.ts';
 import { asJson, concat, mutateBytes, utf8 } from '../harness/mutate.ts';
 import { written } from '../harness/oracles.ts';
 import { type Mutator, REFUSED, type Target } from '../harness/target.ts';

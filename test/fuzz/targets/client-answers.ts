@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { Differences } from '../../../src/client/live/row-diff.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
 import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
-import { badRequest, ERROR_CODES, QuorliteError } from '../../../src/wire/error.ts';
+import { badRequest, ERROR_CODES, QuorliteError } from '../../../src/util/error.ts';
 import { runsOf, withHead } from '../../../src/wire/live.ts';
 import { asJson, utf8 } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';

@@ -23,7 +23,7 @@ import {
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { withTls } from '../../../src/config/tls.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { QuorliteError } from '../../../src/wire/error.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
 import type { Target } from '../harness/target.ts';
 
 /** Each key with its value as a flag or variable, and in TOML. */

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import type { Client } from '../../../src/client/contract.ts';
-import { connect } from '../../../src/client/remote/connect.ts';
 import type { ClientRuntime } from '../../../src/client/remote/runtime.ts';
 import { isFlowMessage } from '../../../src/flow/messages.ts';
 import { frameOf } from '../../../src/proxy/stream/frames.ts';
+import { connect } from '../../../src/runtime/connect.ts';
 import {
   FrameKind,
   frameKind,
@@ -17,9 +17,9 @@ import {
 } from '../../../src/transport/frames.ts';
 import { encodeIntroduction } from '../../../src/transport/handshake.ts';
 import { encodeHello } from '../../../src/transport/hello.ts';
-import { QuorliteError } from '../../../src/wire/error.ts';
-import { framesOf } from '../../../src/wire/frame-splitter.ts';
-import type { FrameType } from '../../../src/wire/stream.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
+import { framesOf } from '../../../src/wire/stream/frame-splitter.ts';
+import type { FrameType } from '../../../src/wire/stream/stream.ts';
 import { clientRuntime } from '../../kit/virtual-clients.ts';
 import { urlOf } from '../../kit/virtual-cluster.ts';
 import { concat, mutateBytes } from '../harness/mutate.ts';

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { holderOfClaims } from '../../../src/api/access/credentials/claims.ts';
 import { Tickets } from '../../../src/api/access/credentials/tickets.ts';
-import { WholeReal } from '../../../src/api/json/exact-numbers.ts';
 import { parseLongJson } from '../../../src/api/json/long-bodies.ts';
 import { parseJson } from '../../../src/api/json/parse.ts';
 import type { JwtClaims, ResolvedJwt } from '../../../src/config/jwt-config.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { QuorliteError } from '../../../src/wire/error.ts';
-import { hasRight } from '../../../src/wire/grant.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
+import { hasRight } from '../../../src/wire/access/grant.ts';
+import { WholeReal } from '../../../src/wire/json/exact-numbers.ts';
 import { asJson, concat, utf8, withWords } from '../harness/mutate.ts';
 import { outcomeOf } from '../harness/oracles.ts';
 import { REFUSED, type Target } from '../harness/target.ts';

@@ -1,15 +1,15 @@
 /** Fuzz targets for text imports: encodings, SQL dumps and CSV. */
 import assert from 'node:assert/strict';
-import { dumpLiteral } from '../../../src/export/text/literals.ts';
+import type { ImportOptions } from '../../../src/client/import-contract.ts';
+import { dumpLiteral } from '../../../src/dump/text/literals.ts';
 import type { Part } from '../../../src/import/blocks.ts';
-import type { ImportOptions } from '../../../src/import/contract.ts';
 import { RecordReader } from '../../../src/import/csv/records.ts';
 import { openCsv } from '../../../src/import/csv/source.ts';
 import { openSql } from '../../../src/import/sql/source.ts';
 import { type Row, textOf } from '../../../src/import/table/grid.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { csvField } from '../../../src/wire/csv.ts';
-import { TextDecoding } from '../../../src/wire/decode-text.ts';
+import { csvField } from '../../../src/util/csv.ts';
+import { TextDecoding } from '../../../src/util/decode-text.ts';
 import { chunksOf, concat, utf8 } from '../harness/mutate.ts';
 import { agreed } from '../harness/oracles.ts';
 import { REFUSED, type Target } from '../harness/target.ts';

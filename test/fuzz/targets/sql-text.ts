@@ -10,16 +10,16 @@ import { BatchingSplitter } from '../../../src/cli/shell/batching-splitter.ts';
 import { type ScriptPart, ScriptSplitter } from '../../../src/cli/shell/script-splitter.ts';
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { classifyStatement, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
-import { pragmaAt } from '../../../src/state-machine/pragmas.ts';
+import { shapeOf, unboundStatements } from '../../../src/sql/shape.ts';
+import { splitStatements } from '../../../src/sql/statements.ts';
+import { pragmaAt } from '../../../src/state-machine/database/pragmas.ts';
 import {
   endOfStatement,
   findEndOfStatement,
   skipBlank,
   withoutRollback,
-} from '../../../src/state-machine/sql-text.ts';
+} from '../../../src/state-machine/database/sql-text.ts';
 import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
-import { shapeOf, unboundStatements } from '../../../src/telemetry/sql-shape.ts';
-import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import { chunksOf } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
 import {

@@ -1,14 +1,14 @@
 /** Fuzz targets for the operations in log entries, checkpoint sections, and change feed blocks. */
 import assert from 'node:assert/strict';
-import { decodePage } from '../../../src/modules/changes/decode.ts';
-import { filterPage } from '../../../src/modules/changes/table-filter.ts';
-import { moduleOperation } from '../../../src/modules/operations.ts';
+import { filterPage } from '../../../src/api/modules/changes/table-filter.ts';
+import { decodePage } from '../../../src/client/modules/changes/decode.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { StateMachine } from '../../../src/state-machine/contract.ts';
 import { encodeTranscript } from '../../../src/state-machine/interactive/transcript.ts';
 import type { SectionPair } from '../../../src/state-machine/state-module.ts';
 import { ENTRY_HEADER_BYTES, type Entry, EntryKind, stampEntry } from '../../../src/wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
+import { moduleOperation } from '../../../src/wire/modules/operations.ts';
 import { executedEntry } from '../../../src/wire/observer-entry.ts';
 import type { Operation } from '../../../src/wire/operation.ts';
 import { encodeStatement } from '../../../src/wire/transaction-steps.ts';

@@ -22,7 +22,7 @@ import { salvageLog } from '../../../src/storage/file-log/salvage.ts';
 import { createIdentityStore } from '../../../src/storage/identity.ts';
 import { LOG_SEGMENT_BYTES_MIN } from '../../../src/storage/limits.ts';
 import { createMemoryFolder, type MemoryFolder } from '../../../src/storage/memory-folder.ts';
-import { crc32c } from '../../../src/wire/crc32c.ts';
+import { crc32c } from '../../../src/util/crc32c.ts';
 import { type Entry, verifyEntry } from '../../../src/wire/entry.ts';
 import { resultNotKept } from '../../../src/wire/upload.ts';
 import { inPlace, mutateBytes } from '../harness/mutate.ts';

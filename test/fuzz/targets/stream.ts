@@ -10,9 +10,23 @@ import {
   preferenceOfMessage,
 } from '../../../src/proxy/stream/frames.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
 import { ByteReader, type ByteWriter } from '../../../src/wire/bytes.ts';
-import { QuorliteError } from '../../../src/wire/error.ts';
-import { FrameSplitter, framesOf } from '../../../src/wire/frame-splitter.ts';
+import { FrameSplitter, framesOf } from '../../../src/wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../../src/wire/stream/frames.ts';
+import {
+  type LeaderHint,
+  readChallenge,
+  readLeader,
+  readWelcome,
+  writeHello,
+} from '../../../src/wire/stream/handshake.ts';
+import {
+  readHello,
+  writeChallenge,
+  writeLeader,
+  writeWelcome,
+} from '../../../src/wire/stream/handshake-server.ts';
 import {
   readEntries,
   readFeedPages,
@@ -20,28 +34,13 @@ import {
   readFeedSnapshot,
   readPosition,
   writeObserve,
-} from '../../../src/wire/observe.ts';
+} from '../../../src/wire/stream/observe.ts';
 import {
   readObserve,
   writeFeedPage,
   writeFeedSnapshot,
   writePosition,
-} from '../../../src/wire/observe-server.ts';
-import { readFrames } from '../../../src/wire/stream.ts';
-import * as StreamFrame from '../../../src/wire/stream-frames.ts';
-import {
-  type LeaderHint,
-  readChallenge,
-  readLeader,
-  readWelcome,
-  writeHello,
-} from '../../../src/wire/stream-handshake.ts';
-import {
-  readHello,
-  writeChallenge,
-  writeLeader,
-  writeWelcome,
-} from '../../../src/wire/stream-handshake-server.ts';
+} from '../../../src/wire/stream/observe-server.ts';
 import {
   readResult,
   type StreamMethod,
@@ -49,13 +48,14 @@ import {
   writeCall,
   writeQueryHeader,
   writeQueryStatement,
-} from '../../../src/wire/stream-requests.ts';
+} from '../../../src/wire/stream/requests.ts';
 import {
   type DecodedQuery,
   readCall,
   readQuery,
   writeResult,
-} from '../../../src/wire/stream-requests-server.ts';
+} from '../../../src/wire/stream/requests-server.ts';
+import { readFrames } from '../../../src/wire/stream/stream.ts';
 import { chunksOf, concat, mutateBytes } from '../harness/mutate.ts';
 import { roundTrip, written } from '../harness/oracles.ts';
 import type { Mutator, Target } from '../harness/target.ts';

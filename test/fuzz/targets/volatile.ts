@@ -1,9 +1,9 @@
 /** Fuzz targets for the writes and snapshots of the volatile cache log. */
 import assert from 'node:assert/strict';
-import { cacheCall } from '../../../src/modules/cache/operations.ts';
 import { VolatileMachine, writeBounds } from '../../../src/node/volatile/machine.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
+import { cacheCall } from '../../../src/wire/modules/cache.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import { entryOf, operationBytes } from '../../kit/entries.ts';
 import { refuseCrashes, written } from '../harness/oracles.ts';

@@ -3,18 +3,14 @@
  * memberships and steps.
  */
 import assert from 'node:assert/strict';
-import { needsOwnEntry } from '../../../src/state-machine/own-entry.ts';
 import { runToCompletion } from '../../../src/state-machine/time-slicing.ts';
-import { refuseMalformed } from '../../../src/state-machine/well-formed.ts';
-import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
+import { needsOwnEntry } from '../../../src/state-machine/validation/own-entry.ts';
+import { refuseMalformed } from '../../../src/state-machine/validation/well-formed.ts';
+import { decodeBase64, encodeBase64 } from '../../../src/util/base64.ts';
+import { amendError } from '../../../src/util/error.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
 import { BatchBuilder, type Command, decodeCommand } from '../../../src/wire/command.ts';
-import {
-  readConstraintTrailer,
-  writeConstraintTrailer,
-} from '../../../src/wire/constraint-trailer.ts';
 import { readEntry, verifyEntry } from '../../../src/wire/entry.ts';
-import { amendError } from '../../../src/wire/error.ts';
 import { decodeLevelChange, encodeLevelChange } from '../../../src/wire/feature-level.ts';
 import {
   encodeImportRequest,
@@ -39,6 +35,10 @@ import {
   writeOperation,
 } from '../../../src/wire/operation.ts';
 import { decodeOutcome, encodeOutcome } from '../../../src/wire/result.ts';
+import {
+  readConstraintTrailer,
+  writeConstraintTrailer,
+} from '../../../src/wire/stream/constraint-trailer.ts';
 import {
   decodeStep,
   encodeStatement,

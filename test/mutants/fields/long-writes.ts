@@ -45,7 +45,7 @@ export const LONG_WRITES: readonly Mutant[] = [
   },
   {
     name: 'a later write of the session overtakes a deferred one',
-    file: 'src/state-machine/admission.ts',
+    file: 'src/state-machine/sessions/admission.ts',
     find: 'if (mayWait && session!.hasUnresolvedBefore(sequence)) throw postponed();',
     put: '',
     runs: CALM,

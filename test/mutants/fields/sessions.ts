@@ -5,14 +5,14 @@ import { type Mutant, nodes } from '../mutant.ts';
 export const SESSIONS: readonly Mutant[] = [
   {
     name: 'a write that is sent again runs again',
-    file: 'src/state-machine/admission.ts',
+    file: 'src/state-machine/sessions/admission.ts',
     find: 'if (slot !== undefined && !mayReplace(slot, resolution)) {',
     put: "if (typeof slot === 'number') {",
     runs: nodes({ workloads: ['ids'], faults: ['reset', 'one-way', 'kill'] }),
   },
   {
     name: 'two copies in one entry both run',
-    file: 'src/state-machine/admission.ts',
+    file: 'src/state-machine/sessions/admission.ts',
     find: 'session?.set(sequence, ordinal);',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['lossy'] }),
@@ -68,7 +68,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     name: 'idempotency keys are not read from a checkpoint',
-    file: 'src/state-machine/idempotency-keys.ts',
+    file: 'src/state-machine/sessions/idempotency-keys.ts',
     find: 'for (const record of records) {\n      this.#insert(record);',
     put: 'for (const record of records) {\n',
     runs: nodes({ workloads: ['retries'], faults: ['kill', 'crash'] }),

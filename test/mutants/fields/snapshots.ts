@@ -72,7 +72,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     name: 'a checkpoint of changes misses deleted records',
-    file: 'src/state-machine/module-records.ts',
+    file: 'src/state-machine/modules/records.ts',
     find: 'fork.dirtySince(since)) yield encode',
     put: 'fork.dirtySince(since)) if (fork.get(key)) yield encode',
     runs: nodes({ workloads: ['counters'], faults: ['kill', 'crash'] }),

@@ -9,14 +9,14 @@ function withTokens(faults?: readonly string[]): Runs {
 export const TOKENS: readonly Mutant[] = [
   {
     name: 'a revocation takes the name alone',
-    file: 'src/modules/tokens/state.ts',
+    file: 'src/state-machine/modules/tokens.ts',
     find: 'for (const each of [key, token.id])',
     put: 'for (const each of [key])',
     runs: withTokens(),
   },
   {
     name: 'the log takes a write whose token was revoked',
-    file: 'src/modules/tokens/state.ts',
+    file: 'src/state-machine/modules/tokens.ts',
     find: "if (id !== '' && records?.committed(id, elapsed) === undefined) throw tokenEnded();",
     put: '',
     runs: withTokens(['isolate', 'clog', 'pause', 'slow']),
@@ -37,7 +37,7 @@ export const TOKENS: readonly Mutant[] = [
   },
   {
     name: 'a token ends at half of its life',
-    file: 'src/modules/tokens/state.ts',
+    file: 'src/state-machine/modules/tokens.ts',
     find: 'endsAt: elapsed + ttlMs,',
     put: 'endsAt: elapsed + ttlMs / 2,',
     runs: withTokens(),

@@ -37,14 +37,14 @@ export const UPGRADES: readonly Mutant[] = [
   },
   {
     name: 'the level is not in a checkpoint',
-    file: 'src/state-machine/settings-state.ts',
+    file: 'src/state-machine/settings/state.ts',
     find: 'if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
   },
   {
     name: 'a checkpoint of changes misses that the level has risen',
-    file: 'src/state-machine/settings-state.ts',
+    file: 'src/state-machine/settings/state.ts',
     find: 'this.level = level;\n    this.#version++;',
     put: 'this.level = level;\n',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),

@@ -1,7 +1,7 @@
 /** HTTP API response types, limited to the fields that the console reads. */
 
 import type { BackupStatus } from '../../../src/node/backup-contract.ts';
-import type { Grant } from '../../../src/wire/grant.ts';
+import type { Grant } from '../../../src/wire/access/grant.ts';
 import type { JsonValue } from '../../kit/values.ts';
 
 /** One member in `GET /v1/cluster`. */

@@ -2,7 +2,7 @@
  * Converts between SQL values and editable cells. A cell has an explicit type, so that NULL, '', 7,
  * 7.0 and '7' remain distinct.
  */
-import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
+import { decodeBase64, encodeBase64 } from '../../../src/util/base64.ts';
 import { isVectorType, vectorPreview } from '../../../src/wire/vector-value.ts';
 import { bytes as sizeText } from '../../kit/format.ts';
 import { CELL_CHARS, fullText, type JsonValue, kindOf, type ValueKind } from '../../kit/values.ts';

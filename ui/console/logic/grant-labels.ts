@@ -1,5 +1,5 @@
 /** Labels for a token's scopes, limits and expiry. */
-import type { Grant, ScopeName, TokenLimits } from '../../../src/wire/grant.ts';
+import type { Grant, ScopeName, TokenLimits } from '../../../src/wire/access/grant.ts';
 import { count } from '../../kit/format.ts';
 
 export const SCOPE_LABELS: Readonly<Record<ScopeName, string>> = {

@@ -1,5 +1,5 @@
 /** Resolves foreign keys to the tables and columns at both of their ends. */
-import { foldCase } from '../../../src/wire/sql-names.ts';
+import { foldCase } from '../../../src/sql/names.ts';
 import type { SchemaColumn, SchemaTable } from '../state/schema.ts';
 import { validationError } from './cells.ts';
 import { type Filter, filterFor } from './filters.ts';

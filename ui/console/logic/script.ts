@@ -1,9 +1,9 @@
 /** Divides a script of the SQL view into the calls that run it. */
 import { callsCounter } from '../../../src/client/connection-state.ts';
+import { mayRead } from '../../../src/sql/may-read.ts';
+import { RebuildFinder, tableChangeAt } from '../../../src/sql/rebuilds.ts';
+import { firstTokens } from '../../../src/sql/tokenizer.ts';
 import { controlOf } from '../../../src/state-machine/interactive/control.ts';
-import { RebuildFinder, tableChangeAt } from '../../../src/state-machine/rebuilds.ts';
-import { mayRead } from '../../../src/wire/may-read.ts';
-import { firstTokens } from '../../../src/wire/sql-tokenizer.ts';
 
 /**
  * `single` is one statement, and `atomic` is one call to `/v1/txn`. `interactive` includes its

@@ -2,7 +2,7 @@
  * Import state. The node first returns a plan from a dry run, and writes only after confirmation.
  */
 import { type Signal, signal } from '@preact/signals';
-import type { ImportProgress, ImportResult } from '../../../src/import/contract.ts';
+import type { ImportProgress, ImportResult } from '../../../src/client/import-contract.ts';
 import type { Problem } from '../logic/api-types.ts';
 import { blocksIn } from '../logic/server-sent-events.ts';
 import { refreshSchema } from './schema.ts';

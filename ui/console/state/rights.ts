@@ -9,8 +9,8 @@ import {
   isRestricted,
   type Right,
   type ScopeName,
-} from '../../../src/wire/grant.ts';
-import { mayTouch, tableScopeOf } from '../../../src/wire/scope.ts';
+} from '../../../src/wire/access/grant.ts';
+import { mayTouch, tableScopeOf } from '../../../src/wire/access/scope.ts';
 import type { View } from './route.ts';
 import { holder } from './session.ts';
 

@@ -1,9 +1,9 @@
 /** Runs the scripts of the SQL view, and holds their results. */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
+import { mayRead } from '../../../src/sql/may-read.ts';
+import { splitStatements } from '../../../src/sql/statements.ts';
+import { Tokens } from '../../../src/sql/tokenizer.ts';
 import { controlOf } from '../../../src/state-machine/interactive/control.ts';
-import { mayRead } from '../../../src/wire/may-read.ts';
-import { splitStatements } from '../../../src/wire/sql-statements.ts';
-import { Tokens } from '../../../src/wire/sql-tokenizer.ts';
 import type { JsonValue } from '../../kit/values.ts';
 import type {
   Column,

@@ -1,7 +1,7 @@
 /** The SQL view's results: rows with CSV and JSON export, row counts, plans and errors. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { firstTokens } from '../../../src/wire/sql-tokenizer.ts';
+import { firstTokens } from '../../../src/sql/tokenizer.ts';
 import { count, duration, plural } from '../../kit/format.ts';
 import { RowsTable } from '../../kit/rows-table.tsx';
 import { toCsv } from '../../kit/values.ts';

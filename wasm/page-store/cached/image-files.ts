@@ -1,5 +1,5 @@
 /** Reference-counted open files of page images. A file stays open while a slot points into it. */
-import { assert, must } from '../../../src/wire/assert.ts';
+import { assert, must } from '../../../src/util/assert.ts';
 import type { OpenPageImages, PageImages } from '../../page-store.ts';
 
 /** A slot stores its file number in 16 bits. */

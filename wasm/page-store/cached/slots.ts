@@ -6,8 +6,8 @@
  * Every page read from disk is verified against its recorded hash, so a lost write causes an error
  * instead of wrong data. Slots of temporary data are hashed when they are written to the backing.
  */
-import { assert } from '../../../src/wire/assert.ts';
-import { QuorliteError } from '../../../src/wire/error.ts';
+import { assert } from '../../../src/util/assert.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
 import {
   type OpenPageImages,
   PAGE_SIZE,

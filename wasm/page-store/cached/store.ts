@@ -12,7 +12,7 @@
  * checkpoint, and can be mapped from the files that were adopted last. A group that was only read
  * may be unmapped again, which bounds the memory of a scan.
  */
-import { assert, must } from '../../../src/wire/assert.ts';
+import { assert, must } from '../../../src/util/assert.ts';
 import {
   type OpenPageImages,
   PAGE_SIZE,

@@ -2,7 +2,7 @@
  * The API secrets that a node accepts: one, or two during a rotation. A reload may replace them,
  * which ends the connections that were authenticated with a withdrawn one.
  */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { Lifetime } from '../contract.ts';
 
 interface SecretKeys {

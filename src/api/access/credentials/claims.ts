@@ -4,9 +4,9 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { JwtClaims, ResolvedJwt } from '../../../config/jwt-config.ts';
-import { badRequest } from '../../../wire/error.ts';
-import { hasRight, RIGHTS, readGrant } from '../../../wire/grant.ts';
-import { hexOf } from '../../../wire/hex.ts';
+import { badRequest } from '../../../util/error.ts';
+import { hexOf } from '../../../util/hex.ts';
+import { hasRight, RIGHTS, readGrant } from '../../../wire/access/grant.ts';
 import type { Holder } from '../contract.ts';
 
 /** Throws `BAD_REQUEST` if the claims grant nothing or too much. */

@@ -5,8 +5,8 @@ import { createLocalJWKSet } from 'jose/jwks/local';
 import { jwtVerify } from 'jose/jwt/verify';
 import { staleKeysMsOf } from '../../../config/jwt.ts';
 import type { JwtConfig, VerifyJwt } from '../../../config/jwt-config.ts';
-import type { Logger } from '../../../telemetry/logger.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import type { Logger } from '../../../platform/logger.ts';
+import { QuorliteError } from '../../../util/error.ts';
 
 /** No HMAC algorithms, because the keys are public. */
 const ALGORITHMS = ['RS', 'PS', 'ES']

@@ -2,9 +2,10 @@
  * Notifies connections and streams that their token is no longer valid: when a revocation is
  * applied, or within a second of expiry.
  */
-import { tokenEnded } from '../../../modules/tokens/state.ts';
+
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
-import type { QuorliteError } from '../../../wire/error.ts';
+import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
+import type { QuorliteError } from '../../../util/error.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { TokenTable } from './token-table.ts';
 

@@ -3,10 +3,11 @@
  * unknown token may be newer than the applied state, so lookups of unknown tokens share one
  * linearizable read.
  */
-import { type StoredToken, tokens } from '../../../modules/tokens/state.ts';
+
 import type { MemberState, NodeService } from '../../../node/contract.ts';
 import type { Platform } from '../../../platform/contract.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { type StoredToken, tokens } from '../../../state-machine/modules/tokens.ts';
+import { QuorliteError } from '../../../util/error.ts';
 
 /** A node that lags by more than this may have missed a revocation. */
 export const TRUST_MS = 10_000;

@@ -2,8 +2,8 @@
  * Limits concurrent JWT signature checks. A forged JWT cannot be recognised before its check, so
  * each connection gets one queue slot and cannot crowd out the others.
  */
-import { QuorliteError } from '../../../wire/error.ts';
-import { Fifo } from '../../../wire/fifo.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { Fifo } from '../../../util/fifo.ts';
 
 /** Checks use the thread pool that also writes the node's files. */
 const CONCURRENCY = 2;

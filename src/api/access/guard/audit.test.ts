@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { operationBytes } from '../../../../test/kit/entries.ts';
-import { SET } from '../../../modules/webhooks/operations.ts';
-import type { LogFields } from '../../../telemetry/logger.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import type { LogFields } from '../../../platform/logger.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { SET } from '../../../wire/modules/webhooks.ts';
 import type { Holder } from '../contract.ts';
 import { Audit, withoutValues } from './audit.ts';
 

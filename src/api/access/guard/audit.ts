@@ -3,17 +3,17 @@
  * are always omitted. Refusals are logged at every level, subject to a rate limit.
  */
 
-import { callName, holdsSecrets } from '../../../modules/operations.ts';
-import { CREATE } from '../../../modules/tokens/operations.ts';
 import type { QueryRequest } from '../../../node/contract.ts';
-import { endOfToken, skipBlank } from '../../../state-machine/sql-text.ts';
-import type { LogFields } from '../../../telemetry/logger.ts';
-import { mayBeString, previousWords } from '../../../telemetry/sql-shape.ts';
-import { MAX_SQL_LENGTH, shorten, statementOf } from '../../../telemetry/statement-text.ts';
+import { MAX_SQL_LENGTH, shorten, statementOf } from '../../../node/reports/statement-text.ts';
+import type { LogFields } from '../../../platform/logger.ts';
+import { mayBeString, previousWords } from '../../../sql/shape.ts';
+import { endOfToken, skipBlank } from '../../../state-machine/database/sql-text.ts';
+import type { QuorliteError } from '../../../util/error.ts';
+import { hexOf } from '../../../util/hex.ts';
 import { ByteReader, SQL_TEXT } from '../../../wire/bytes.ts';
-import type { QuorliteError } from '../../../wire/error.ts';
-import { hexOf } from '../../../wire/hex.ts';
 import { CACHED, LIVE } from '../../../wire/live.ts';
+import { callName, holdsSecrets } from '../../../wire/modules/operations.ts';
+import { CREATE } from '../../../wire/modules/tokens.ts';
 import {
   decodeOperation,
   isStep,

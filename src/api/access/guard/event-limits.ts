@@ -3,14 +3,14 @@
  * listener cannot ask for a smaller page, so only a single event that exceeds the limits is an
  * error.
  */
-import { readChange, readLayouts } from '../../../modules/changes/decode.ts';
-import { LAST_ITEM } from '../../../modules/changes/format.ts';
-import type { BlockRow } from '../../../modules/changes/operations.ts';
-import { sentRowBytes } from '../../../state-machine/result-sizes.ts';
+import { readChange, readLayouts } from '../../../client/modules/changes/decode.ts';
+import { sentRowBytes } from '../../../state-machine/sessions/result-sizes.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
-import { QuorliteError } from '../../../wire/error.ts';
-import type { TokenLimits } from '../../../wire/grant.ts';
 import type { Rows } from '../../../wire/live.ts';
+import { LAST_ITEM } from '../../../wire/modules/changes/format.ts';
+import type { BlockRow } from '../../../wire/modules/changes/operations.ts';
 
 const EVERY_TABLE = { wants: () => true, integers: 'auto' } as const;
 

@@ -3,20 +3,20 @@
  * auditing.
  */
 
-import { tokenEnded } from '../../../modules/tokens/state.ts';
 import type { Callback } from '../../../node/contract.ts';
 import { ADMIN, Claim, type SharedPool } from '../../../node/pools.ts';
-import { sentColumnBytes, sentRowBytes } from '../../../state-machine/result-sizes.ts';
-import { reword } from '../../../state-machine/rewording.ts';
-import { asQuorliteError, type Outcome, QuorliteError } from '../../../wire/error.ts';
+import { reword } from '../../../state-machine/legacy/rewording.ts';
+import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
+import { sentColumnBytes, sentRowBytes } from '../../../state-machine/sessions/result-sizes.ts';
+import { asQuorliteError, type Outcome, QuorliteError } from '../../../util/error.ts';
 import {
   type Grant,
   hasRight,
   isRestricted,
   type Right,
   type TokenLimits,
-} from '../../../wire/grant.ts';
-import { type TableScope, tableScopeOf, writtenTablesOf } from '../../../wire/scope.ts';
+} from '../../../wire/access/grant.ts';
+import { type TableScope, tableScopeOf, writtenTablesOf } from '../../../wire/access/scope.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { ApiPools } from '../pools.ts';
@@ -43,7 +43,7 @@ export class Guard {
   readonly isNarrowed: boolean;
   /** Null allows all tables. */
   readonly tables: TableScope | null;
-  /** The encoded scopes attached to reads and writes (`wire/scope.ts`). */
+  /** The encoded scopes attached to reads and writes (`wire/access/scope.ts`). */
   readonly readScope: string | undefined;
   readonly writeScope: string | undefined;
 

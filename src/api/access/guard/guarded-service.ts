@@ -5,10 +5,10 @@
 import type { BackupPart } from '../../../node/backup-contract.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { isCrash } from '../../../state-machine/database/errors.ts';
-import type { DatabaseExport } from '../../../state-machine/export.ts';
+import { selectAllOf } from '../../../state-machine/database/sql-text.ts';
+import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
 import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
-import { selectAllOf } from '../../../state-machine/sql-text.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { Caller, Holder, Lifetime } from '../contract.ts';
 import type { AuditAction, AuditLevel } from './audit.ts';
 import { Guard, type GuardContext } from './guard.ts';

@@ -4,7 +4,7 @@
  */
 import { ClientQueues } from '../../../node/reads/client-queues.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { TokenContention } from './token-contention.ts';
 
 const MAX_WAITING = 4096;

@@ -1,7 +1,7 @@
 /** A transaction counts towards its token's quota for as long as the leader has it, whatever steps the client sends. */
 import { expect, test } from 'vitest';
 import { DEFAULT_LIMITS } from '../../../config/limits.ts';
-import { badRequest } from '../../../wire/error.ts';
+import { badRequest } from '../../../util/error.ts';
 import {
   FLAG_PIPELINED,
   State,

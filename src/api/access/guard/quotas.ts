@@ -8,9 +8,9 @@ import type { NodeLimits } from '../../../config/limits.ts';
 import type { NodeService } from '../../../node/contract.ts';
 import { NODE_QUERIES } from '../../../node/live/limits.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
-import { QuorliteError } from '../../../wire/error.ts';
-import type { TokenLimits } from '../../../wire/grant.ts';
 import { STEP_CODE } from '../../../wire/operation.ts';
 import type { CommandOutcome } from '../../../wire/result.ts';
 import {

@@ -3,12 +3,6 @@
  * are returned, so a read that ran after a revocation reveals nothing.
  */
 
-import { foldedName } from '../../../modules/changes/format.ts';
-import { CHANGES } from '../../../modules/changes/operations.ts';
-import { tablesIn } from '../../../modules/changes/state.ts';
-import { filterPage } from '../../../modules/changes/table-filter.ts';
-import { tokenEnded } from '../../../modules/tokens/state.ts';
-import { EVENTS } from '../../../modules/topics/operations.ts';
 import type {
   Callback,
   NodeService,
@@ -16,10 +10,16 @@ import type {
   QueryResult,
   QueryStream,
 } from '../../../node/contract.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { tablesIn } from '../../../state-machine/modules/changes/state.ts';
+import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { mayTouch, type TableScope } from '../../../wire/access/scope.ts';
 import { CACHED, LIVE, type Rows } from '../../../wire/live.ts';
-import { mayTouch, type TableScope } from '../../../wire/scope.ts';
+import { foldedName } from '../../../wire/modules/changes/format.ts';
+import { CHANGES } from '../../../wire/modules/changes/operations.ts';
+import { EVENTS } from '../../../wire/modules/topics/operations.ts';
 import type { BoundValue } from '../../../wire/value.ts';
+import { filterPage } from '../../modules/changes/table-filter.ts';
 import { boundedChanges, boundedEvents } from './event-limits.ts';
 import { type Guard, runQueued, thrownBy } from './guard.ts';
 import { checkCall, forbiddenWhenRestricted } from './rights.ts';

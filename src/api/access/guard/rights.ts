@@ -2,9 +2,9 @@
  * The rights that writes require, and the scope checks for caches, topics, counters and locks. An
  * operation without a rule is refused.
  */
-import { moduleOperation } from '../../../modules/operations.ts';
-import { callsOf } from '../../../state-machine/well-formed.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+
+import { callsOf } from '../../../state-machine/validation/well-formed.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import {
   covers,
   coversAll,
@@ -13,7 +13,9 @@ import {
   isRestricted,
   type Right,
   type ScopeName,
-} from '../../../wire/grant.ts';
+} from '../../../wire/access/grant.ts';
+import { tableScopeOf } from '../../../wire/access/scope.ts';
+import { moduleOperation } from '../../../wire/modules/operations.ts';
 import {
   decodeOperation,
   FIRST_MODULE_CODE,
@@ -21,7 +23,6 @@ import {
   isImport,
   Op,
 } from '../../../wire/operation.ts';
-import { tableScopeOf } from '../../../wire/scope.ts';
 
 /** The scope list that must cover the first argument of each module's operations. */
 const LISTS: readonly (readonly [RegExp, ScopeName])[] = [

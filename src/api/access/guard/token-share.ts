@@ -4,8 +4,8 @@
  */
 import type { ReadClient } from '../../../node/contract.ts';
 import type { Platform } from '../../../platform/contract.ts';
-import { QuorliteError } from '../../../wire/error.ts';
-import type { TokenLimits } from '../../../wire/grant.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { RateLimiter } from '../rate-limiter.ts';
 import { Queue } from './queue.ts';
 import { Quotas, type SharedNode } from './quotas.ts';

@@ -6,9 +6,9 @@
 import type { NodeService, WriteRequest } from '../../../node/contract.ts';
 import { ADMIN } from '../../../node/pools.ts';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { editsOnly, hasRight } from '../../../wire/access/grant.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
-import { editsOnly, hasRight } from '../../../wire/grant.ts';
 import {
   MAX_OVERHEAD_PER_BYTE,
   MeteredReader,

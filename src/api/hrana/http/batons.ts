@@ -6,7 +6,7 @@
  * node id, so that a proxy can route it, and expires after `STREAM_IDLE_MS`.
  */
 import { Claim } from '../../../node/pools.ts';
-import type { QuorliteError } from '../../../wire/error.ts';
+import type { QuorliteError } from '../../../util/error.ts';
 import type { ApiContext, Call, OpenResource } from '../../context.ts';
 import { hranaError } from '../errors.ts';
 import { STREAM_IDLE_MS } from '../limits.ts';

@@ -2,7 +2,7 @@
  * Header checks and body parsing for Hrana over HTTP. The body is JSON regardless of its media
  * type.
  */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { Call } from '../../context.ts';
 import { MAIN, requireMain } from '../../database-name.ts';
 import type { RequestHeaders } from '../../http-types.ts';

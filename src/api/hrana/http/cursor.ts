@@ -3,7 +3,7 @@
  * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
  */
 
-import { UnreadBytes } from '../../../wire/slow-transfer.ts';
+import { UnreadBytes } from '../../../util/slow-transfer.ts';
 import type { Call, OpenResource } from '../../context.ts';
 import { responseHeaders } from '../../responses.ts';
 import { runInSlices } from '../../time-slice.ts';

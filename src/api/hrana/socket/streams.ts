@@ -3,7 +3,7 @@
  * run concurrently.
  */
 
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { Steps } from '../../../wire/long-result.ts';
 import type { JsonText } from '../../json/streaming.ts';
 import { Cursor } from '../cursor.ts';

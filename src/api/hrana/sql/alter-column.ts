@@ -3,9 +3,10 @@
  * drizzle-kit generates. The table is rebuilt, preserving its rowids, indexes, triggers and
  * AUTOINCREMENT counter.
  */
-import { refuseMore } from '../../../state-machine/pragmas.ts';
-import { foldCase, quotedName } from '../../../wire/sql-names.ts';
-import { type Token, tokensOf, unquoted } from '../../../wire/sql-tokenizer.ts';
+
+import { foldCase, quotedName } from '../../../sql/names.ts';
+import { type Token, tokensOf, unquoted } from '../../../sql/tokenizer.ts';
+import { refuseMore } from '../../../state-machine/database/pragmas.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { MAIN } from '../../database-name.ts';
 import { hranaError } from '../errors.ts';

@@ -3,9 +3,9 @@
  * accepts either an array for `?` or an object for names, so the arguments are converted to one of
  * those.
  */
-import { Tokens } from '../../../wire/sql-tokenizer.ts';
+import { Tokens } from '../../../sql/tokenizer.ts';
+import { MAX_PARAMS } from '../../../wire/json/values.ts';
 import type { BoundValue, Params } from '../../../wire/value.ts';
-import { MAX_PARAMS } from '../../json/values.ts';
 import { hranaError } from '../errors.ts';
 import type { Stmt } from '../requests.ts';
 

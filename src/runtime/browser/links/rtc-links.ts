@@ -1,5 +1,5 @@
 /** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { BroughtLinks } from './custom-links.ts';
 import { type RtcSignal, RtcTransport } from './rtc-transport.ts';
 import { findRtc } from './rtc-types.ts';

@@ -3,7 +3,7 @@
  * at a time, and it carries all links between the two nodes.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../wire/hex.ts';
+import { hexOf } from '../../../util/hex.ts';
 import { RtcLink } from './rtc-link.ts';
 import type { Connection, Description } from './rtc-types.ts';
 

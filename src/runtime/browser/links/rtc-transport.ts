@@ -3,7 +3,7 @@
  * Of two nodes, the one whose host name sorts first makes the offers.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../wire/hex.ts';
+import { hexOf } from '../../../util/hex.ts';
 import type { OpenLinks } from './custom-links.ts';
 import { RtcPeer, type SignalBody } from './rtc-peer.ts';
 import type { ConnectionConstructor } from './rtc-types.ts';

@@ -5,7 +5,7 @@
  */
 import type { Entropy } from '../../../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../wire/hex.ts';
+import { hexOf } from '../../../util/hex.ts';
 import { type LinkMessage, MessageLink } from './message-link.ts';
 
 interface TabMessage {

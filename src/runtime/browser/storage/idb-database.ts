@@ -2,7 +2,7 @@
  * An IndexedDB database with a write queue. Changes are batched into strict transactions that run
  * serially, so they become durable in order.
  */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import { IdbConnection, resultOf } from './idb-connection.ts';
 
 export const IDB_STORES = ['log', 'state', 'files', 'blocks'] as const;

@@ -1,7 +1,7 @@
 /** The identity store in IndexedDB, built on `idb-keyval` with strict transactions. */
 import { get, set, type UseStore } from 'idb-keyval';
 import type { Identity, IdentityStore } from '../../../storage/contract.ts';
-import type { QuorliteError } from '../../../wire/error.ts';
+import type { QuorliteError } from '../../../util/error.ts';
 import { type IdbDatabase, idbFailed } from './idb-database.ts';
 
 const IDENTITY = 'identity';

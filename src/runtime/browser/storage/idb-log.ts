@@ -5,9 +5,9 @@
 import type { Clock } from '../../../platform/contract.ts';
 import type { HardState, StorageWrite } from '../../../raft/contract.ts';
 import type { LogStore, RecoveredLog } from '../../../storage/contract.ts';
-import { assert } from '../../../wire/assert.ts';
+import { assert } from '../../../util/assert.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import { type Entry, type LogIndex, readEntry, type Term } from '../../../wire/entry.ts';
-import { QuorliteError } from '../../../wire/error.ts';
 import type { IdbDatabase } from './idb-database.ts';
 
 type Done = (error: Error | null) => void;

@@ -2,7 +2,7 @@
  * The public storage descriptors (`opfs`, `indexedDb`, `memory`), the names derived from them, and
  * `removeBrowserStorage`.
  */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { BrowserStorage } from './contract.ts';
 import { deleteIdb } from './idb-database.ts';
 import { forgetBackend } from './saved-backend.ts';

@@ -8,7 +8,7 @@ import { createIdentityStore, createMemoryIdentityStore } from '../../../storage
 import { createMemoryFolder } from '../../../storage/memory-folder.ts';
 import { createMemoryLogStore } from '../../../storage/memory-log.ts';
 import { openFileBacking, removeFileBacking } from '../../../storage/page-backing/file.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { BrowserStorage, OpenedStorage } from './contract.ts';
 import { type IdbDatabase, openIdb } from './idb-database.ts';
 import { openIdbFolder } from './idb-folder.ts';

@@ -6,7 +6,7 @@
  * JSON: `[sequence, [[name, number], …]]`.
  */
 import { FileError } from '../../../platform/files.ts';
-import { crc32c } from '../../../wire/crc32c.ts';
+import { crc32c } from '../../../util/crc32c.ts';
 import { fileError, writeAll } from './opfs-errors.ts';
 
 const MAGIC = 0x504f4c51;

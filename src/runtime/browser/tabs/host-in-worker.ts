@@ -1,8 +1,8 @@
 /** Runs the node in a dedicated worker, and forwards calls and events. */
 import { configError } from '../../../config/config-error.ts';
 import type { EngineSource } from '../../../config/node-config.ts';
-import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
-import type { TokenFunction } from '../../../wire/token-format.ts';
+import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
+import type { TokenFunction } from '../../../wire/access/token-format.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import { LinksForWorker, type LinksRequest } from '../links/link-bridge.ts';
 import type { ContenderEvents } from './takeover.ts';

@@ -6,7 +6,7 @@ import { remoteDriver } from '../../../client/remote/remote-client.ts';
 import { openOfflineClients } from '../../../offline/client.ts';
 import type { OfflineNode } from '../../../offline/contract.ts';
 import { CALL_PREFIX, READ_PREFIX } from '../../../offline/protocol.ts';
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import { NODE_URL, type Tab } from './tab.ts';
 
 /** Workers have no `persist`. */

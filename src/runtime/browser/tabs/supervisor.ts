@@ -2,7 +2,7 @@
  * Restarts a tab's node in a new worker after the site's data was cleared, or with backoff after a
  * failed download.
  */
-import { asQuorliteError, type QuorliteError } from '../../../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../../../util/error.ts';
 
 import { refusePort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';

@@ -3,10 +3,10 @@
  * another tab.
  */
 import type { Client } from '../../../client/contract.ts';
-import { type ConnectOptions, connect } from '../../../client/remote/connect.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { must } from '../../../wire/assert.ts';
+import { must } from '../../../util/assert.ts';
+import { type ConnectOptions, connect } from '../../connect.ts';
 import type { NodeInfo } from '../config.ts';
 import { portLink } from '../links/message-link.ts';
 import { createTabLinks, type TabLinks } from '../links/tab-links.ts';

@@ -5,7 +5,7 @@
  */
 import { FileError } from '../../../platform/files.ts';
 import type { HeldEngines } from '../../../state-machine/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
+import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
 import { portLink, refusePort } from '../links/message-link.ts';
 import { createTabLinks } from '../links/tab-links.ts';

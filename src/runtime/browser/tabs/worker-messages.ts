@@ -1,5 +1,5 @@
 /** The messages between a web page and the worker that runs its node. */
-import { QuorliteError } from '../../../wire/error.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import type { IncomingLink, LinksRequest } from '../links/link-bridge.ts';
 import type { RestartReason } from './takeover.ts';

@@ -1,5 +1,5 @@
 /** Entry point of the worker that runs a web page's node. */
-import { asQuorliteError } from '../../../wire/error.ts';
+import { asQuorliteError } from '../../../util/error.ts';
 import { type BrowserNodeConfig, nodeInfo, resolveBrowserConfig } from '../config.ts';
 import { PageLinks } from '../links/link-bridge.ts';
 import { type Contender, contendForNode } from './takeover.ts';

@@ -2,7 +2,7 @@
 import type { Client } from '../../../client/contract.ts';
 import type { Consistency } from '../../../node/contract.ts';
 import type { Random } from '../../../runtime/virtual/random.ts';
-import type { ErrorCode } from '../../../wire/error.ts';
+import type { ErrorCode } from '../../../util/error.ts';
 import type { History } from '../../checkers/history.ts';
 import type { WorkloadContext } from '../../contract.ts';
 import { type Attempt, attempt } from './attempt.ts';

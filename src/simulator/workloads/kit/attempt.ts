@@ -1,5 +1,5 @@
 /** Classifies the results of workload calls, and retries calls on the healed cluster. */
-import { type ErrorCode, QuorliteError } from '../../../wire/error.ts';
+import { type ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { Violation, type WorkloadContext } from '../../contract.ts';
 
 /** The time that the healed cluster has to reach an expected state. */

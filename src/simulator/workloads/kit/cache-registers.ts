@@ -3,7 +3,7 @@
  * is a swap to 0 that may happen at any time after it is due. One checker thus covers conditions,
  * `take`, early expiry and resurrected entries.
  */
-import type { Cache, CacheResult, CacheSetOptions } from '../../../modules/cache/client.ts';
+import type { Cache, CacheResult, CacheSetOptions } from '../../../client/modules/cache/client.ts';
 import { History } from '../../checkers/history.ts';
 import {
   checkRegisters,

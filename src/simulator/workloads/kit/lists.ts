@@ -1,6 +1,6 @@
 /** Lists stored in rows, for list-append workloads: SQL, random transactions and the check. */
 import type { Random } from '../../../runtime/virtual/random.ts';
-import type { ErrorCode } from '../../../wire/error.ts';
+import type { ErrorCode } from '../../../util/error.ts';
 import type { Statement } from '../../../wire/operation.ts';
 import { History } from '../../checkers/history.ts';
 import { checkListAppend, type ListStep } from '../../checkers/list-append.ts';

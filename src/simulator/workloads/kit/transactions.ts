@@ -4,7 +4,7 @@
  */
 import type { Client } from '../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
-import type { ErrorCode } from '../../../wire/error.ts';
+import type { ErrorCode } from '../../../util/error.ts';
 import type { WorkloadContext } from '../../contract.ts';
 
 /**

@@ -2,7 +2,7 @@
  * A webhook receiver that is slow and unreliable during the fault phase. Oracle: it receives the
  * listeners' sequence, in order and at least once, and a message id always has the same events.
  */
-import type { ChangeEvent } from '../../../modules/changes/client.ts';
+import type { ChangeEvent } from '../../../client/modules/changes/client.ts';
 import type { Random } from '../../../runtime/virtual/random.ts';
 import { demand, type Receiver, Violation, type WorkloadContext } from '../../contract.ts';
 import { demandEqual } from './oracles.ts';

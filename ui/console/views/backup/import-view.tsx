@@ -1,7 +1,11 @@
 /** The import view: options, plan, preview and progress. The route may name a target table. */
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { ImportFormat, ImportResult, ImportTable } from '../../../../src/import/contract.ts';
+import type {
+  ImportFormat,
+  ImportResult,
+  ImportTable,
+} from '../../../../src/client/import-contract.ts';
 import { FORMAT_OPTIONS } from '../../../../src/import/option-specs.ts';
 import { Icon } from '../../../icons.tsx';
 import { bytes, count, plural } from '../../../kit/format.ts';

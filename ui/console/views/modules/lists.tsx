@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ScopeName } from '../../../../src/wire/grant.ts';
+import type { ScopeName } from '../../../../src/wire/access/grant.ts';
 import { may, prefixesOf, rowsAllowed } from '../../state/rights.ts';
 import { useJson, type Watched } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';

@@ -1,7 +1,7 @@
 /** Shows or edits one value in full: its type, multi-line text, JSON, or a blob's bytes. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { hexOf } from '../../../../src/wire/hex.ts';
+import { hexOf } from '../../../../src/util/hex.ts';
 import { Icon } from '../../../icons.tsx';
 import { Dialog } from '../../../kit/dialog.tsx';
 import { bytes } from '../../../kit/format.ts';

@@ -1,0 +1,136 @@
+/** The `/v1/counters` routes, and counter operations in `POST /v1/txn`. */
+
+import { described, flag, integer, object, type Shape, text } from '../../wire/json/shape.ts';
+import { int64Shape, jsonOf, valueShape } from '../../wire/json/values.ts';
+import { type CounterChange, counterCall, GET, LIST } from '../../wire/modules/counters.ts';
+import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { readOnce } from '../read.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../read-consistency.ts';
+import {
+  indexedResponse,
+  indexedSchema,
+  POSITION_SCHEMA,
+  timeoutOf,
+  timeoutQuery,
+  timeoutShape,
+} from '../responses.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { LIST_QUERY, listSchema, readList } from './list-query.ts';
+import { change } from './route-write.ts';
+
+const CHANGE = {
+  add: int64Shape('Amount to add; may be negative'),
+  set: int64Shape('New value; replaces the previous TTL'),
+  ttlMs: integer('TTL in milliseconds; add applies it only when it creates the counter', 1),
+  min: int64Shape('Add nothing if the result would be less than this'),
+  max: int64Shape('Add nothing if the result would be greater than this'),
+};
+
+export const counterPart: Shape<CounterChange> = object<CounterChange>(
+  { counter: text('Counter name', 1, 512), delete: flag('Delete the counter'), ...CHANGE },
+  ['counter'],
+);
+
+type ChangeBody = Omit<CounterChange, 'counter' | 'delete'> & {
+  readonly timeoutMs?: number | undefined;
+};
+
+const changeBody: Shape<ChangeBody> = object<ChangeBody>(
+  { ...CHANGE, timeoutMs: timeoutShape },
+  [],
+);
+
+const counterSchema = indexedSchema('CounterAnswer', ['value'], { value: valueShape });
+const changeSchema = described('CounterChangeAnswer', {
+  type: 'object',
+  required: ['value', 'index', 'history', 'changed'],
+  properties: {
+    value: valueShape,
+    ...POSITION_SCHEMA,
+    changed: {
+      type: 'boolean',
+      description: 'False if min or max prevented the change, or there was nothing to delete',
+    },
+  },
+});
+
+async function get(call: Call): Promise<ApiResponse> {
+  const timeoutMs = timeoutOf(call, timeoutQuery(call));
+  const { rows, index, lagMs } = await readOnce(call, {
+    ...freshnessQuery(call),
+    sql: GET.name,
+    call: true,
+    params: [call.path['name']!],
+    timeoutMs,
+  });
+  return indexedResponse(call, `"value":${jsonOf(rows[0]![0]!)},"lagMs":${lagMs}`, index);
+}
+
+async function list(call: Call): Promise<ApiResponse> {
+  const { rows, index } = await readList(call, LIST);
+  const found = rows.map(
+    ([name, value]) => `{"name":${JSON.stringify(name)},"value":${jsonOf(value!)}}`,
+  );
+  return indexedResponse(call, `"counters":[${found}]`, index);
+}
+
+async function changeCounter(
+  call: Call<unknown>,
+  {
+    timeoutMs,
+    ...how
+  }: Omit<CounterChange, 'counter'> & { readonly timeoutMs?: number | undefined },
+): Promise<ApiResponse> {
+  const operation = counterCall({ ...how, counter: call.path['name']! });
+  const { rows, rowsAffected, index } = await change(call, operation, timeoutMs);
+  return indexedResponse(
+    call,
+    `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`,
+    index,
+  );
+}
+
+export const counterRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/counters',
+    summary: 'List counters, ordered by name',
+    access: 'read',
+    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
+    response: listSchema('CountersAnswer', 'counters', {
+      name: { type: 'string' },
+      value: valueShape.schema,
+    }),
+    handle: list,
+  }),
+  route({
+    method: 'GET',
+    path: '/v1/counters/:name',
+    summary: 'Get the value of a counter; 0 if it does not exist',
+    access: 'read',
+    query: { ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
+    response: counterSchema,
+    handle: get,
+  }),
+  route<ChangeBody>({
+    method: 'POST',
+    path: '/v1/counters/:name',
+    summary: 'Add to a counter, or set it',
+    access: 'write',
+    body: changeBody,
+    keyed: true,
+    response: changeSchema,
+    handle: (call) => changeCounter(call, call.body),
+  }),
+  route({
+    method: 'DELETE',
+    path: '/v1/counters/:name',
+    summary: 'Delete a counter',
+    access: 'write',
+    query: { timeoutMs: 'Request timeout in milliseconds' },
+    keyed: true,
+    response: changeSchema,
+    handle: (call) => changeCounter(call, { delete: true, timeoutMs: timeoutQuery(call) }),
+  }),
+];

@@ -1,0 +1,207 @@
+/** The `/v1/locks` routes, and the `lock` condition of `POST /v1/txn`. */
+
+import { DEFAULT_TTL_MS } from '../../client/modules/lease.ts';
+import { isHeld, type QueueCalls, waitInQueue } from '../../client/modules/locks/wait-in-queue.ts';
+import type { ByteWriter } from '../../wire/bytes.ts';
+import { integer, object, type Shape, text } from '../../wire/json/shape.ts';
+import { fencingStatement, type HeldLock } from '../../wire/modules/locks/fencing.ts';
+import { ACQUIRE, LIST, RELEASE, RENEW } from '../../wire/modules/locks/operations.ts';
+import { type CallStatement, writeOperation } from '../../wire/operation.ts';
+import type { OperationResult } from '../../wire/result.ts';
+import type { Call } from '../context.ts';
+import type { ApiResponse } from '../http-types.ts';
+import { readOnce } from '../read.ts';
+import { FRESHNESS_QUERY } from '../read-consistency.ts';
+import {
+  digits,
+  indexedResponse,
+  indexedSchema,
+  timeoutOf,
+  timeoutQuery,
+  timeoutShape,
+} from '../responses.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { LIST_QUERY, listSchema, readList } from './list-query.ts';
+import { change } from './route-write.ts';
+
+const ttlMs = integer('Lease duration in milliseconds', 1);
+const token = integer('Fencing token returned when the lock was acquired', 1);
+
+const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('Lock key', 1, 4096), token }, [
+  'key',
+  'token',
+]);
+
+export const lockCondition: Shape<CallStatement> = {
+  schema: heldShape.schema,
+  read: (value, path) => fencingStatement(heldShape.read(value, path)),
+};
+
+interface AcquireBody {
+  readonly ttlMs?: number;
+  readonly waitMs?: number;
+  readonly owner?: string;
+  readonly permits?: number;
+}
+
+const acquireBody: Shape<AcquireBody> = object<AcquireBody>(
+  {
+    ttlMs: integer('Lease duration in milliseconds. Default: 10,000', 1),
+    waitMs: integer('Maximum wait in milliseconds; 0 does not wait. Default: 10,000', 0),
+    owner: text('Label for the holder, shown in lock listings', 0, 128),
+    permits: integer('Maximum number of concurrent holders. Default: 1', 1),
+  },
+  [],
+);
+
+interface RenewBody {
+  readonly token: number;
+  readonly ttlMs?: number;
+  readonly timeoutMs?: number;
+}
+
+const renewBody: Shape<RenewBody> = object<RenewBody>({ token, ttlMs, timeoutMs: timeoutShape }, [
+  'token',
+]);
+
+const LOCK = {
+  token: { type: 'integer', description: 'Identifies the holder; pass it to renew or release' },
+  fence: {
+    type: 'integer',
+    description: 'Fencing token: equal to token, and greater for each new holder',
+  },
+  ttlMs: { type: 'integer', description: 'Lease duration in milliseconds' },
+} as const;
+
+const lockSchema = indexedSchema('LockAnswer', Object.keys(LOCK), LOCK);
+
+const ENTRY = {
+  key: { type: 'string' },
+  token: { type: 'integer' },
+  owner: { type: 'string' },
+  since: { type: 'integer', description: 'Acquisition time in Unix milliseconds' },
+  heldMs: { type: 'integer', description: 'Time held so far, in milliseconds' },
+  leftMs: { type: 'integer', description: 'Remaining lease time in milliseconds' },
+  waiting: { type: 'integer', description: 'Number of waiters' },
+  waiters: {
+    type: 'array',
+    items: { type: 'string' },
+    description: 'Owner labels of the first ten waiters',
+  },
+} as const;
+
+async function acquire(call: Call<AcquireBody>): Promise<ApiResponse> {
+  const { ttlMs = DEFAULT_TTL_MS, owner = null, permits = null } = call.body;
+  // The wait is limited like a request timeout.
+  const waitMs = timeoutOf(call, call.body.waitMs);
+  const key = call.path['key']!;
+  const askedAt = call.api.monotonicMs();
+  const request = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner, permits] };
+  const { rows, index } = await change(call, request);
+  const token = rows[0]![0] as number;
+  const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt, needsFullLease: true };
+  await waitInQueue(turnCalls(call), place, waitMs);
+  return lockResponse(call, rows, index);
+}
+
+async function renew(call: Call<RenewBody>): Promise<ApiResponse> {
+  const { token, ttlMs = null, timeoutMs } = call.body;
+  const request = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
+  const { rows, index } = await change(call, request, timeoutMs);
+  return lockResponse(call, rows, index);
+}
+
+async function release(call: Call): Promise<ApiResponse> {
+  const named = call.query?.get('token') ?? undefined;
+  const request = {
+    operation: RELEASE,
+    params: [call.path['key']!, token.read(digits(named), ['token'])],
+  };
+  const { rows, index } = await change(call, request, timeoutQuery(call));
+  return lockResponse(call, rows, index);
+}
+
+async function list(call: Call): Promise<ApiResponse> {
+  const { rows, index } = await readList(call, LIST);
+  const locks = rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => ({
+    ...{ key, token, owner, since, heldMs, leftMs, waiting },
+    waiters: JSON.parse(waiters as string),
+  }));
+  return indexedResponse(call, `"locks":${JSON.stringify(locks)}`, index);
+}
+
+type StatementOutcome = OperationResult & { readonly type: 'statement' };
+type Rows = Awaited<ReturnType<QueueCalls['read']>>;
+
+function lockResponse(call: Call<unknown>, rows: Rows, index: number): ApiResponse {
+  const [token, , ttlMs] = rows[0]!;
+  return indexedResponse(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
+}
+
+/**
+ * The calls for a lock wait. Writes ignore a disconnect, so that the queue position is still
+ * released afterwards.
+ */
+function turnCalls(call: Call<unknown>): QueueCalls {
+  const timeoutMs = timeoutOf(call, undefined);
+  return {
+    now: () => call.api.monotonicMs(),
+    async read({ operation, params }, { minIndex } = {}) {
+      const read = { sql: operation.name, call: true, params, minIndex, timeoutMs };
+      return (await readOnce(call, { ...read, consistency: 'session' })).rows;
+    },
+    write: ({ operation, params }) =>
+      new Promise((resolve, reject) => {
+        const encode = (out: ByteWriter): void =>
+          writeOperation(out, { op: 'call', code: operation.code, params });
+        call.api.service.write({ operation: encode, timeoutMs }, (outcome) => {
+          if (!outcome.ok) reject(outcome.error);
+          else resolve({ rows: (outcome.result as StatementOutcome).result.rows ?? [] });
+        });
+      }),
+  };
+}
+
+const TIMEOUT_QUERY = { timeoutMs: 'Request timeout in milliseconds' } as const;
+
+export const lockRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/locks',
+    summary: 'List held locks with their holders and waiters, ordered by key',
+    access: 'read',
+    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
+    response: listSchema('LocksAnswer', 'locks', ENTRY),
+    handle: list,
+  }),
+  route<AcquireBody>({
+    method: 'POST',
+    path: '/v1/locks/:key',
+    summary: 'Acquire a lock; fails with LOCK_HELD if it is not free within waitMs',
+    access: 'write',
+    body: acquireBody,
+    keyed: true,
+    response: lockSchema,
+    handle: acquire,
+  }),
+  route<RenewBody>({
+    method: 'POST',
+    path: '/v1/locks/:key/renew',
+    summary: 'Renew the lease of a lock; fails with LOCK_LOST if the lock is no longer held',
+    access: 'write',
+    body: renewBody,
+    keyed: true,
+    response: lockSchema,
+    handle: renew,
+  }),
+  route({
+    method: 'DELETE',
+    path: '/v1/locks/:key',
+    summary: 'Release a lock',
+    access: 'write',
+    query: { token: 'Fencing token returned when the lock was acquired', ...TIMEOUT_QUERY },
+    keyed: true,
+    response: lockSchema,
+    handle: release,
+  }),
+];

@@ -1,0 +1,47 @@
+/**
+ * Streams a topic as Server-Sent Events. A listener whose next events have expired gets a `gap`
+ * event, and resumes at the oldest retained one.
+ */
+
+import { LAG_MS, POLL_MARGIN_MS } from '../../../client/modules/retry-wait.ts';
+import { encodeBase64 } from '../../../util/base64.ts';
+import { EVENTS } from '../../../wire/modules/topics/operations.ts';
+import type { SqlValue } from '../../../wire/value.ts';
+import type { Call } from '../../context.ts';
+import { readOnce } from '../../read.ts';
+import {
+  gapOf,
+  lastEventId,
+  QUIET_MS,
+  type ServerEvent,
+  serveEvents,
+} from '../../server-sent-events.ts';
+
+/**
+ * `GET /v1/topics/{topic}/events`. Throws `INDEX_GONE` if events after the requested position have
+ * expired.
+ */
+export function streamEvents(call: Call): Promise<Response> {
+  const last = lastEventId(call);
+  let after = last ?? call.query?.get('after') ?? null;
+  return serveEvents(call, async (listening, isFirst) => {
+    const page = readPage(listening, after, isFirst ? 0 : QUIET_MS);
+    const events = await (isFirst && last === null ? page : page.catch((error) => [gapOf(error)]));
+    after = events.at(-1)!.id!;
+    return events;
+  });
+}
+
+/** Reads the events after a position. Null means the end of the log. */
+async function readPage(call: Call, after: string | null, waitMs: number): Promise<ServerEvent[]> {
+  const params = [call.path['topic']!, after, waitMs];
+  const read = { sql: EVENTS.name, call: true, params, consistency: { maxLagMs: LAG_MS } };
+  const { rows } = await readOnce(call, { ...read, timeoutMs: waitMs + POLL_MARGIN_MS });
+  return rows.map(([id, value = null]) =>
+    value === null ? { id: String(id) } : { id: String(id), data: eventJson(value) },
+  );
+}
+
+export function eventJson(value: SqlValue): string {
+  return value instanceof Uint8Array ? `{"$blob":"${encodeBase64(value)}"}` : String(value);
+}

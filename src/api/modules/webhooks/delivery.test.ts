@@ -1,0 +1,312 @@
+/** How the leader reacts to a receiver's responses, in virtual time. */
+import { describe, expect, test } from 'vitest';
+import { drive, ServedCluster } from '../../../../test/kit/virtual-clients.ts';
+import type { Client } from '../../../client/contract.ts';
+import type { ChangeEvent } from '../../../client/modules/changes/contract.ts';
+import type { WebhookEntry } from '../../../client/modules/webhooks.ts';
+import { Delivery, sendWebhooks } from './delivery.ts';
+import type { Post } from './post.ts';
+
+/** The delivery code runs, and the HTTP request is replaced, so nothing contacts this URL. */
+const TARGET = { url: 'http://127.0.0.1/hook', secret: `whsec_${'A'.repeat(32)}` };
+
+interface Attempt {
+  readonly atMs: number;
+  readonly id: string;
+  readonly body: string;
+  readonly bytes: number;
+  readonly events: readonly ChangeEvent[];
+  readonly status: number;
+}
+
+class Scene {
+  readonly attempts: Attempt[] = [];
+  readonly cluster: ServedCluster;
+  readonly db: Client;
+  respond: (bytes: number) => number = () => 200;
+  retryAfterMs = 0;
+  readonly #levels: { [node: number]: number };
+
+  constructor(level: number, size = 1, seed = 'webhooks') {
+    this.#levels = { 1: level, 2: level, 3: level };
+    const ids = [1, 2, 3].slice(0, size);
+    this.cluster = new ServedCluster(seed, {
+      size,
+      featureLevel: this.#levels,
+      leading: (node) =>
+        sendWebhooks(node, (name, revision) =>
+          new Delivery(node, name, revision, this.#post).run(),
+        ),
+    });
+    const { id } = this.cluster.elect();
+    this.cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v)');
+    this.cluster.write(id, { op: 'settings', patch: { changeMs: 86_400_000 } });
+    this.db = this.cluster.connect(ids);
+  }
+
+  readonly #post: Post = async (_webhook, { id, body }) => {
+    const bytes = new TextEncoder().encode(body).length;
+    const status = this.respond(bytes);
+    const { events } = JSON.parse(body);
+    this.attempts.push({ atMs: this.cluster.world.nowMs, id, body, bytes, events, status });
+    const { retryAfterMs } = this;
+    return status === 200 ? null : { error: `status ${status}`, status, retryAfterMs };
+  };
+
+  run<T>(work: Promise<T>): Promise<T> {
+    return drive(this.cluster.world, work);
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= 20) {
+      this.cluster.world.run(20);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  }
+
+  /** Inserts each row in its own transaction. */
+  async insert(count: number, characters = 10): Promise<void> {
+    const insert = () => this.db.execute('INSERT INTO t (v) VALUES (?)', ['é'.repeat(characters)]);
+    await this.run(Promise.all(Array.from({ length: count }, insert)));
+  }
+
+  /** Sets the webhook, which starts with all earlier rows. */
+  async hook(): Promise<void> {
+    await this.run(this.db.webhooks.set('w', { ...TARGET, after: 0 }));
+  }
+
+  async entry(): Promise<WebhookEntry> {
+    return (await this.run(this.db.webhooks.list()))[0]!;
+  }
+
+  get rowids(): unknown[] {
+    return this.attempts
+      .filter(({ status }) => status === 200)
+      .flatMap(({ events }) => events.flatMap(({ changes }) => changes))
+      .map((change) => 'rowid' in change && change.rowid);
+  }
+
+  get gapsMs(): number[] {
+    return this.attempts.slice(1).map(({ atMs }, i) => atMs - this.attempts[i]!.atMs);
+  }
+
+  async upgrade(): Promise<void> {
+    for (const { id, process } of this.cluster.members) {
+      process.kill();
+      delete this.#levels[id];
+      process.restart();
+      await this.pass(5000);
+    }
+  }
+
+  async replaceLeader(): Promise<void> {
+    const { process } = this.cluster.leader()!;
+    process.kill();
+    await this.pass(5000);
+    expect(this.cluster.leader()).not.toBe(null);
+  }
+}
+
+function upTo(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i + 1);
+}
+
+describe.each([2, 3, 4])('at feature level %i', (level) => {
+  test('413 halves the body, and a message id always has the same body', async () => {
+    const scene = new Scene(level);
+    scene.respond = (bytes) => (bytes > 3000 ? 413 : 200);
+    await scene.insert(150);
+    await scene.hook();
+    await scene.pass(3000);
+    expect(scene.rowids).toEqual(upTo(150));
+    const refused = scene.attempts.filter(({ status }) => status === 413);
+    expect(refused.length).toBeGreaterThan(1);
+    for (const [i, { bytes }] of refused.entries())
+      expect(scene.attempts[i + 1]!.bytes).toBeLessThanOrEqual(bytes / 2);
+    expect(new Set(scene.attempts.map(({ id }) => id)).size).toBe(scene.attempts.length);
+  });
+
+  test('an event that is too large alone is reported and retried until it is skipped', async () => {
+    const scene = new Scene(level);
+    scene.respond = (bytes) => (bytes > 3000 ? 413 : 200);
+    for (const characters of [10, 2000, 10]) await scene.insert(1, characters);
+    await scene.hook();
+    await scene.pass(5000);
+    const [last, before] = scene.attempts.toReversed();
+    expect([scene.rowids, last!.id]).toEqual([[1], before!.id]);
+    const after = /after=(\S+)/.exec((await scene.entry()).error!)![1];
+    expect(last!.events.map(({ id }) => id)).toEqual([after]);
+    await scene.run(scene.db.webhooks.set('w', { ...TARGET, after }));
+    await scene.pass(1000);
+    expect(scene.rowids).toEqual([1, 3]);
+  });
+
+  test('a retry has the same id and body although newer events exist', async () => {
+    const scene = new Scene(level);
+    scene.respond = () => 500;
+    await scene.insert(2);
+    await scene.hook();
+    await scene.pass(1000);
+    await scene.insert(2);
+    scene.respond = () => 200;
+    await scene.pass(3000);
+    expect(scene.rowids).toEqual(upTo(4));
+    const retried = scene.attempts.slice(0, -1).map(({ id, body }) => id + body);
+    expect([retried.length > 1, new Set(retried).size]).toEqual([true, 1]);
+  });
+
+  test('410 disables the webhook under every leader, and it resumes without loss', async () => {
+    const scene = new Scene(level, 3);
+    const { webhooks } = scene.db;
+    scene.respond = () => 410;
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(2000);
+    await scene.replaceLeader();
+    await scene.insert(1);
+    await scene.pass(2000);
+    expect(scene.attempts).toHaveLength(1);
+    const entry = await scene.entry();
+    expect(entry).toMatchObject({ failures: 1, error: expect.stringContaining('410') });
+    expect(entry.disabled).toBe(level > 2 || undefined);
+    scene.respond = () => 200;
+    await scene.run(level > 2 ? webhooks.update('w') : webhooks.set('w', TARGET));
+    await scene.pass(1000);
+    expect(scene.rowids).toEqual([1, 2]);
+  });
+
+  test('Retry-After delays the retry', async () => {
+    const scene = new Scene(level);
+    scene.respond = () => 503;
+    scene.retryAfterMs = 70_000;
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(75_000);
+    expect(scene.gapsMs.map((ms) => ms >= 70_000)).toEqual([true]);
+  });
+});
+
+test('level 2 lists the same fields as before, and rejects an update', async () => {
+  const scene = new Scene(2);
+  await scene.hook();
+  expect(Object.keys(await scene.entry()).join()).toBe('name,origin,tables,after,failures,error');
+  await expect(scene.run(scene.db.webhooks.update('w'))).rejects.toMatchObject({
+    code: 'NOT_SUPPORTED',
+    outcome: 'not-applied',
+  });
+});
+
+test('bodies stay within maxBodyBytes, counted in UTF-8', async () => {
+  const scene = new Scene(3);
+  await scene.insert(300, 50);
+  await scene.hook();
+  await scene.pass(2000);
+  const largest = (from: number) =>
+    Math.max(...scene.attempts.slice(from).map(({ bytes }) => bytes));
+  expect([scene.rowids, Math.ceil(largest(0) / 1000)]).toEqual([upTo(300), 20]);
+  const first = scene.attempts.length;
+  await scene.run(scene.db.webhooks.update('w', { maxBodyBytes: 5000, after: 0 }));
+  await scene.pass(2000);
+  expect(scene.rowids).toEqual([...upTo(300), ...upTo(300)]);
+  expect(Math.ceil(largest(first) / 1000)).toBe(5);
+});
+
+test('a rotation keeps the id of the pending message, and a replay gets a new one', async () => {
+  const scene = new Scene(3);
+  scene.respond = () => 401;
+  scene.retryAfterMs = 60_000;
+  await scene.insert(1);
+  await scene.hook();
+  for (const changes of [{ secret: `whsec_${'B'.repeat(32)}`, overlapMs: 500 }, { after: 0 }]) {
+    await scene.pass(1000);
+    await scene.run(scene.db.webhooks.update('w', changes));
+  }
+  await scene.pass(1000);
+  expect(scene.attempts.map(({ id }) => id === scene.attempts[0]!.id)).toEqual([true, true, false]);
+  expect((await scene.entry()).rotatingUntil).toBe(null);
+});
+
+test('a new leader honours Retry-After, which is at most an hour', async () => {
+  const scene = new Scene(3, 3);
+  scene.respond = () => 429;
+  scene.retryAfterMs = Infinity;
+  await scene.insert(1);
+  await scene.hook();
+  await scene.pass(1000);
+  const now = scene.cluster.leader()!.process.platform.clock.wallMs();
+  expect(Math.round(((await scene.entry()).retryAt! - now) / 60_000)).toBe(60);
+  await scene.replaceLeader();
+  await scene.pass(10_000);
+  expect(scene.attempts).toHaveLength(1);
+});
+
+test('a new leader whose clock is behind does not prolong a backoff', async () => {
+  const scene = new Scene(3, 3);
+  scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
+  await scene.insert(1);
+  await scene.hook();
+  await scene.pass(1000);
+  for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
+  await scene.replaceLeader();
+  await scene.pass(10_000);
+  expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
+});
+
+test.each([429, 502, 504, 500])('status %i throttles only if it means overload', async (status) => {
+  const scene = new Scene(3);
+  scene.respond = () => (scene.attempts.length === 0 ? status : 200);
+  await scene.insert(12, 10_000);
+  await scene.hook();
+  await scene.pass(12_000);
+  expect(scene.rowids).toEqual(upTo(12));
+  const { gapsMs } = scene;
+  const isSlowed = [4000, 2000, 1000, 500].map((ms, i) => gapsMs[i]! >= ms);
+  expect(isSlowed).toEqual(Array(4).fill(status !== 500));
+  expect(gapsMs.at(-1)).toBeLessThan(200);
+});
+
+test('two clusters with the same history send different ids, and name themselves in the body', async () => {
+  const ids = new Set<string>();
+  for (const seed of ['ada', 'bob']) {
+    const scene = new Scene(4, 1, seed);
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(1000);
+    const { id, body } = scene.attempts[0]!;
+    ids.add(id);
+    expect(JSON.parse(body).cluster).toBe(scene.cluster.status(1).clusterId);
+  }
+  expect(ids.size).toBe(2);
+});
+
+test.each([3, 4])(
+  'a message of level %i keeps its id and body through an upgrade and a failover',
+  async (level) => {
+    const scene = new Scene(level, 3);
+    scene.respond = () => 500;
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(1000);
+    await scene.upgrade();
+    const { clusterId } = scene.cluster.status(1);
+    await scene.run(scene.db.webhooks.update('w'));
+    await scene.pass(1000);
+    await scene.replaceLeader();
+    scene.respond = () => 200;
+    await scene.pass(20_000);
+    expect(scene.rowids).toEqual([1]);
+    expect(new Set(scene.attempts.map(({ id, body }) => id + body)).size).toBe(1);
+    await scene.insert(1);
+    await scene.pass(1000);
+    expect(scene.attempts.at(-1)!.id).toContain(clusterId);
+  },
+);
+
+test('a webhook that is idle during the upgrade names the cluster in its next message', async () => {
+  const scene = new Scene(3, 3);
+  await scene.run(scene.db.webhooks.set('w', TARGET));
+  await scene.upgrade();
+  await scene.insert(1);
+  await scene.pass(1000);
+  expect(scene.attempts[0]!.id).toContain(scene.cluster.status(1).clusterId);
+});

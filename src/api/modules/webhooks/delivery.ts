@@ -1,0 +1,317 @@
+/**
+ * Webhook delivery on the leader. One request is in flight at a time, and the next waits until its
+ * result is in the log. A new leader therefore repeats at most one request, and a deposed leader
+ * sends no second one.
+ */
+
+import { type ChangePage, decodePage } from '../../../client/modules/changes/decode.ts';
+import { POLL_MARGIN_MS } from '../../../client/modules/retry-wait.ts';
+import type { NodeParts } from '../../../node/parts.ts';
+import { ModuleReads } from '../../../node/reads/module-reads.ts';
+import { formatId } from '../../../node/reports/format-id.ts';
+import { randomId } from '../../../platform/contract.ts';
+import { reword } from '../../../state-machine/legacy/rewording.ts';
+import { HEAD } from '../../../state-machine/modules/changes/segments.ts';
+import { changes } from '../../../state-machine/modules/changes/state.ts';
+import {
+  GONE,
+  MAX_WEBHOOKS,
+  SECRET_PREFIX,
+  type Webhook,
+  webhooks,
+} from '../../../state-machine/modules/webhooks.ts';
+import { crc32c } from '../../../util/crc32c.ts';
+import { asQuorliteError } from '../../../util/error.ts';
+import { CHANGES } from '../../../wire/modules/changes/operations.ts';
+import { TRIED } from '../../../wire/modules/webhooks.ts';
+import { writeOperation } from '../../../wire/operation.ts';
+import { changeJson } from '../changes/json.ts';
+import { type Failure, type Message, type Post, post } from './post.ts';
+
+/** Bounds of the exponential backoff after a failure. */
+const FIRST_PAUSE_MS = 500;
+const MAX_PAUSE_MS = 60_000;
+/** The statuses of an overloaded receiver, and the first backoff after one. */
+const OVERLOADED: readonly (number | undefined)[] = [429, 502, 504];
+const OVERLOADED_PAUSE_MS = 5000;
+/** After an overload, successful requests are spaced too. Each success halves the interval. */
+const FIRST_SPACING_MS = 2000;
+/** The change feed keeps expiring during a `Retry-After`, so a longer one is cut to this. */
+const MAX_RETRY_AFTER_MS = 3_600_000;
+/** How long bodies stay smaller after a 413. The receiver's limit may have been raised by then. */
+const SHRUNK_MS = 600_000;
+/** After this time, a webhook with idle tables advances past the changes of other tables. */
+const QUIET_MS = 20_000;
+
+/** A result page, and a description of the gap before it, if any. */
+type Batch = ChangePage & { readonly gap?: string };
+
+/** A request: the first events of a batch, and the position after them. */
+interface Request extends Message {
+  readonly events: ChangePage['events'];
+  readonly reached: string;
+}
+
+const encoder = new TextEncoder();
+
+/** Names of the webhooks that each node is delivering. */
+const sending = new WeakMap<NodeParts, Set<string>>();
+
+/**
+ * Called periodically on the leader. Starts a delivery for each webhook that has none, which also
+ * restarts one that a cluster failure interrupted.
+ */
+export function sendWebhooks(
+  node: NodeParts,
+  deliver: (name: string, revision: number) => Promise<void> = async (name, revision) =>
+    new Delivery(node, name, revision).run(),
+): void {
+  const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
+  if (records === undefined) return;
+  const names = sending.get(node) ?? new Set();
+  sending.set(node, names);
+  for (const [name, webhook] of records.list('', '', MAX_WEBHOOKS, 0)) {
+    if (names.has(name) || webhook.error === GONE) continue;
+    names.add(name);
+    deliver(name, revisionOf(webhook))
+      .catch((thrown) => {
+        const { code } = asQuorliteError(thrown);
+        node.options.logger.warn('webhook interrupted', { webhook: name, code });
+      })
+      .finally(() => names.delete(name));
+  }
+}
+
+function revisionOf({ setAt, updatedAt = setAt }: Webhook): number {
+  return updatedAt;
+}
+
+/** Delivers one webhook until this node loses leadership, or the webhook is changed or disabled. */
+export class Delivery {
+  readonly #node: NodeParts;
+  readonly #name: string;
+  readonly #revision: number;
+  readonly #send: Post;
+  readonly #reads: ModuleReads;
+  readonly #stop = new AbortController();
+  /** The number of events in the failed request, so that its retry has the same message id. */
+  #retryEvents = Infinity;
+  /** The body size that 413 responses have led to. */
+  #shrunk = { bytes: Infinity, until: 0 };
+  #spacingMs = 0;
+
+  constructor(node: NodeParts, name: string, revision: number, send: Post = post) {
+    this.#node = node;
+    this.#send = send;
+    this.#name = name;
+    this.#revision = revision;
+    const { replica, watchers, options } = node;
+    const stateMachine = () => replica.stateMachine;
+    const { platform } = options;
+    this.#reads = new ModuleReads({ gate: replica.reads, watchers, platform, stateMachine });
+  }
+
+  /** Rejects after a cluster failure. */
+  async run(): Promise<void> {
+    const { watchers, options, replica } = this.#node;
+    const unwatch = watchers.watch(() => {
+      if (this.#webhook === undefined) this.#stop.abort();
+    });
+    try {
+      // This node's clock may be behind the one that set the time.
+      const now = Math.max(options.platform.clock.wallMs(), replica.stateMachine.wall);
+      const leftMs = (this.#webhook?.retryAt ?? 0) - now;
+      await this.#pause(Math.min(leftMs, MAX_RETRY_AFTER_MS));
+      for (let webhook = this.#webhook; webhook; webhook = this.#webhook) await this.#step(webhook);
+    } catch (thrown) {
+      if (this.#webhook !== undefined) throw thrown;
+    } finally {
+      unwatch();
+    }
+  }
+
+  /** The committed webhook, or undefined if this delivery must stop. */
+  get #webhook(): Webhook | undefined {
+    const { stopped, raft, stateMachine } = this.#node.replica;
+    if (stopped || this.#stop.signal.aborted || raft.role !== 'leader') return undefined;
+    if (!stateMachine.settings()['changeMs']) return undefined;
+    const webhook = stateMachine.acting?.recordsIfAny(webhooks)?.committed(this.#name, 0);
+    if (webhook === undefined || webhook.error === GONE) return undefined;
+    return revisionOf(webhook) === this.#revision ? webhook : undefined;
+  }
+
+  async #step(webhook: Webhook): Promise<void> {
+    // An idle webhook from before level 4 reports immediately, so that its next message names the cluster.
+    const isOutdated = !webhook.namesCluster && this.#node.replica.stateMachine.level >= 4;
+    const batch = await this.#next(webhook, isOutdated ? 0 : QUIET_MS);
+    // A new leader may have applied more meanwhile.
+    if (this.#webhook?.turn !== webhook.turn) return;
+    if (batch.events.length === 0 && batch.gap === undefined) {
+      if (isOutdated || this.#hasPassedOthers(webhook))
+        await this.#report(webhook, batch.reached, null);
+      return;
+    }
+    const request = this.#request(webhook, batch);
+    const failure = await this.#send(
+      webhook,
+      request,
+      this.#node.options.platform,
+      this.#stop.signal,
+    );
+    this.#stop.signal.throwIfAborted();
+    if (failure !== null) return this.#failed(webhook, request, failure);
+    this.#retryEvents = Infinity;
+    await this.#report(webhook, request.reached, null);
+    await this.#pause(this.#spacingMs);
+    this.#spacingMs = Math.floor(this.#spacingMs / 2);
+  }
+
+  async #failed(webhook: Webhook, { body, events }: Request, failure: Failure): Promise<void> {
+    const { platform, logger } = this.#node.options;
+    const { status, retryAfterMs = 0 } = failure;
+    if (status === 410) {
+      logger.warn('webhook disabled', { webhook: this.#name, error: GONE });
+      return this.#report(webhook, webhook.after, GONE);
+    }
+    let { error } = failure;
+    let backoffMs = this.#backoffMs(webhook.failures, status);
+    if (status === 413) {
+      const bytes = encoder.encode(body).length;
+      if (events.length > 1) {
+        this.#shrunk = { bytes: bytes / 2, until: this.#node.now() + SHRUNK_MS };
+        backoffMs = 0;
+      } else if (events.length === 1) {
+        // Receivers skip an event whose id they have seen, so parts of one event would be lost.
+        const { id } = events[0]!;
+        error += `: event ${id} alone takes ${bytes} bytes; raise the receiver's limit, or skip it with after=${id}`;
+      }
+    }
+    if (OVERLOADED.includes(status)) this.#spacingMs = FIRST_SPACING_MS;
+    // A request that reported only a gap had no events.
+    this.#retryEvents = Math.max(1, events.length);
+    const pauseMs = Math.max(backoffMs, Math.min(retryAfterMs, MAX_RETRY_AFTER_MS));
+    await this.#report(webhook, webhook.after, error, Math.ceil(platform.clock.wallMs() + pauseMs));
+    const hint = signatureHint(webhook, status);
+    logger.warn('webhook failed', { webhook: this.#name, error, pauseMs, ...(hint && { hint }) });
+    await this.#pause(pauseMs);
+  }
+
+  /** Jitter takes off up to a fifth, so that the webhooks of one receiver do not retry together. */
+  #backoffMs(failures: number, status: number | undefined): number {
+    const firstMs = OVERLOADED.includes(status) ? OVERLOADED_PAUSE_MS : FIRST_PAUSE_MS;
+    const fullMs = Math.min(firstMs * 2 ** failures, MAX_PAUSE_MS);
+    return fullMs - (randomId(this.#node.options.platform.entropy) % (fullMs / 5));
+  }
+
+  async #pause(ms: number): Promise<void> {
+    if (ms <= 0) return;
+    const { timers } = this.#node.options.platform;
+    await this.#until<void>((resolve) => {
+      const timer = timers.after(ms, resolve);
+      return () => timers.cancel(timer);
+    });
+  }
+
+  /**
+   * Whether there are changes to advance past. Otherwise reporting would write to an idle cluster.
+   */
+  #hasPassedOthers({ after }: Webhook): boolean {
+    const records = this.#node.replica.stateMachine.acting!.recordsIfAny(changes)!;
+    return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
+  }
+
+  async #next({ after, tables }: Webhook, waitMs: number): Promise<Batch> {
+    try {
+      return await this.#page(after, tables, waitMs);
+    } catch (thrown) {
+      const { code, message } = reword(asQuorliteError(thrown));
+      if (code !== 'INDEX_GONE') throw thrown;
+      return { ...(await this.#page('0', tables, 0)), gap: message };
+    }
+  }
+
+  async #page(after: string, tables: Webhook['tables'], waitMs: number): Promise<ChangePage> {
+    const params = [after, tables && JSON.stringify(tables), waitMs];
+    const timeoutMs = waitMs + POLL_MARGIN_MS;
+    const read = { sql: CHANGES.name, params, consistency: 'linearizable', timeoutMs } as const;
+    const rows = await this.#until<Parameters<typeof decodePage>[0]>((resolve, reject) =>
+      this.#reads.run(read, (error, result) => (result ? resolve(result.rows) : reject(error))),
+    );
+    return decodePage(rows, tables);
+  }
+
+  /** Takes as many events as fit into a body, but at least one. */
+  #request(
+    { after, setAt, namesCluster, maxBodyBytes = Infinity }: Webhook,
+    batch: Batch,
+  ): Request {
+    const { gap } = batch;
+    const first = batch.events[0];
+    const cluster = namesCluster && formatId(this.#node.identity.cluster);
+    const head = {
+      type: 'quorlite.changes',
+      ...(first && { timestamp: new Date(first.time).toISOString() }),
+      webhook: this.#name,
+      ...(cluster && { cluster }),
+      ...(gap && { gap }),
+    };
+    const start = `${changeJson(head).slice(0, -1)},"events":[`;
+    const shrunkBytes = this.#node.now() < this.#shrunk.until ? this.#shrunk.bytes : Infinity;
+    // Each event is counted with the comma or bracket after it. This leaves the last brace.
+    let free = Math.min(maxBodyBytes, shrunkBytes) - encoder.encode(start).length - 1;
+    const encoded: string[] = [];
+    for (const event of batch.events.slice(0, this.#retryEvents)) {
+      const json = changeJson(event);
+      free -= encoder.encode(json).length + 1;
+      if (free < 0 && encoded.length > 0) break;
+      encoded.push(json);
+    }
+    const events = batch.events.slice(0, encoded.length);
+    const span = [...(cluster ? [cluster] : []), setAt, after, events[0]?.id, events.at(-1)?.id];
+    // Full stops separate the signed fields, so the id must have none.
+    const id = `msg_${crc32c(encoder.encode(this.#name))}_${span.join('_')}`.replaceAll('.', '-');
+    const reached = events.length < batch.events.length ? events.at(-1)!.id : batch.reached;
+    return { id, body: `${start}${encoded.join()}]}`, events, reached };
+  }
+
+  #report(
+    { turn }: Webhook,
+    reached: string,
+    error: string | null,
+    retryAt?: number,
+  ): Promise<void> {
+    const hasTime = retryAt !== undefined && this.#node.replica.stateMachine.level >= 3;
+    const params = [this.#name, turn, reached, error, ...(hasTime ? [retryAt] : [])];
+    const call = { op: 'call', code: TRIED.code, params } as const;
+    return this.#until((resolve, reject) => {
+      this.#node.session.write(
+        { operation: (out) => writeOperation(out, call), timeoutMs: POLL_MARGIN_MS },
+        (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
+      );
+      return () => {};
+    });
+  }
+
+  /** Awaits the operation that `begin` starts. If the delivery stops, cancels it and rejects. */
+  async #until<T>(
+    begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => void,
+  ): Promise<T> {
+    const { signal } = this.#stop;
+    signal.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const cancel = begin(resolve, reject);
+      // One handler suffices, because only one operation is pending at a time.
+      signal.onabort = () => {
+        cancel();
+        reject(signal.reason);
+      };
+    });
+  }
+}
+
+/** Libraries decode any secret as Base64 by default, and then reject the signature. */
+function signatureHint({ secret }: Webhook, status: number | undefined): string | undefined {
+  if (secret.startsWith(SECRET_PREFIX) || (status !== 400 && status !== 401 && status !== 403))
+    return undefined;
+  return 'Standard Webhooks libraries expect a secret that starts with whsec_: set such a secret, or use their raw format';
+}

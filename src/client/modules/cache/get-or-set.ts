@@ -1,0 +1,136 @@
+/**
+ * `Cache.getOrSet`. The caller that computes a missing value holds two things:
+ *
+ * - A claim, which makes other callers wait. It is a lock, or an entry with a TTL for a volatile cache, which must not write to disk.
+ * - A reservation of the key, which any write to the key removes. The value is stored only if the reservation still exists.
+ */
+
+import type { QuorliteError } from '../../../util/error.ts';
+import type { CallOptions } from '../../statements.ts';
+import type { Locks } from '../locks/client.ts';
+import type { Cache, CacheOptions, CacheResult, GetOrSetOptions } from './contract.ts';
+
+/** TTL of a claim, which frees it if its holder crashes. */
+const CLAIM_MS = 10_000;
+/** Polling interval of waiters. It doubles up to `MAX_POLL_MS`. */
+const MIN_POLL_MS = 10;
+const MAX_POLL_MS = 250;
+/**
+ * Errors with which clusters below feature level 3 reject a reservation. A node of release 0.2
+ * reports the unknown operation as malformed, or as one that needs the admin right. If one of these
+ * errors has another cause, the following read or write fails with it again.
+ */
+const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
+
+/** Dependencies for claiming a key of one cache. */
+export interface Claiming extends CacheOptions, Pick<Locks, 'lock'> {
+  readonly name: string;
+  open(name: string, options: CacheOptions): Cache;
+}
+
+/** The writes that fill one key. */
+export interface Filling<T> {
+  /** Returns the existing value as `previous`, or else the version of a new reservation. */
+  reserve(call: CallOptions): Promise<Reservation<T>>;
+  /** Stores a value if the key still has this version. Returns the newer value if there is one, else `value` as a read would. */
+  store(value: T, version: number): Promise<T>;
+}
+
+type Reservation<T> = Pick<CacheResult, 'version'> & { readonly previous?: T };
+
+interface Claim {
+  release(): Promise<unknown>;
+}
+
+export async function getOrSet<T>(
+  cache: Cache<T>,
+  claiming: Claiming,
+  filling: Filling<T>,
+  key: string,
+  make: () => T | Promise<T>,
+  options: GetOrSetOptions = {},
+): Promise<T> {
+  const { ttlMs, ...call } = options;
+  const tryClaim = claiming.volatile ? claimByEntry : claimByLock;
+  for (let pause = MIN_POLL_MS; ; pause = Math.min(2 * pause, MAX_POLL_MS)) {
+    const found = await cache.getEntry(key, call);
+    if (found !== undefined) return found.value;
+    const claim = await tryClaim(claiming, key, call);
+    if (claim === null) {
+      await new Promise((resolve) => setTimeout(resolve, pause));
+      continue;
+    }
+    try {
+      return await fill(cache, filling, key, make, call);
+    } finally {
+      await claim.release();
+    }
+  }
+}
+
+async function fill<T>(
+  cache: Cache<T>,
+  filling: Filling<T>,
+  key: string,
+  make: () => T | Promise<T>,
+  call: CallOptions,
+): Promise<T> {
+  const reservation = await filling
+    .reserve(call)
+    .catch(async (error: QuorliteError): Promise<Reservation<T>> => {
+      if (!NO_RESERVATIONS.includes(error.code)) throw error;
+      // Version 0 requires a missing key. That protects a concurrent set, but not a concurrent delete.
+      const entry = await cache.getEntry(key, call);
+      return entry ? { version: entry.version, previous: entry.value } : { version: 0 };
+    });
+  // The previous holder of the claim may have stored the value since the first read.
+  if ('previous' in reservation) return reservation.previous as T;
+  const { version } = reservation;
+  try {
+    return await filling.store(await make(), version);
+  } catch (error) {
+    // A reservation that cannot be removed expires.
+    if (version > 0) await cache.delete(key, { ...call, onlyIf: { version } }).catch(() => null);
+    throw error;
+  }
+}
+
+function claimByLock(
+  { name, lock }: Claiming,
+  key: string,
+  call: CallOptions,
+): Promise<Claim | null> {
+  const how = { ...call, ttlMs: CLAIM_MS, waitMs: 0 };
+  return lock(`cache ${name.length} ${name} ${key}`, how).catch(nullWhenHeld);
+}
+
+async function claimByEntry(
+  { name, open }: Claiming,
+  key: string,
+  call: CallOptions,
+): Promise<Claim | null> {
+  // Caches whose names differ only after 1,000 characters share claims, so they compute equal keys
+  // serially.
+  const claims = open(`quorlite.claims ${name.slice(0, 1000).toWellFormed()}`, { volatile: true });
+  const first = await claims.set(key, 0, { ...call, ttlMs: CLAIM_MS, onlyIf: 'absent' });
+  if (!first.changed) return null;
+  let held: Promise<{ readonly version: number }> = Promise.resolve(first);
+  const renewal = setInterval(() => {
+    held = held.then(async (onlyIf) => {
+      const renewed = await claims.set(key, 0, { ttlMs: CLAIM_MS, onlyIf }).catch(() => null);
+      return renewed?.changed ? renewed : onlyIf;
+    });
+  }, CLAIM_MS / 3);
+  return {
+    async release() {
+      clearInterval(renewal);
+      // A claim that cannot be removed expires.
+      await claims.delete(key, { onlyIf: await held }).catch(() => null);
+    },
+  };
+}
+
+function nullWhenHeld(error: QuorliteError): null {
+  if (error.code === 'LOCK_HELD') return null;
+  throw error;
+}

@@ -1,0 +1,33 @@
+/** The client of `db.changes()`. */
+
+import { CHANGES } from '../../../wire/modules/changes/operations.ts';
+import { checkOptions } from '../../call-options.ts';
+import type { Driver } from '../../driver.ts';
+import type { ModuleCalls } from '../../module-calls.ts';
+import type { IntegerMode } from '../../statements.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
+import type { ChangeFeed, ReadPage } from './contract.ts';
+import { follow } from './listen.ts';
+
+export type * from './contract.ts';
+
+export function createChanges(
+  { read }: ModuleCalls,
+  clock: Pick<Driver, 'pause' | 'monotonicMs'>,
+  integers: IntegerMode,
+): ChangeFeed['changes'] {
+  return (options = {}) => {
+    checkOptions('changes', options, ['tables', 'after', 'progress', 'signal']);
+    const { tables, after, signal } = options;
+    const page: ReadPage = (position, waitMs, consistency = { maxLagMs: LAG_MS }) =>
+      read(
+        { operation: CHANGES, params: [position, JSON.stringify(tables) ?? null, waitMs] },
+        { consistency, integers: 'auto', timeoutMs: waitMs + POLL_MARGIN_MS, signal },
+      );
+    const from = after === undefined ? null : String(after);
+    // Requested immediately, so that the feed starts at this call even if the loop begins later.
+    const first = page(from, 0);
+    first.catch(() => {});
+    return follow({ ...options, page, clock, integers }, from, first);
+  };
+}

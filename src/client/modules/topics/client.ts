@@ -1,0 +1,148 @@
+/** The client of pub/sub topics and consumer groups. */
+
+import type { ListOptions } from '../../../wire/module-operation.ts';
+import { checkEncoding, type EncodingOptions, readContent } from '../../../wire/modules/content.ts';
+import { EVENTS, LIST, publishCall } from '../../../wire/modules/topics/operations.ts';
+import { checkOptions } from '../../call-options.ts';
+import type { Driver } from '../../driver.ts';
+import type { ModuleCalls } from '../../module-calls.ts';
+import type { CallOptions, ReadOptions } from '../../statements.ts';
+import { LAG_MS, POLL_MARGIN_MS } from '../retry-wait.ts';
+import {
+  type ConsumeOptions,
+  consume,
+  deleteGroup,
+  type GroupEntry,
+  type GroupEvent,
+  listGroups,
+} from './consume.ts';
+import { follow, type Page, type TopicEvent } from './listen.ts';
+
+export type { TopicEvent } from './listen.ts';
+
+/** Options for `db.notify`. */
+export interface NotifyOptions extends CallOptions, EncodingOptions {}
+
+/** Options for `db.listen`. */
+export interface ListenOptions extends EncodingOptions {
+  /** The event `id` or log index to resume after, or 0 for all retained events. Default: only new events. */
+  readonly after?: string | number | undefined;
+  /** Aborts the iteration with `ABORTED`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A topic, as listed by `db.topics`. */
+export interface TopicEntry {
+  /** The topic name. */
+  readonly topic: string;
+  /** The number of retained events. */
+  readonly events: number;
+  /** The log index of the oldest retained event. */
+  readonly oldest: number;
+  /** The log index of the newest event. */
+  readonly newest: number;
+}
+
+/** The pub/sub API of a client: topics and consumer groups. */
+export interface Topics {
+  /**
+   * Publishes a `Uint8Array`, or a value that the `encoding` supports, to all subscribers of a topic. Returns the log
+   * index of the event. To publish atomically with SQL, put `{ topic, notify: value }` in a `txn`.
+   *
+   * @example
+   * await db.notify('orders', { id: 7 });
+   */
+  notify(
+    topic: string,
+    value: unknown,
+    options?: NotifyOptions,
+  ): Promise<{ readonly index: number }>;
+  /**
+   * Subscribes to a topic. Events arrive in log order, at least once. The iterator reconnects after node failures. It
+   * throws `INDEX_GONE` if events after its position have expired.
+   *
+   * @example
+   * for await (const { id, value } of db.listen<Order>('orders', { after })) await handle(value);
+   */
+  listen<T = unknown>(topic: string, options?: ListenOptions): AsyncIterableIterator<TopicEvent<T>>;
+  /** Lists topics with retained events, ordered by name. Returns up to 100 unless `limit` is set. */
+  topics(options?: ListOptions & ReadOptions): Promise<TopicEntry[]>;
+  /**
+   * Joins a consumer group, and creates it if necessary. Each event is delivered to one consumer of the group, at least
+   * once.
+   *
+   * Requesting the next event acknowledges the current one. If the consumer crashes, throws or leaves the loop before
+   * acknowledging, the event is redelivered.
+   *
+   * @example
+   * for await (const { value } of db.consume<Order>('orders', 'shipping')) await handle(value);
+   */
+  consume<T = unknown>(
+    topic: string,
+    group: string,
+    options?: ConsumeOptions,
+  ): AsyncIterableIterator<GroupEvent<T>>;
+  /** Lists consumer groups, ordered by `topic/group`. Returns up to 100 unless `limit` is set. */
+  groups(options?: ListOptions & ReadOptions): Promise<GroupEntry[]>;
+  /** Deletes a consumer group and its position. Returns false if the group does not exist. */
+  deleteGroup(topic: string, group: string, options?: CallOptions): Promise<boolean>;
+}
+
+/** Returns the decoder for the events of one subscription. Throws `BAD_REQUEST`. */
+function readerFor({ encoding }: EncodingOptions = {}): <T>(content: string | Uint8Array) => T {
+  checkEncoding(encoding);
+  return (content) => readContent(content, encoding);
+}
+
+export function createTopics(
+  calls: ModuleCalls,
+  clock: Pick<Driver, 'pause' | 'monotonicMs'>,
+): Topics {
+  const { read, write, list } = calls;
+  /**
+   * Log index of this client's last event. A later subscription must start after it, even on a
+   * lagging node.
+   */
+  let minIndex = 0;
+  return {
+    async notify(topic, value, options) {
+      const { index } = await write(
+        publishCall({ topic, notify: value, encoding: options?.encoding }),
+        options,
+      );
+      minIndex = Math.max(minIndex, index);
+      return { index };
+    },
+    listen(topic, options = {}) {
+      checkOptions('listen', options, ['after', 'encoding', 'signal']);
+      const { after, signal } = options;
+      const readContent = readerFor(options);
+      const page = (position: string | null, waitMs: number): Promise<Page> =>
+        read(
+          { operation: EVENTS, params: [topic, position, waitMs] },
+          {
+            consistency: { maxLagMs: LAG_MS },
+            minIndex: position === null ? minIndex : 0,
+            timeoutMs: waitMs + POLL_MARGIN_MS,
+            signal,
+          },
+        );
+      const from = after === undefined ? null : String(after);
+      // Requested immediately, so that the subscription starts at this call even if the loop begins
+      // later.
+      const first = page(from, 0);
+      first.catch(() => {});
+      return follow({ page, clock, signal, readContent }, from, first);
+    },
+    async *consume(topic, group, options) {
+      checkOptions('consume', options, ['after', 'ttlMs', 'maxHoldMs', 'encoding', 'signal']);
+      yield* consume({ calls, clock, readContent: readerFor(options) }, topic, group, options);
+    },
+    groups: (options) => listGroups(calls, options),
+    deleteGroup: (topic, group, options) => deleteGroup(calls, topic, group, options),
+    topics: async (options) =>
+      (await list(LIST, [], { ...options, integers: 'auto' })).map(
+        ([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }) as TopicEntry,
+      ),
+  };
+}

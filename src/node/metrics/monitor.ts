@@ -1,0 +1,82 @@
+/**
+ * The metrics of a node on a server or in a Worker: requests per protocol, syncs and applies.
+ * Browser nodes have no monitor.
+ */
+
+import type { NodeTracing, TraceParent } from '../../tracing/contract.ts';
+import type { Metric, NodeService } from '../contract.ts';
+import { Histogram } from './histogram.ts';
+import { meteredService } from './metered-service.ts';
+import { RequestMeter } from './requests.ts';
+
+/** `stream` is the protocol of `connect()`, over WebSocket or HTTP. */
+export type ProtocolName = 'embedded' | 'stream' | 'http' | 'hrana' | 'rqlite';
+
+/** The metrics and tracing of one protocol. */
+export interface MeteredEndpoint {
+  readonly meter: RequestMeter;
+  readonly traces: boolean;
+  /** Wraps a service with metrics and tracing. Without tracing, the wrapper is cached. */
+  enter(service: NodeService, parent: TraceParent): NodeService;
+}
+
+/** The part of the monitor that the replica loop reports to. */
+export type Probes = Pick<Monitor, 'applies' | 'tracing'>;
+
+export class Monitor {
+  readonly syncs: Histogram = new Histogram();
+  readonly applies: Histogram = new Histogram();
+  readonly tracing: NodeTracing | undefined;
+  readonly #monotonicMs: () => number;
+  readonly #endpoints = new Map<ProtocolName, MeteredEndpoint>();
+  readonly #sources: (() => readonly Metric[])[] = [];
+
+  constructor(monotonicMs: () => number, tracing?: NodeTracing) {
+    this.#monotonicMs = monotonicMs;
+    this.tracing = tracing;
+  }
+
+  endpoint(name: ProtocolName): MeteredEndpoint {
+    if (!this.#endpoints.has(name)) this.#endpoints.set(name, this.#createEndpoint(name));
+    return this.#endpoints.get(name)!;
+  }
+
+  #createEndpoint(name: ProtocolName): MeteredEndpoint {
+    const meter = new RequestMeter();
+    const known = new WeakMap<NodeService, NodeService>();
+    this.collect(() => meter.samples(name));
+    return {
+      meter,
+      traces: this.tracing !== undefined,
+      enter: (service, parent) => {
+        let metered = known.get(service);
+        if (!metered)
+          known.set(service, (metered = meteredService(service, meter, this.#monotonicMs)));
+        return this.tracing?.service(metered, name, parent) ?? metered;
+      },
+    };
+  }
+
+  /** Registers a source that is called on every scrape. */
+  collect(source: () => readonly Metric[]): void {
+    this.#sources.push(source);
+  }
+
+  metrics(): Metric[] {
+    return [
+      ...this.syncs.samples('quorlite_sync_duration_seconds', 'Duration of log syncs (fsync)'),
+      ...this.applies.samples('quorlite_apply_duration_seconds', 'Time to apply a log entry'),
+      ...this.#sources.flatMap((source) => source()),
+    ];
+  }
+}
+
+/** Creates a sample. Names that end in `_total` are counters, and all others gauges. */
+export function sample(
+  name: string,
+  help: string,
+  value: number,
+  labels?: Metric['labels'],
+): Metric {
+  return { name, type: name.endsWith('_total') ? 'counter' : 'gauge', help, value, labels };
+}

@@ -1,0 +1,79 @@
+/** The interface of a feature module: its records and its log operations. */
+import type { ByteReader } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import type { ModuleOperation } from '../../wire/module-operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import type { BoundValue } from '../../wire/value.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
+import type { ModuleState } from '../state-module.ts';
+import type { ModuleRecords, RecordShape } from './records.ts';
+
+/** The context of a module operation. */
+export interface OperationContext {
+  /** The entry's index; for reads, that of the last applied entry. */
+  readonly index: LogIndex;
+  /** Replicated milliseconds. */
+  readonly elapsed: number;
+  /** The leader's wall clock at `elapsed`, in milliseconds since 1970. */
+  readonly wall?: number;
+  readonly settings: ClusterSettings;
+  /**
+   * Set inside a transaction. An operation that cannot take effect must then throw, so that the
+   * whole transaction fails.
+   */
+  readonly strict: boolean;
+}
+
+export interface ModuleResult extends StatementResult {
+  /**
+   * For a read without a result yet: how long it may wait. It runs again whenever the module's
+   * records change.
+   */
+  readonly waitMs?: number | undefined;
+  /** The key of the record to wait for. Default: any record. */
+  readonly waitsFor?: string | undefined;
+  /** Whether a change warrants another run. Default: always. */
+  readonly isOver?: (() => boolean) | undefined;
+  /** For a long listing: the slices that produce the actual result. */
+  readonly scan?: Steps<StatementResult>;
+}
+
+/**
+ * Validates an operation's arguments, throwing `BAD_REQUEST`, and returns the function that runs
+ * it. That function must give the same result on every replica.
+ */
+export type Operate<V> = (
+  args: readonly BoundValue[],
+  level?: number,
+) => (
+  records: Pick<ModuleRecords<V>, 'get' | 'set' | 'size' | 'list'>,
+  at: OperationContext,
+) => ModuleResult;
+
+/** A module whose state is a `ModuleRecords`. */
+export interface RecordModule<V> extends RecordShape<V> {
+  /**
+   * The records hold secrets. Observers do not receive them, the state hash omits them, and
+   * transactions cannot call the module.
+   */
+  readonly isSecret?: boolean | undefined;
+  readonly operations: { readonly [name: string]: Operate<V> };
+}
+
+/** A module with its own store, because a map of objects would be too slow for its volume. */
+export interface StoreModule<S extends ModuleState> {
+  readonly section: string;
+  readonly isSecret?: false;
+  open(): S;
+  /** Decodes the arguments after the op code. Returns undefined to use `readParams`. */
+  readArguments(input: ByteReader, operation: ModuleOperation): BoundValue[] | undefined;
+  /** Like `Operate`, over the module's store. */
+  readonly operations: {
+    readonly [name: string]: (
+      args: readonly BoundValue[],
+    ) => (state: S, at: OperationContext) => ModuleResult;
+  };
+}
+
+export type AnyModule = RecordModule<unknown> | StoreModule<ModuleState>;

@@ -1,0 +1,350 @@
+/**
+ * Dispatches log operations and reads to the feature modules. A module's records are created on
+ * first use, so a cluster that never uses a module has neither its state nor its checkpoint
+ * section.
+ */
+
+import { must } from '../../util/assert.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { releaseOf } from '../../wire/feature-level.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import { HOLD } from '../../wire/modules/locks/fencing.ts';
+import { moduleOperation } from '../../wire/modules/operations.ts';
+import { isImport, Op, runsSql } from '../../wire/operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { type BoundValue, readParams } from '../../wire/value.ts';
+import type { Capture } from '../capture/capture.ts';
+import { publicError } from '../database/errors.ts';
+import { runTranscript } from '../interactive/replay.ts';
+import { enforceScope } from '../scope/enforce.ts';
+import type { AdmittedEntry } from '../sessions/admission.ts';
+import type { Settings } from '../settings/state.ts';
+import { runImport } from '../staging/run-import.ts';
+import type { ModuleState, StateModule } from '../state-module.ts';
+import type { Sliced } from '../time-slicing.ts';
+import { callsOf } from '../validation/well-formed.ts';
+import { cache } from './cache/state.ts';
+import { FeedWriter } from './changes/feed-writer.ts';
+import { changes } from './changes/state.ts';
+import type {
+  AnyModule,
+  ModuleResult,
+  Operate,
+  OperationContext,
+  RecordModule,
+  StoreModule,
+} from './contract.ts';
+import { andThen, KEYS_PER_STEP } from './key-paging.ts';
+import { type PendingRead, waiting } from './pending-read.ts';
+import { ModuleRecords } from './records.ts';
+import { isRestored, Staging, type StagingDeps } from './restore/staging.ts';
+import { type Pause, restore, writesPause } from './restore/state.ts';
+import { ACTING_MODULES } from './states.ts';
+import { admitScope, tokens } from './tokens.ts';
+
+export { enforceReadScope } from '../scope/enforce.ts';
+
+const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
+  isSecret ? [] : section,
+);
+/** The sections that observers receive. Sessions, idempotency keys and secrets are withheld. */
+export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...ACTING_SECTIONS];
+
+/** Modules by the names of their operations. */
+const OWNERS = new Map(
+  ACTING_MODULES.flatMap((module) =>
+    Object.keys(module.operations).map((name) => [name, module] as const),
+  ),
+);
+
+type Records = Parameters<ReturnType<Operate<unknown>>>[0];
+
+/** An operation with validated arguments, and its module. */
+interface ResolvedOperation {
+  readonly module: AnyModule;
+  readonly run: (state: ModuleState | Records, at: OperationContext) => ModuleResult;
+}
+
+/**
+ * Resolves an operation by code or name. `given` is its arguments or their encoding. Throws
+ * `BAD_REQUEST` for an unknown operation or invalid arguments, and `NOT_SUPPORTED` if it needs a
+ * higher feature level.
+ */
+function resolveOperation(
+  called: number | string,
+  given: unknown,
+  level: number,
+): ResolvedOperation {
+  const operation = moduleOperation(called);
+  if (operation === undefined) throw malformed(`operation ${called}`);
+  const { name, since } = operation;
+  if (since > level) {
+    const release = releaseOf(since);
+    throw new QuorliteError('NOT_SUPPORTED', `${name} needs ${release} on all nodes`);
+  }
+  const module = must(OWNERS.get(name));
+  let args = given;
+  if (given instanceof ByteReader) {
+    args = ('open' in module && module.readArguments(given, operation)) || readParams(given);
+    given.finish();
+  }
+  if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
+  // Only transactions call operations by name.
+  if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
+  return {
+    module,
+    run: module.operations[name]!(args as readonly BoundValue[], level) as ResolvedOperation['run'],
+  };
+}
+
+/** Validates the module operations in `body` without running them. */
+export function refuseCalls(body: Uint8Array, level: number): void {
+  if (body[0] !== Op.txn) {
+    resolveOperation(body[0]!, new ByteReader(body, 1), level);
+    return;
+  }
+  if (isImport(body[1]!) && level < 2)
+    throw new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
+  callsOf(body).forEach(({ call, sql, params }, position) => {
+    try {
+      if (call) resolveOperation(sql, params, level);
+    } catch (error) {
+      throw partError(error, sql, position);
+    }
+  });
+}
+
+/** The lock that a transaction requires has no statement position. */
+function partError(error: unknown, called: string, position: number): QuorliteError {
+  return publicError(error, called === HOLD.name ? undefined : position);
+}
+
+export class Modules {
+  readonly #settings: Pick<Settings, 'current' | 'level'>;
+  /** The state machine's list of sections. A module is appended when its records are created. */
+  readonly #all: StateModule[];
+  readonly #records = new Map<string, ModuleState>();
+  /** Absent until the change feed is turned on. */
+  #feed: FeedWriter | undefined;
+  #elapsed = 0;
+  #wall = 0;
+  #seed = 0;
+  #index: LogIndex = 0;
+  /**
+   * Imports, scopes and interactive transactions have no records, but commands reach them through
+   * this class.
+   */
+  readonly runImport: typeof runImport = runImport;
+  readonly enforceScope: typeof enforceScope = enforceScope;
+  readonly runTranscript: typeof runTranscript = runTranscript;
+  /** The replicated time of the state that readers see. */
+  seen = 0;
+  /** Results of operations in transactions, by command ordinal and position. */
+  readonly #answers = new Map<number, readonly (StatementResult | undefined)[]>();
+
+  constructor(settings: Pick<Settings, 'current' | 'level'>, all: StateModule[]) {
+    this.#settings = settings;
+    this.#all = all;
+  }
+
+  /** Undefined if no module owns the section. */
+  section(name: string): StateModule | undefined {
+    const module = ACTING_MODULES.find(({ section }) => section === name);
+    return module && this.#recordsOf(module);
+  }
+
+  /** Undefined if the module has never been used. */
+  recordsIfAny<V>(module: RecordModule<V>): ModuleRecords<V> | undefined {
+    return this.#records.get(module.section) as ModuleRecords<V> | undefined;
+  }
+
+  #recordsOf<V>(module: RecordModule<V>): ModuleRecords<V>;
+  #recordsOf<S extends ModuleState>(module: StoreModule<S>): S;
+  #recordsOf(module: AnyModule): ModuleState;
+  #recordsOf(module: AnyModule): ModuleState {
+    const known = this.#records.get(module.section);
+    if (known !== undefined) return known;
+    const created = 'open' in module ? module.open() : new ModuleRecords(module);
+    created.begin(this.#elapsed, this.#seed);
+    this.#records.set(module.section, created);
+    this.#all.push(created);
+    return created;
+  }
+
+  /** The change capture for the entries after `index`; undefined while the feed is off. */
+  capture(index: LogIndex): Capture | undefined {
+    const { current } = this.#settings;
+    if (current.changeMs > 0 || this.#feed !== undefined) {
+      this.#feed = new FeedWriter(this.#recordsOf(changes), current, index);
+    }
+    return this.#feed?.capture;
+  }
+
+  // The lifecycle of an entry.
+
+  /** The tables of a command's scope. Throws `UNAUTHENTICATED`. */
+  admitScope(scope: string, elapsed: number): string {
+    return admitScope(this.recordsIfAny(tokens), scope, elapsed);
+  }
+
+  begin(elapsed: number, index: LogIndex, seed: Uint8Array, wall: number = 0): void {
+    this.#wall = wall;
+    this.#seed = crc32c(seed) | 0;
+    this.#elapsed = elapsed;
+    this.#index = index;
+    for (const records of this.#records.values()) records.begin(elapsed, this.#seed);
+  }
+
+  /** Called before the entry's commands run or rerun. */
+  restart(): void {
+    this.#answers.clear();
+    for (const records of this.#records.values()) records.restart();
+  }
+
+  /**
+   * Runs a command that is a single operation. If it throws, the caller must call `settle(false)`.
+   */
+  run(body: ByteReader): StatementResult {
+    const result = this.#perform(body.u8(), body, false);
+    this.settle(true);
+    return result;
+  }
+
+  /**
+   * Runs the module operations of a transaction, and throws the first error. Call `settle` after
+   * its SQL has run.
+   */
+  prepare(ordinal: number, body: Uint8Array): void {
+    const answers = callsOf(body).map(({ call, sql, params }, position) => {
+      try {
+        return call && this.#perform(sql, params, true);
+      } catch (error) {
+        throw partError(error, sql, position);
+      }
+    });
+    this.#answers.set(ordinal, answers);
+  }
+
+  #perform(called: number | string, args: unknown, strict: boolean): StatementResult {
+    const { current: settings, level } = this.#settings;
+    const { module, run } = resolveOperation(called, args, level);
+    const moment = {
+      index: this.#index,
+      elapsed: this.#elapsed,
+      wall: this.#wall,
+      settings,
+      strict,
+    };
+    return run(this.#recordsOf(module), moment);
+  }
+
+  answersOf(ordinal: number): readonly (StatementResult | undefined)[] {
+    return this.#answers.get(ordinal) ?? [];
+  }
+
+  /** Ends a command. Its changes stay only if it succeeded. */
+  settle(ok: boolean): void {
+    for (const records of this.#records.values()) records.settle(ok);
+  }
+
+  /** The restore in progress, including this entry's changes to it. */
+  get pause(): Pause | undefined {
+    return this.recordsIfAny(restore)?.get('');
+  }
+
+  /**
+   * The error for an operation during a restore; undefined if it changes nothing that is being
+   * restored.
+   */
+  refusal(code: number): QuorliteError | undefined {
+    const module = OWNERS.get(moduleOperation(code)?.name ?? '');
+    return runsSql(code, this.#settings.level) || isRestored(module?.section)
+      ? writesPause()
+      : undefined;
+  }
+
+  /** Advances the restore in progress, after the entry's commands have run. */
+  *restore(entry: AdmittedEntry, host: StagingDeps): Sliced<void> {
+    const caches = this.#recordsOf(cache);
+    yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
+    this.settle(true);
+  }
+
+  /** Commits the entry. `wall` is its timestamp in the change feed. */
+  commit(wall: number = 0): void {
+    this.#feed?.append(this.#index, wall, this.#elapsed);
+    if (this.#answers.size > 0) this.#answers.clear();
+    this.seen = this.#elapsed;
+    for (const records of this.#records.values()) records.commit(this.#settings.current);
+  }
+
+  nextExpiry(): number {
+    const { current } = this.#settings;
+    let next = Infinity;
+    for (const records of this.#records.values())
+      next = Math.min(next, records.nextExpiry(current));
+    return next;
+  }
+
+  // Reads, digests and metrics.
+
+  /** Runs a read on the state at `index`. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */
+  read(
+    name: string,
+    args: unknown,
+    index: LogIndex,
+    wall: number,
+  ): StatementResult & {
+    readonly pending?: PendingRead | undefined;
+    readonly scan?: Steps<StatementResult>;
+  } {
+    const { current: settings, level } = this.#settings;
+    if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
+    const { module, run } = resolveOperation(name, args, level);
+    const moment = { index, elapsed: this.seen, wall, settings, strict: false };
+    if ('open' in module) return run(this.#recordsOf(module), moment);
+    const records = this.#recordsOf(module);
+    let long: Steps<[string, unknown][]> | undefined;
+    const seen: Records = {
+      size: records.committedSize,
+      get: (key: string) => records.committed(key, this.seen),
+      set: () => {},
+      list(prefix, after, most, now) {
+        if (records.committedSize <= KEYS_PER_STEP) return records.list(prefix, after, most, now);
+        long = records.scan([prefix, after, most], now);
+        return [];
+      },
+    };
+    const result = run(seen, moment);
+    // An operation lists at most once. It runs again when the long listing is complete.
+    if (long)
+      return {
+        ...result,
+        scan: andThen(long, (found) => run({ ...seen, list: () => found }, moment)),
+      };
+    return result.waitMs === undefined ? result : waiting(module.section, records, result);
+  }
+
+  /** Looks up a key of a durable cache without building rows. Null if it is absent. */
+  peek(name: string, key: string): string | Uint8Array | null {
+    const caches = this.#recordsOf(cache);
+    return caches.lookups.peek(caches.seenAt(this.seen), name, key);
+  }
+
+  /** Checksum of all records, '' when there are none. */
+  digest(): string {
+    let digest = '';
+    for (const section of ACTING_SECTIONS) {
+      const records = this.#records.get(section);
+      if (records?.isEmpty === false) digest += `+${section}:${records.digest.toString(16)}`;
+    }
+    return digest;
+  }
+
+  stats(): { readonly [name: string]: number } {
+    return Object.assign({}, ...Array.from(this.#records.values(), (records) => records.stats()));
+  }
+}

@@ -1,0 +1,33 @@
+/**
+ * After a restore, preserves the numbers that must never decrease (fencing tokens, versions of
+ * volatile caches), and restarts the change feed.
+ */
+
+import type { LogIndex } from '../../../wire/entry.ts';
+import { emptySegment, HEAD } from '../changes/segments.ts';
+import { changes } from '../changes/state.ts';
+import type { RecordModule } from '../contract.ts';
+import { locks } from '../locks.ts';
+import type { ModuleRecords } from '../records.ts';
+import { epochs, NO_EPOCH } from '../volatile.ts';
+
+export type RecordsOf = <V>(module: RecordModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
+
+/** Makes fencing tokens, and versions in later volatile epochs, continue above `floor`. */
+export function raiseFences(recordsOf: RecordsOf, floor: number): void {
+  const tokens = recordsOf(locks);
+  tokens.set('', Math.max(floor, (tokens.get('') as number | undefined) ?? 0));
+  const [number, first, ceiling, ...founders] = recordsOf(epochs).get('') ?? NO_EPOCH;
+  recordsOf(epochs).set('', [number, first, Math.max(floor, ceiling), ...founders]);
+}
+
+/**
+ * Restarts the feed after `index`. Earlier listeners get `INDEX_GONE`, and must read the tables
+ * again.
+ */
+export function restartFeed(recordsOf: RecordsOf, index: LogIndex): void {
+  const head = recordsOf(changes).get(HEAD);
+  if (!head?.index) return;
+  const { number } = head;
+  recordsOf(changes).set(HEAD, emptySegment({ index, part: 0, number, floor: number, endsAt: 0 }));
+}

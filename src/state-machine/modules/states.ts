@@ -1,0 +1,25 @@
+/** Registry of the modules that the state machine runs. */
+
+import { cache } from './cache/state.ts';
+import { changes } from './changes/state.ts';
+import type { AnyModule } from './contract.ts';
+import { counters } from './counters.ts';
+import { locks } from './locks.ts';
+import { restore } from './restore/state.ts';
+import { tokens } from './tokens.ts';
+import { topics } from './topics/state.ts';
+import { epochs } from './volatile.ts';
+import { webhooks } from './webhooks.ts';
+
+/** The cast erases each module's record type. */
+export const ACTING_MODULES: readonly AnyModule[] = [
+  counters,
+  cache,
+  epochs,
+  locks,
+  topics,
+  changes,
+  webhooks,
+  tokens,
+  restore,
+] as unknown as AnyModule[];

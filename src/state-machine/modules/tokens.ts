@@ -1,0 +1,145 @@
+/**
+ * Tokens in the state machine. Only a verifier is stored, which does not suffice to authenticate.
+ */
+
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { type Grant, readGrant } from '../../wire/access/grant.ts';
+import { tablesPart } from '../../wire/access/scope.ts';
+import { readJsonText } from '../../wire/json-text.ts';
+import { CREATE, LIST, REVOKE } from '../../wire/modules/tokens.ts';
+import type { BoundValue } from '../../wire/value.ts';
+import { integerIn, listIn } from './arguments.ts';
+import type { ModuleResult, Operate, RecordModule } from './contract.ts';
+import type { ModuleRecords } from './records.ts';
+
+const TOKEN_VERSION = 1;
+const MAX_TOKENS = 10_000;
+/** A hundred years. */
+const MAX_TTL_MS = 36_500 * 86_400_000;
+const VERIFIER_BYTES = 64;
+/** Each token is stored twice: under its id, and under its name with this prefix. */
+const BY_NAME = '=';
+
+/** Immutable. */
+export interface StoredToken {
+  readonly name: string;
+  readonly id: string;
+  readonly grant: Grant;
+  /** Unix milliseconds, by the leader's wall clock. */
+  readonly createdAt: number;
+  readonly expiresAt: number | null;
+  /** The expiry time on the replicated clock, which wall-clock changes do not affect. */
+  readonly endsAt: number;
+  readonly verifier: Uint8Array;
+}
+
+const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null], level) => {
+  const name = nameIn(named);
+  const isId = typeof id === 'string' && /^[\da-f]{12}$/.test(id);
+  if (!isId || !(keys instanceof Uint8Array) || keys.length !== VERIFIER_BYTES) {
+    throw badRequest('a token needs its id and its verifier');
+  }
+  const grant = readGrant(parsed(json), level);
+  const ttlMs = ttl === null ? Infinity : integerIn(ttl, 'ttlMs', 1, MAX_TTL_MS);
+  return (records, { elapsed, wall = 0 }) => {
+    if (records.get(BY_NAME + name) ?? records.get(id)) {
+      throw new QuorliteError('CONFLICT', `there is a token named ${name} already`, {
+        retryable: false,
+        hint: 'revoke it, or choose another name',
+      });
+    }
+    if (records.size >= 2 * MAX_TOKENS) {
+      throw badRequest(`a cluster has up to ${MAX_TOKENS} tokens: revoke some, or use JWTs`);
+    }
+    const createdAt = Math.floor(wall);
+    const expiresAt = ttl === null ? null : createdAt + ttlMs;
+    const verifier = new Uint8Array(keys);
+    const token = { name, id, grant, createdAt, expiresAt, endsAt: elapsed + ttlMs, verifier };
+    records.set(id, token);
+    records.set(BY_NAME + name, token);
+    return result(entryOf(token));
+  };
+};
+
+const revoke: Operate<StoredToken> = ([name]) => {
+  const key = BY_NAME + nameIn(name);
+  return (records) => {
+    const token = records.get(key);
+    if (token !== undefined) for (const each of [key, token.id]) records.set(each, null);
+    return result(token !== undefined);
+  };
+};
+
+const list: Operate<StoredToken> = (args) => {
+  const [prefix, after, limit] = listIn(args);
+  return (records, { elapsed }) => {
+    const found = records.list(BY_NAME + prefix, BY_NAME + after, limit, elapsed);
+    return result(found.map(([, token]) => entryOf(token)));
+  };
+};
+
+/** The error omits the name, which may be a plaintext token passed by mistake. */
+function nameIn(name: BoundValue | undefined): string {
+  if (typeof name === 'string' && /^(?!qlt_)\w[\w.@-]{0,63}$/.test(name)) return name;
+  throw badRequest(
+    'the name of a token has 1 to 64 of A-Z a-z 0-9 _ . @ -, and is not the token itself',
+  );
+}
+
+function parsed(json: BoundValue | undefined): unknown {
+  try {
+    return JSON.parse(json as string);
+  } catch {
+    return null;
+  }
+}
+
+function entryOf({ name, id, grant, createdAt, expiresAt }: StoredToken): object {
+  return { name, id, ...grant, createdAt, expiresAt };
+}
+
+function result(value: unknown): ModuleResult {
+  const columns = [{ name: 'json', decltype: 'TEXT' }];
+  return { rowsAffected: 0, lastInsertRowid: 0, columns, rows: [[JSON.stringify(value)]] };
+}
+
+export function tokenEnded(): QuorliteError {
+  return new QuorliteError('UNAUTHENTICATED', 'the token was revoked or has expired');
+}
+
+/**
+ * Returns the table part of a command's scope. Throws `UNAUTHENTICATED` if its token became invalid
+ * before the entry.
+ */
+export function admitScope(
+  records: ModuleRecords<StoredToken> | undefined,
+  scope: string,
+  elapsed: number,
+): string {
+  const tables = tablesPart(scope);
+  const id = scope.slice(0, scope.length - tables.length);
+  if (id !== '' && records?.committed(id, elapsed) === undefined) throw tokenEnded();
+  return tables;
+}
+
+export const tokens: RecordModule<StoredToken> = {
+  section: 'tokens',
+  isSecret: true,
+  write(out, { verifier, endsAt, ...rest }) {
+    out.u8(TOKEN_VERSION);
+    out.text(JSON.stringify(rest));
+    out.f64(endsAt);
+    out.raw(verifier);
+  },
+  read(input) {
+    const version = input.u8();
+    if (version !== TOKEN_VERSION) {
+      throw new QuorliteError('CORRUPT', `a token has the unknown format version ${version}`);
+    }
+    const rest = readJsonText<StoredToken>(input);
+    return { ...rest, endsAt: input.f64(), verifier: new Uint8Array(input.raw(VERIFIER_BYTES)) };
+  },
+  endsAt: ({ endsAt }) => endsAt,
+  stats: (records) => ({ tokens: Math.ceil(records / 2) }),
+  operations: { [CREATE.name]: create, [REVOKE.name]: revoke, [LIST.name]: list },
+};

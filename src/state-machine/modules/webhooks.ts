@@ -1,0 +1,231 @@
+/** Webhooks in the state machine: their configuration and delivery position. */
+
+import { decodeBase64 } from '../../util/base64.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { readJsonText } from '../../wire/json-text.ts';
+import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
+import type { BoundValue } from '../../wire/value.ts';
+import { integerIn, textIn } from './arguments.ts';
+import { feedIsOff, tablesIn } from './changes/state.ts';
+import type { ModuleResult, Operate, RecordModule } from './contract.ts';
+import { positionIn } from './topics/reads.ts';
+
+const WEBHOOK_VERSION = 1;
+/** Each may have a request in flight on the leader. */
+export const MAX_WEBHOOKS = 64;
+/** Runtimes parse URLs differently, so replicas must not use `URL`. */
+const URL_FORM = /^(https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?)(?:[/?][!-~]*)?$/i;
+const SECRET_FORM =
+  /^(?:whsec_(?:[a-zA-Z\d+/]{4}){6,}(?:[a-zA-Z\d+/]{2}==|[a-zA-Z\d+/]{3}=)?|(?!whsec_).{16,})$/;
+/** Prefix of a Base64-encoded secret. */
+export const SECRET_PREFIX = 'whsec_';
+/** Standard Webhooks recommends bodies under 20 kB. */
+const DEFAULT_BODY_BYTES = 20_000;
+const DAY_MS = 86_400_000;
+/**
+ * The error that disables a webhook. Being disabled is no separate field, so that it also works at
+ * level 2.
+ */
+export const GONE = 'status 410: disabled until the webhook is set or updated';
+
+/** Immutable. The optional fields exist from level 3. */
+export interface Webhook {
+  readonly url: string;
+  readonly secret: string;
+  readonly tables: readonly string[] | null;
+  /** The receiver has accepted all events up to this position. */
+  readonly after: string;
+  /** Index of the entry that last set it or moved its position. Message ids contain it. */
+  readonly setAt: number;
+  /** Index of the last `UPDATE` since it was set. */
+  readonly updatedAt?: number;
+  /** Index of the entry that last changed it. A delivery report counts only if it names this. */
+  readonly turn: number;
+  /** Failures since the last success, and the last error. */
+  readonly failures: number;
+  readonly error: string | null;
+  /** The wall-clock time before which the receiver must not be called. */
+  readonly retryAt?: number | undefined;
+  /** The secret before the last rotation, which also signs requests until this wall-clock time. */
+  readonly previous?: { readonly secret: string; readonly until: number } | undefined;
+  /** Absent if the webhook was created at level 2: smaller bodies would lower its throughput. */
+  readonly maxBodyBytes?: number | undefined;
+  /** Its messages contain the cluster id. From level 4. */
+  readonly namesCluster?: true;
+}
+
+/**
+ * The fields for a change after which no earlier message is retried. Only then may the form of
+ * message ids change, because a retry must have the id that an older release gave it.
+ */
+function nextMessage(level: number): Pick<Webhook, 'namesCluster'> {
+  return level >= 4 ? { namesCluster: true } : {};
+}
+
+const set: Operate<Webhook> = ([name, given, key, named = null, from = null], level = 2) => {
+  const id = nameIn(name);
+  const url = textIn(given, 'url', 2048);
+  const secret = textIn(key, 'secret', 512);
+  if (!URL_FORM.test(url)) {
+    throw badRequest('url is an http or https address in ASCII, without user and password');
+  }
+  if (!SECRET_FORM.test(secret)) {
+    throw badRequest(
+      'secret is a text of 16 characters or more, or whsec_ and 18 bytes or more in base64',
+    );
+  }
+  if (level >= 3 && secret.startsWith(SECRET_PREFIX) && keyOf(secret) === null) {
+    throw badRequest('secret has invalid base64 after whsec_');
+  }
+  const tables = tablesIn(named);
+  positionIn(from);
+  return (records, { index, settings }) => {
+    if (settings.changeMs === 0) throw feedIsOff();
+    const old = records.get(id);
+    if (old === undefined && records.size >= MAX_WEBHOOKS) {
+      throw badRequest(`a cluster has up to ${MAX_WEBHOOKS} webhooks: delete one first`);
+    }
+    // Writes that were sent after this one may share its entry.
+    const after = (from as string | null) ?? old?.after ?? String(index - 1);
+    const fresh = { setAt: index, turn: index, failures: 0, error: null, ...nextMessage(level) };
+    const kept = level >= 3 && {
+      // Applications call `set` at every start, which must not end a rotation.
+      previous: old?.secret === secret ? old.previous : undefined,
+      maxBodyBytes: old === undefined ? DEFAULT_BODY_BYTES : old.maxBodyBytes,
+    };
+    records.set(id, { url, secret, tables: tables && [...tables], after, ...fresh, ...kept });
+    return affected(true);
+  };
+};
+
+const update: Operate<Webhook> = (
+  [name, key = null, overlap = null, from = null, bytes = null],
+  level = 3,
+) => {
+  const id = nameIn(name);
+  const secret = key === null ? null : standardSecretIn(key);
+  if (secret === null && overlap !== null) throw badRequest('overlapMs needs a secret');
+  const overlapMs = integerIn(overlap ?? DAY_MS, 'overlapMs', 0, 30 * DAY_MS);
+  positionIn(from);
+  const maxBodyBytes = bytes === null ? null : integerIn(bytes, 'maxBodyBytes', 1000, 2 ** 24);
+  return (records, { index, wall = 0 }) => {
+    const old = records.get(id);
+    if (old === undefined) throw new QuorliteError('NOT_FOUND', `there is no webhook "${id}"`);
+    // Repeating a rotation changes only how long the previous secret is used.
+    const former = secret === old.secret ? old.previous?.secret : old.secret;
+    const previous =
+      former && overlapMs > 0 ? { secret: former, until: wall + overlapMs } : undefined;
+    records.set(id, {
+      ...old,
+      ...(secret !== null && { secret, previous }),
+      ...(from !== null && { after: from as string, setAt: index, ...nextMessage(level) }),
+      ...(maxBodyBytes !== null && { maxBodyBytes }),
+      updatedAt: index,
+      turn: index,
+      failures: 0,
+      error: null,
+      retryAt: undefined,
+    });
+    return affected(true);
+  };
+};
+
+const remove: Operate<Webhook> = ([name]) => {
+  const id = nameIn(name);
+  return (records) => {
+    const isThere = records.get(id) !== undefined;
+    if (isThere) records.set(id, null);
+    return affected(isThere);
+  };
+};
+
+const list: Operate<Webhook> =
+  (_args, level = 2) =>
+  (records, { wall = 0 }) => {
+    const entries = records.list('', '', MAX_WEBHOOKS, 0).map(([name, webhook]) => {
+      const { url, tables, after, failures, error } = webhook;
+      // Only the origin is listed, because many services put a token in the path.
+      const entry = { name, origin: URL_FORM.exec(url)![1], tables, after, failures, error };
+      if (level < 3) return entry;
+      return {
+        ...entry,
+        disabled: error === GONE,
+        retryAt: webhook.retryAt ?? null,
+        rotatingUntil: previousAt(webhook, wall)?.until ?? null,
+        maxBodyBytes: webhook.maxBodyBytes ?? null,
+      };
+    });
+    const columns = [{ name: 'webhooks', decltype: 'TEXT' }];
+    return { ...affected(false), columns, rows: [[JSON.stringify(entries)]] };
+  };
+
+const tried: Operate<Webhook> = ([name, turn, reached, problem = null, time = null], level = 2) => {
+  const id = nameIn(name);
+  positionIn(reached ?? '');
+  const error = problem === null ? null : textIn(problem, 'what went wrong', 200);
+  const retryAt =
+    level < 3 || time === null ? undefined : integerIn(time, 'retryAt', 0, Number.MAX_SAFE_INTEGER);
+  return (records, { index, wall = 0 }) => {
+    const old = records.get(id);
+    if (old === undefined || old.turn !== turn) return affected(false);
+    const failures = error === null ? 0 : old.failures + 1;
+    const timed = level >= 3 && { retryAt, previous: previousAt(old, wall) };
+    const next = { after: reached as string, ...(error === null && nextMessage(level)) };
+    records.set(id, { ...old, ...next, turn: index, failures, error, ...timed });
+    return affected(true);
+  };
+};
+
+/** The previous secret, while it is in use. */
+export function previousAt(
+  { previous }: Pick<Webhook, 'previous'>,
+  wallMs: number,
+): Webhook['previous'] {
+  return previous && wallMs < previous.until ? previous : undefined;
+}
+
+function keyOf(secret: string): Uint8Array | null {
+  return decodeBase64(secret.slice(SECRET_PREFIX.length));
+}
+
+/** Accepts only the form of the specification, which all of its libraries can read. */
+function standardSecretIn(given: BoundValue): string {
+  const isEncoded =
+    typeof given === 'string' &&
+    given.startsWith(SECRET_PREFIX) &&
+    given.length <= 512 &&
+    SECRET_FORM.test(given);
+  const bytes = (isEncoded && keyOf(given)?.length) || 0;
+  if (bytes >= 24 && bytes <= 64) return given as string;
+  throw badRequest('secret must be whsec_ followed by 24 to 64 random bytes in padded base64');
+}
+
+function nameIn(name: Parameters<typeof textIn>[0]): string {
+  return textIn(name, 'the name of a webhook', 128);
+}
+
+function affected(any: boolean): ModuleResult {
+  return { rowsAffected: Number(any), lastInsertRowid: 0 };
+}
+
+export const webhooks: RecordModule<Webhook> = {
+  section: 'webhooks',
+  isSecret: true,
+  write(out, webhook) {
+    out.u8(WEBHOOK_VERSION);
+    out.text(JSON.stringify(webhook));
+  },
+  read(input) {
+    const version = input.u8();
+    if (version === WEBHOOK_VERSION) return readJsonText(input);
+    throw new QuorliteError('CORRUPT', `a webhook has the unknown format version ${version}`);
+  },
+  endsAt: () => Infinity,
+  operations: {
+    [SET.name]: set,
+    [DELETE.name]: remove,
+    [LIST.name]: list,
+    [TRIED.name]: tried,
+    [UPDATE.name]: update,
+  },
+};

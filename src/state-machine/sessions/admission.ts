@@ -1,0 +1,352 @@
+/**
+ * Admission: classifies each command of a log entry as new, a retry or refused, before the database
+ * runs it. The results are stored in parallel arrays, indexed by the command's ordinal and reused
+ * for every entry.
+ */
+
+import { QuorliteError } from '../../util/error.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import {
+  type BatchHeader,
+  CommandReader,
+  type LongRun,
+  type Resolution,
+  readBatchHeader,
+} from '../../wire/command.ts';
+import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
+import {
+  decodeOperation,
+  FIRST_MODULE_CODE,
+  FLAG_REPEATS_SQL,
+  hasCalls,
+  Op,
+  runsSql,
+} from '../../wire/operation.ts';
+import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
+import type { Settings } from '../settings/state.ts';
+import { isDeferred, isPostponed, postponed } from './deferral.ts';
+import type { KeyRecord, Keys } from './idempotency-keys.ts';
+import type { Session, Sessions, Slot } from './sessions.ts';
+
+/** Minimum size of a command: three varints, flags and length. */
+const COMMAND_BYTES = 8;
+
+const NO_INPUT = new ByteReader(new Uint8Array(0));
+/** Placeholder for an unused slot. */
+const NO_OUTCOME: CommandOutcome = { ok: true, index: 0, result: { type: 'done' } };
+
+export const Verdict = {
+  /** The database runs it. */
+  run: 0,
+  /** `outcomes` has its outcome, which is retained for retries. */
+  answered: 1,
+  /** `outcomes` has its error, which is not retained: the command may be sent again. */
+  refused: 2,
+  /** `outcomes` has the outcome of an earlier entry. */
+  duplicate: 3,
+  /** It repeats an earlier command of this entry, given by `originals`. */
+  repeated: 4,
+} as const;
+
+/** The result of admission, as the database needs it. */
+export interface AdmittedEntry {
+  readonly header: BatchHeader;
+  /** Set if the entry's only command is a long one. */
+  readonly long: LongRun | null;
+  /** The entry's record. */
+  readonly input: ByteReader;
+  readonly count: number;
+  /** Number of commands that run SQL. */
+  readonly runs: number;
+  /** Number of commands with module operations, alone or in a transaction. */
+  readonly calls: number;
+  readonly verdicts: readonly number[];
+  /** Start and end offsets of each command's operation. */
+  readonly starts: readonly number[];
+  readonly ends: readonly number[];
+  /**
+   * Offset of the SQL of an `execute`, which may be in an earlier command; 0 for other operations.
+   */
+  readonly texts: readonly number[];
+  /** The tables that each command may touch (`wire/access/scope.ts`); '' for all. */
+  readonly scopes: readonly string[];
+  /** Written by the code that runs each command. */
+  readonly outcomes: CommandOutcome[];
+  hasCalls(start: number): boolean;
+}
+
+/**
+ * Called for each command of an applied entry, in order. `ordinal` counts from 0. `duplicate` means
+ * that the outcome is that of an earlier attempt.
+ */
+export type OutcomeListener = (
+  ordinal: number,
+  outcome: CommandOutcome,
+  duplicate: boolean,
+) => void;
+
+interface AdmissionDeps {
+  readonly sessions: Sessions;
+  readonly keys: Keys;
+  readonly settings: Settings;
+  /** Returns the modules. Needed only for commands with a scope. */
+  acting?(): { admitScope(scope: string, elapsed: number): string };
+}
+
+export class Admission implements AdmittedEntry {
+  header: BatchHeader = { wall: 0, elapsed: 0, seed: new Uint8Array(0), count: 0 };
+  long: LongRun | null = null;
+  input: ByteReader = NO_INPUT;
+  count = 0;
+  runs = 0;
+  calls = 0;
+  /** Number of commands without effect: retries and refusals. */
+  skips = 0;
+  /** Set while writes pause for a restore. */
+  pause: { refusal(code: number): QuorliteError | undefined } | null = null;
+  readonly verdicts: number[] = [];
+  readonly starts: number[] = [];
+  readonly ends: number[] = [];
+  readonly texts: number[] = [];
+  readonly scopes: string[] = [];
+  readonly outcomes: CommandOutcome[] = [];
+  readonly originals: number[] = [];
+  readonly #sessions: (Session | null)[] = [];
+  readonly #sequences: number[] = [];
+  readonly #keys: (KeyRecord | null)[] = [];
+  readonly #deps: AdmissionDeps;
+  readonly #command = new CommandReader();
+  #elapsed = 0;
+  #index: LogIndex = 0;
+
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
+  }
+
+  /** Reads the entry's header. Returns false if it is malformed, so that nothing can be applied. */
+  open({ bytes, index }: Pick<Entry, 'bytes' | 'index'>): boolean {
+    this.input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
+    this.#index = index;
+    this.count = 0;
+    this.long = null;
+    this.runs = 0;
+    this.calls = 0;
+    this.skips = 0;
+    try {
+      this.header = readBatchHeader(this.input);
+    } catch {
+      return false;
+    }
+    return this.header.count * COMMAND_BYTES <= bytes.length;
+  }
+
+  /** `elapsed` is the entry's replicated time. */
+  admitAll(elapsed: number): void {
+    this.#elapsed = elapsed;
+    const { count } = this.header;
+    const { input } = this;
+    const command = this.#command;
+    // Offset of the latest SQL string. Later commands may refer to it even if its own command does not run.
+    let textAt = 0;
+    for (let ordinal = 0; ordinal < count; ordinal++) {
+      this.#sessions[ordinal] = null;
+      this.#keys[ordinal] = null;
+      try {
+        command.next(input);
+        if (command.extras !== undefined) this.#checkExtras(command.extras.resolution);
+      } catch (error) {
+        if (!(error instanceof QuorliteError)) throw error;
+        // The framing is broken, so the remaining commands cannot be delimited. No client can cause this.
+        for (; ordinal < count; ordinal++)
+          this.#refuse(ordinal, malformed('a command of this entry is cut off'));
+        break;
+      }
+      const { start } = command;
+      const isExecute = input.bytes[start] === Op.execute;
+      if (isExecute && (input.bytes[start + 1]! & FLAG_REPEATS_SQL) === 0) textAt = start + 2;
+      this.starts[ordinal] = start;
+      this.texts[ordinal] = isExecute ? textAt : 0;
+      this.ends[ordinal] = input.at;
+      this.#admit(ordinal, command);
+    }
+    this.count = count;
+  }
+
+  #checkExtras(resolution: Resolution | undefined): void {
+    if (this.#deps.settings.level < 3) throw malformed('command flags');
+    if (resolution === undefined || 'error' in resolution) return;
+    if (this.header.count !== 1) throw malformed('a long command that is not alone');
+    this.long = resolution;
+  }
+
+  #admit(
+    ordinal: number,
+    { session: id, sequence, acknowledged, key, scope, extras }: Readonly<CommandReader>,
+  ): void {
+    const op = this.input.bytes[this.starts[ordinal]!]!;
+    const paused = this.pause?.refusal(op);
+    const resolution = extras?.resolution;
+    let session: Session | undefined;
+    let slot: Slot;
+    try {
+      if (id !== 0) {
+        session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
+        slot = session.at(sequence);
+        if (slot !== undefined && !mayReplace(slot, resolution)) {
+          this.#markRetry(ordinal, slot);
+          return;
+        }
+        this.#sessions[ordinal] = session;
+        this.#sequences[ordinal] = sequence;
+      }
+      const record = key && this.#deps.keys.find(key);
+      if (record !== undefined && !mayReplace(record.outcome, resolution)) {
+        this.#markRetry(ordinal, record.outcome);
+        return;
+      }
+      const mayWait =
+        session &&
+        session.unresolvedFrom < sequence &&
+        runsSql(op, this.#deps.settings.level) &&
+        !resolution;
+      if (mayWait && session!.hasUnresolvedBefore(sequence)) throw postponed();
+      this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
+      // During a pause the key stays free for another try. The session retains the refusal, because
+      // a duplicate may still be in flight.
+      if (key && !paused) this.#keys[ordinal] = this.#deps.keys.add(key, this.#elapsed, ordinal);
+    } catch (error) {
+      this.#refuse(ordinal, asOutcomeError(error));
+      return;
+    }
+    if (session && (slot || resolution))
+      this.#deps.sessions.clear(session, sequence, resolution !== undefined);
+    session?.set(sequence, ordinal);
+    const error = resolution && 'error' in resolution ? resolution.error : paused;
+    if (error) {
+      this.verdicts[ordinal] = Verdict.answered;
+      this.outcomes[ordinal] = { ok: false, index: this.#index, error };
+    } else this.#route(ordinal);
+  }
+
+  /** `known` is the outcome from an earlier entry, or the ordinal of the original in this one. */
+  #markRetry(ordinal: number, known: CommandOutcome | number): void {
+    this.skips++;
+    if (typeof known === 'number') {
+      this.verdicts[ordinal] = Verdict.repeated;
+      this.originals[ordinal] = known;
+    } else {
+      this.verdicts[ordinal] = Verdict.duplicate;
+      this.outcomes[ordinal] = known;
+    }
+  }
+
+  /** The error is not retained, so the same command may succeed later. */
+  #refuse(ordinal: number, error: QuorliteError): void {
+    this.skips++;
+    this.verdicts[ordinal] = Verdict.refused;
+    this.outcomes[ordinal] = { ok: false, index: this.#index, error };
+    this.#sessions[ordinal] = null;
+    this.#keys[ordinal] = null;
+  }
+
+  /** Marks a new command for the database, or performs it if it needs neither SQL nor a module. */
+  #route(ordinal: number): void {
+    const { bytes } = this.input;
+    const start = this.starts[ordinal]!;
+    const op = bytes[start]!;
+    if (runsSql(op, this.#deps.settings.level)) {
+      this.verdicts[ordinal] = Verdict.run;
+      this.runs++;
+      if (op === Op.txn && this.hasCalls(start)) this.calls++;
+      return;
+    }
+    if (this.hasCalls(start)) {
+      this.verdicts[ordinal] = Verdict.run;
+      this.calls++;
+      return;
+    }
+    this.verdicts[ordinal] = Verdict.answered;
+    const index = this.#index;
+    try {
+      const result = this.#perform(bytes.subarray(start, this.ends[ordinal]));
+      this.outcomes[ordinal] = { ok: true, index, result };
+    } catch (error) {
+      this.outcomes[ordinal] = { ok: false, index, error: asOutcomeError(error) };
+    }
+  }
+
+  /**
+   * Whether the operation at `start` is or contains a module operation. Always false below level 2.
+   */
+  hasCalls(start: number): boolean {
+    return this.#deps.settings.level > 1 && hasCalls(this.input.bytes, start);
+  }
+
+  /** Performs an operation on sessions or settings. New settings take effect after this entry. */
+  #perform(body: Uint8Array): OperationResult {
+    if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload)
+      throw malformed(`operation ${body[0]}`);
+    const operation = decodeOperation(body);
+    const { sessions, settings } = this.#deps;
+    switch (operation.op) {
+      case 'openSession':
+        sessions.open(operation.session, this.#elapsed);
+        return { type: 'done' };
+      case 'closeSession':
+        sessions.close(operation.session);
+        return { type: 'done' };
+      case 'settings':
+        return { type: 'settings', settings: settings.patch(operation.patch) };
+      case 'tick':
+        // Expiry has already run, at the start of the entry.
+        return { type: 'done' };
+      case 'execute':
+      case 'txn':
+      case 'batch':
+      case 'migrate':
+      case 'upload':
+      case 'call':
+        throw new Error(`${operation.op} is not performed here`);
+    }
+  }
+
+  /** Retains the outcomes of new commands for retries, and fills in those of repeated ones. */
+  settle(): void {
+    const { sessions, keys } = this.#deps;
+    for (let ordinal = 0; ordinal < this.count; ordinal++) {
+      const verdict = this.verdicts[ordinal]!;
+      if (verdict === Verdict.repeated) {
+        this.outcomes[ordinal] = this.outcomes[this.originals[ordinal]!]!;
+      } else if (verdict <= Verdict.answered) {
+        const session = this.#sessions[ordinal];
+        if (session) sessions.settle(session, this.#sequences[ordinal]!, this.outcomes[ordinal]!);
+        const record = this.#keys[ordinal];
+        if (record) keys.settle(record, this.outcomes[ordinal]!);
+      }
+    }
+  }
+
+  /** Reports each outcome to `listener`, and releases the entry. */
+  deliver(listener: OutcomeListener | null): void {
+    for (let ordinal = 0; ordinal < this.count; ordinal++) {
+      listener?.(ordinal, this.outcomes[ordinal]!, this.verdicts[ordinal]! >= Verdict.duplicate);
+      this.outcomes[ordinal] = NO_OUTCOME;
+      this.#sessions[ordinal] = null;
+      this.#keys[ordinal] = null;
+    }
+    this.count = 0;
+    this.input = NO_INPUT;
+  }
+}
+
+/** Whether a command takes the place of an earlier attempt, which had no effect. */
+function mayReplace(known: CommandOutcome | number, resolution: Resolution | undefined): boolean {
+  if (typeof known === 'number') return false;
+  return isPostponed(known) || (resolution !== undefined && isDeferred(known));
+}
+
+/** Only a `QuorliteError` is a valid outcome. Any other error is a bug and is rethrown. */
+function asOutcomeError(error: unknown): QuorliteError {
+  if (error instanceof QuorliteError) return error;
+  throw error;
+}

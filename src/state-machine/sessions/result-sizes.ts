@@ -1,0 +1,134 @@
+/**
+ * Sizes of results, and the limits on those retained for retries (`keptResultBytes`, `keptBytes`).
+ * Sizes depend only on content, so they are equal on every replica.
+ */
+
+import { QuorliteError } from '../../util/error.ts';
+import { utf8Length } from '../../util/utf8-length.ts';
+import type { CommandOutcome, StatementFailure, StatementResult } from '../../wire/result.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
+
+/** Size of an outcome without rows. */
+const BASE_BYTES = 64;
+
+export function valueBytes(value: SqlValue): number {
+  switch (typeof value) {
+    case 'string':
+      return 4 + value.length;
+    case 'object':
+      return value === null ? 1 : 4 + value.length;
+    default:
+      return 8;
+  }
+}
+
+export function rowBytes(row: readonly SqlValue[]): number {
+  let bytes = 0;
+  for (let i = 0; i < row.length; i++) bytes += valueBytes(row[i]!);
+  return bytes;
+}
+
+/** Like `rowBytes`, with strings in UTF-8. For the limits of tokens, not for replicated state. */
+export function sentRowBytes(row: readonly SqlValue[]): number {
+  let bytes = 0;
+  for (const value of row)
+    bytes += typeof value === 'string' ? 4 + utf8Length(value) : valueBytes(value);
+  return bytes;
+}
+
+export function sentColumnBytes(columns: StatementResult['columns'] = []): number {
+  let bytes = 0;
+  for (const { name, decltype } of columns) bytes += utf8Length(name) + utf8Length(decltype ?? '');
+  return bytes;
+}
+
+/** Includes the columns, because even a result without rows may have thousands. */
+export function tableBytes({ columns, rows }: Partial<StatementResult>): number {
+  let bytes = 0;
+  if (columns)
+    for (const { name, decltype } of columns) bytes += 8 + name.length + (decltype?.length ?? 0);
+  if (rows) for (const row of rows) bytes += rowBytes(row);
+  return bytes;
+}
+
+export function outcomeBytes(outcome: CommandOutcome): number {
+  if (!outcome.ok) return errorBytes(outcome.error);
+  const { result } = outcome;
+  switch (result.type) {
+    case 'statement':
+      return statementBytes(result.result);
+    case 'statements': {
+      let bytes = BASE_BYTES;
+      for (const one of result.results) bytes += statementBytes(one);
+      return bytes;
+    }
+    case 'migrated': {
+      let bytes = BASE_BYTES;
+      for (const { name } of result.applied) bytes += 16 + name.length;
+      return bytes;
+    }
+    case 'settings':
+    case 'done':
+      return BASE_BYTES;
+  }
+}
+
+function statementBytes(result: StatementResult | StatementFailure): number {
+  if ('error' in result) return errorBytes(result.error);
+  if (result.columns === undefined) return BASE_BYTES;
+  return BASE_BYTES + tableBytes(result);
+}
+
+function errorBytes(error: QuorliteError): number {
+  return BASE_BYTES + error.message.length + (error.hint?.length ?? 0);
+}
+
+/** Tracks the total size of retained outcomes. */
+export class RetainedResults {
+  total = 0;
+
+  /**
+   * Returns and counts the outcome to retain: `outcome` itself, or a short substitute if it does
+   * not fit.
+   */
+  keep(outcome: CommandOutcome, settings: ClusterSettings): CommandOutcome {
+    let kept = outcome;
+    let bytes = outcomeBytes(outcome);
+    if (bytes > BASE_BYTES) {
+      const fits = this.total + bytes <= settings.keptBytes && bytes <= settings.keptResultBytes;
+      if (!fits) {
+        kept = notKept(outcome);
+        bytes = outcomeBytes(kept);
+      }
+    }
+    this.total += bytes;
+    return kept;
+  }
+
+  /** Counts an outcome from a checkpoint. */
+  restored(outcome: CommandOutcome): void {
+    this.total += outcomeBytes(outcome);
+  }
+
+  drop(outcome: CommandOutcome): void {
+    this.total -= outcomeBytes(outcome);
+  }
+}
+
+/** The substitute for an oversized outcome. An error retains its code and fields. */
+function notKept(outcome: CommandOutcome): CommandOutcome {
+  const { index } = outcome;
+  if (!outcome.ok) {
+    const { code, outcome: known, retryable, sqliteCode, statement, offset } = outcome.error;
+    const message = 'this command failed before; its message was not kept';
+    const details = { outcome: known, retryable, sqliteCode, statement, offset };
+    return { ok: false, index, error: new QuorliteError(code, message, details) };
+  }
+  const error = new QuorliteError(
+    'RESULT_NOT_KEPT',
+    `this command was applied at index ${index}; its result was too big to be kept for a retry`,
+    { outcome: 'applied' },
+  );
+  return { ok: false, index, error };
+}

@@ -1,0 +1,216 @@
+/**
+ * The replicated state of the cluster settings and the feature level. A change is validated when it
+ * is applied, and takes effect from the next entry.
+ */
+import type { EngineLimits } from '../../../wasm/engine.ts';
+import {
+  DEFAULT_ENGINE_LIMITS,
+  hardStepLimit,
+  LIMITS_BELOW_LEVEL_3,
+  memoryMargin,
+} from '../../../wasm/limits.ts';
+import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { FIRST_LEVELS, type LevelChange, requireLevel } from '../../wire/feature-level.ts';
+import { STORED_SETTING_TEXTS } from '../legacy/stored-setting-texts.ts';
+import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
+import {
+  type ClusterSettings,
+  DEFAULT_SETTINGS,
+  SERVER_VALUE_BYTES,
+  SETTINGS,
+  type SettingName,
+  settingsAtLevel,
+} from './settings.ts';
+
+const SETTING_VERSION = 1;
+/**
+ * Checkpoints store a feature level above 1 as a setting, so that releases without levels reject
+ * them.
+ */
+const LEVEL_KEY = 'featureLevel';
+
+/**
+ * Only values that differ from the defaults are stored, so a new default also affects old clusters.
+ */
+export class Settings implements StateModule {
+  readonly section = 'settings';
+  /** In force while an entry is applied. */
+  current: ClusterSettings = DEFAULT_SETTINGS;
+  /** The feature level in force. */
+  level: number = FIRST_LEVELS[1];
+  /** The settings for the next entry; the same object as `current` unless a change is pending. */
+  next: ClusterSettings = DEFAULT_SETTINGS;
+  /** Incremented by each change. It is the mark of a cut. */
+  #version = 0;
+  /** Cached, because continuous backup reads it after every entry. */
+  #digest = '';
+
+  /** Checks and records a change, and returns the settings of this level. Throws `BAD_REQUEST`, naming the setting and its range. */
+  patch(patch: { readonly [name: string]: number }): { readonly [name: string]: number } {
+    const changed: { [name: string]: number } = { ...this.next };
+    for (const [name, value] of Object.entries(patch)) {
+      checkSetting(name, value, this.level);
+      changed[name] = value;
+    }
+    const next = changed as ClusterSettings;
+    checkTogether(next);
+    this.next = next;
+    return settingsAtLevel(next, this.level);
+  }
+
+  /** Raises the feature level; it never falls. Throws `NOT_SUPPORTED` when this release cannot apply it. */
+  raise({ level, founding, onServers }: LevelChange): void {
+    requireLevel(level, 'the cluster');
+    if (level <= this.level) return;
+    // A value that an operator has changed stays.
+    if (onServers && this.level < 3 && this.next.valueBytes === DEFAULT_SETTINGS.valueBytes)
+      this.next = { ...this.next, valueBytes: SERVER_VALUE_BYTES };
+    this.level = level;
+    this.#version++;
+    this.#digest = '';
+    if (founding) this.next = { ...this.next, ...foundingSettings(level) };
+  }
+
+  /** Puts pending changes in force. */
+  commit(): void {
+    if (this.current === this.next) return;
+    this.current = this.next;
+    this.#version++;
+    this.#digest = '';
+  }
+
+  /** Checksum of the settings and level in force, for comparing replicas. */
+  digest(): string {
+    if (this.#digest) return this.#digest;
+    let sum = 0;
+    for (const [key, value] of this.freeze().changes(null)) {
+      sum += crc32c(value!, 0, value!.length, crc32c(key));
+    }
+    return (this.#digest = `+settings:${(sum >>> 0).toString(16)}`);
+  }
+
+  restore(pairs: Iterable<SectionPair>): void {
+    this.#digest = '';
+    const restored: { [name: string]: number } = { ...DEFAULT_SETTINGS };
+    for (const [key, value] of pairs) {
+      const input = new ByteReader(value);
+      const version = input.u8();
+      const name = new ByteReader(key).text();
+      if (version === SETTING_VERSION && name === LEVEL_KEY) {
+        this.level = input.f64();
+        requireLevel(this.level, 'the checkpoint');
+        continue;
+      }
+      if (version !== SETTING_VERSION || !Object.hasOwn(SETTINGS, name)) throw unknown(name);
+      restored[name] = input.f64();
+    }
+    this.current = restored as ClusterSettings;
+    this.next = this.current;
+  }
+
+  freeze(): FrozenModule {
+    const { current, level } = this;
+    const version = this.#version;
+    return {
+      mark: version,
+      *changes(since: ModuleMark | null) {
+        if (since === version) return;
+        if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];
+        for (const name of namesAt(level)) {
+          if (current[name] !== DEFAULT_SETTINGS[name]) {
+            yield [encodeName(name), encodeValue(current[name])];
+          } else if (since !== null) yield [encodeName(name), null];
+        }
+      },
+      release() {},
+    };
+  }
+
+  dirtySince(mark: ModuleMark | null): number {
+    return mark === this.#version ? 0 : Object.keys(SETTINGS).length;
+  }
+
+  forget(): void {}
+}
+
+function encodeName(name: string): Uint8Array {
+  const out = new ByteWriter(32);
+  out.text(name);
+  return out.take();
+}
+
+function encodeValue(value: number): Uint8Array {
+  const out = new ByteWriter(16);
+  out.u8(SETTING_VERSION);
+  out.f64(value);
+  return out.take();
+}
+
+function unknown(name: string): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', `the checkpoint has the unknown setting ${name}`, {
+    outcome: 'unknown',
+    hint: 'a newer release wrote it; upgrade this node',
+  });
+}
+
+function namesAt(level: number): SettingName[] {
+  return Object.keys(settingsAtLevel(DEFAULT_SETTINGS, level)) as SettingName[];
+}
+
+/** The non-default settings of a cluster that is bootstrapped at `level`. */
+function foundingSettings(level: number): { readonly [name: string]: number } {
+  const settings: { [name: string]: number } = {};
+  for (const name of namesAt(level)) {
+    const { founding } = SETTINGS[name];
+    if (founding !== undefined) settings[name] = founding;
+  }
+  return settings;
+}
+
+function checkSetting(name: string, value: number, level: number): void {
+  const spec = Object.hasOwn(SETTINGS, name) ? SETTINGS[name as SettingName] : undefined;
+  if (spec === undefined || (spec.since ?? 1) > level) {
+    const known = Object.entries(SETTINGS).filter(([, { since = 1 }]) => since <= level);
+    const names = known.map(([each]) => each).join(', ');
+    throw new QuorliteError('BAD_REQUEST', `there is no setting ${name}; there are ${names}`);
+  }
+  if (spec.fixed) {
+    throw new QuorliteError('BAD_REQUEST', `${name} stays as the cluster was founded with it`);
+  }
+  if (!Number.isInteger(value) || value < spec.min || value > spec.max) {
+    const range = `${name} must be an integer from ${spec.min} to ${spec.max}`;
+    const text = STORED_SETTING_TEXTS[name as SettingName];
+    throw new QuorliteError('BAD_REQUEST', text === undefined ? range : `${range} (${text})`);
+  }
+}
+
+/**
+ * Each hard limit must be far enough above its soft limit that all replicas agree on the result
+ * (two-limit rule).
+ */
+function checkTogether(settings: ClusterSettings): void {
+  const steps = hardStepLimit(settings.softSteps);
+  if (settings.hardSteps < steps) {
+    throw new QuorliteError('BAD_REQUEST', `hardSteps must be at least ${steps} (see softSteps)`);
+  }
+  const memory = settings.softMemoryBytes + memoryMargin(engineLimits(settings));
+  if (settings.hardMemoryBytes < memory) {
+    throw new QuorliteError(
+      'BAD_REQUEST',
+      `hardMemoryBytes must be at least ${memory} (see softMemoryBytes and cachePages)`,
+    );
+  }
+  if (settings.slowSteps < settings.softSteps) {
+    throw new QuorliteError('BAD_REQUEST', 'slowSteps must not be below softSteps');
+  }
+}
+
+/** A writer that applies entries needs the limits of their `level`. Everything else follows the newest rules. */
+export function engineLimits(settings: ClusterSettings, level: number = Infinity): EngineLimits {
+  const { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes } = settings;
+  const { columns, compoundTerms } = level < 3 ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
+  const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
+  return { ...sizes, columns, compoundTerms, hasExtensions: level >= 3 };
+}

@@ -1,0 +1,89 @@
+/**
+ * Checks that an operation is well-formed without creating its strings, of which it may have a
+ * hundred thousand.
+ */
+import { ByteReader, refuseInvalidUtf8, SQL_TEXT } from '../../wire/bytes.ts';
+import {
+  type DecodedStatement,
+  isStep,
+  Op,
+  readOperation,
+  readStatement,
+  readTransaction,
+} from '../../wire/operation.ts';
+import { decodeStep } from '../../wire/transaction-steps.ts';
+import { readParams } from '../../wire/value.ts';
+
+/** From this size on, the platform's decoder is faster than a loop. */
+const LONG_TEXT = 1024;
+
+/** Throws `BAD_REQUEST` where `decodeOperation` would. */
+export function refuseMalformed(body: Uint8Array): void {
+  if (body[0] === Op.txn) callsOf(body);
+  else readOperation(new ValidatingReader(body));
+}
+
+/**
+ * The statements of a transaction. Only module operations have their strings and values decoded.
+ * Throws `BAD_REQUEST`.
+ */
+export function callsOf(body: Uint8Array): readonly DecodedStatement[] {
+  const reader = new ValidatingReader(body, 1);
+  const { statements } = readTransaction(reader, () => {
+    const { at } = reader;
+    const statement = readStatement(reader, () => void readParams(reader));
+    return statement.call ? readStatement(new ByteReader(body, at)) : statement;
+  });
+  reader.finish();
+  return statements;
+}
+
+/** The end of the encoded transaction statement that begins at `at`. Throws `BAD_REQUEST`. */
+export function endOfEncoded(bytes: Uint8Array, at: number, end: number): number {
+  const reader = new ValidatingReader(bytes, at, end);
+  readStatement(reader);
+  return reader.at;
+}
+
+/** A reader that validates strings and returns them as empty. */
+class ValidatingReader extends ByteReader {
+  override text(): string {
+    const length = this.uint();
+    const from = this.at;
+    this.skip(length);
+    if (length >= LONG_TEXT || !isAscii(this.bytes, from, this.at)) {
+      refuseInvalidUtf8(this.bytes.subarray(from, this.at));
+    }
+    return '';
+  }
+
+  override wholeText(): string {
+    return this.text();
+  }
+}
+
+/** The SQL strings of at least `minBytes` in a well-formed operation or transaction step. */
+export function longSqlOf(body: Uint8Array, minBytes: number): string[] {
+  const found: string[] = [];
+  class Collector extends ValidatingReader {
+    override text(label?: string): string {
+      const { at } = this;
+      const length = this.uint();
+      if (label === SQL_TEXT && length >= minBytes)
+        found.push(new ByteReader(this.bytes, at).text());
+      this.skip(length);
+      return '';
+    }
+  }
+  if (!isStep(body[0])) readOperation(new Collector(body));
+  else {
+    const { statement } = decodeStep(body);
+    if (statement !== undefined) new Collector(statement).text(SQL_TEXT);
+  }
+  return found;
+}
+
+function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
+  for (let i = from; i < to; i++) if (bytes[i]! > 127) return false;
+  return true;
+}

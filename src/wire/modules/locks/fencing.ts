@@ -1,0 +1,18 @@
+/** Fencing of transactions: the operation that checks a lock at the commit. */
+import type { ModuleOperation } from '../../module-operation.ts';
+import type { CallStatement } from '../../operation.ts';
+
+/** Arguments: key and fencing token. Fails with `LOCK_LOST` unless that token holds the lock. */
+export const HOLD: ModuleOperation = { code: 53, name: 'locks.hold', since: 2, role: 'write' };
+
+/** Identifies one holder of a lock. Pass it as the `lock` option of a transaction. */
+export interface HeldLock {
+  /** The lock key. */
+  readonly key: string;
+  /** The fencing token. Each new holder of the lock receives a greater one. */
+  readonly token: number;
+}
+
+export function fencingStatement({ key, token }: HeldLock): CallStatement {
+  return { sql: HOLD.name, params: [key, token], call: true };
+}

@@ -1,0 +1,50 @@
+/** Registry of all module operations, by code and by name. */
+
+import type { ModuleOperation } from '../module-operation.ts';
+import { CACHE_OPERATIONS, VOLATILE_OPERATIONS } from './cache.ts';
+import { CHANGES } from './changes/operations.ts';
+import { COUNTER_OPERATIONS } from './counters.ts';
+import { HOLD } from './locks/fencing.ts';
+import { LOCK_OPERATIONS } from './locks/operations.ts';
+import { RESTORE_OPERATIONS } from './restore.ts';
+import { TOKEN_OPERATIONS } from './tokens.ts';
+import { GROUP_OPERATIONS } from './topics/group-operations.ts';
+import { TOPIC_OPERATIONS } from './topics/operations.ts';
+import { EPOCH_OPERATIONS } from './volatile.ts';
+import { WEBHOOK_OPERATIONS } from './webhooks.ts';
+
+/** A code is never reused. */
+const MODULE_OPERATIONS: readonly ModuleOperation[] = [
+  ...COUNTER_OPERATIONS,
+  ...CACHE_OPERATIONS,
+  ...EPOCH_OPERATIONS,
+  ...LOCK_OPERATIONS,
+  HOLD,
+  ...TOPIC_OPERATIONS,
+  ...GROUP_OPERATIONS,
+  CHANGES,
+  ...WEBHOOK_OPERATIONS,
+  ...TOKEN_OPERATIONS,
+  ...RESTORE_OPERATIONS,
+  ...VOLATILE_OPERATIONS,
+];
+
+const KNOWN = new Map<number | string, ModuleOperation>();
+for (const one of MODULE_OPERATIONS) KNOWN.set(one.code, one).set(one.name, one);
+
+const SECRET_CODES = new Set([...WEBHOOK_OPERATIONS, ...TOKEN_OPERATIONS].map(({ code }) => code));
+
+/**
+ * Whether the operation's arguments must be hidden from observers, log listings and the audit log.
+ */
+export function holdsSecrets(code: number): boolean {
+  return SECRET_CODES.has(code);
+}
+
+export function callName(code: number): string {
+  return moduleOperation(code)?.name ?? `operation ${code}`;
+}
+
+export function moduleOperation(called: number | string): ModuleOperation | undefined {
+  return KNOWN.get(called);
+}

@@ -1,0 +1,58 @@
+/** The server's side of the client handshake in `stream-handshake.ts`. */
+import { type ByteReader, type ByteWriter, malformed } from '../bytes.ts';
+import { FIRST_LEVELS } from '../feature-level.ts';
+import {
+  type LeaderHint,
+  MAGIC,
+  NONCE_BYTES,
+  type StreamChallenge,
+  type StreamHello,
+  type StreamWelcome,
+} from './handshake.ts';
+import { restOfFrame } from './stream.ts';
+
+/** Ignores trailing fields from newer versions. */
+export function readHello(input: ByteReader, end: number): StreamHello {
+  if (input.u32() !== MAGIC) throw malformed('the peer is not a Quorlite client');
+  const hello = {
+    oldest: input.uint(),
+    newest: input.uint(),
+    identity: input.text(),
+    agent: input.text(),
+    nonce: input.raw(NONCE_BYTES),
+    level: input.at < end ? input.uint() : FIRST_LEVELS[1],
+  };
+  restOfFrame(input, end);
+  return hello;
+}
+
+export function writeChallenge(out: ByteWriter, challenge: StreamChallenge): void {
+  out.uint(challenge.version);
+  out.raw(challenge.nonce);
+  out.uint(challenge.iterations);
+  out.blob(challenge.salt);
+}
+
+export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
+  out.blob(welcome.signature);
+  out.text(welcome.history);
+  out.uint(welcome.maxRequests);
+  out.uint(welcome.maxMessageBytes);
+  out.uint(welcome.sessionWindow);
+  const flags = [welcome.traces, welcome.waits, welcome.traceStates];
+  const count = welcome.user ? flags.length : flags.lastIndexOf(true) + 1;
+  for (const flag of flags.slice(0, count)) out.uint(flag ? 1 : 0);
+  if (welcome.user) out.text(welcome.user);
+}
+
+export function writeLeader(out: ByteWriter, hint: LeaderHint): void {
+  out.text(hint.history);
+  out.uint(hint.node);
+  out.uint(hint.leader);
+  out.uint(hint.members.length);
+  for (const { id, url } of hint.members) {
+    out.uint(id);
+    out.text(url);
+  }
+  if (hint.flow) out.uint(1);
+}

@@ -1,0 +1,122 @@
+/**
+ * The client protocol's handshake, which covers versions, authentication, limits and the leader.
+ * This file has the types and the client's side.
+ */
+import { type ByteReader, type ByteWriter, malformed } from '../bytes.ts';
+import { finishFrame, restOfFrame } from './stream.ts';
+
+/** `QRLT`, the first bytes of every hello. */
+export const MAGIC = 0x544c5251;
+
+export const NONCE_BYTES = 32;
+
+export interface StreamHello {
+  /** The range of supported protocol versions. */
+  readonly oldest: number;
+  readonly newest: number;
+  /** The id of the token to prove, a JWT, or '' for the API secret. */
+  readonly identity: string;
+  /** For the server's log, such as `quorlite/0.1.0`. */
+  readonly agent: string;
+  readonly nonce: Uint8Array;
+  /**
+   * For observers: the highest supported feature level. Older clients omit it, which means level 1.
+   */
+  readonly level: number;
+}
+
+export function writeHello(out: ByteWriter, hello: StreamHello): void {
+  out.u32(MAGIC);
+  out.uint(hello.oldest);
+  out.uint(hello.newest);
+  out.text(hello.identity);
+  out.text(hello.agent);
+  out.raw(hello.nonce);
+  out.uint(hello.level);
+}
+
+export interface StreamChallenge {
+  /** The negotiated protocol version. */
+  readonly version: number;
+  readonly nonce: Uint8Array;
+  /** Iterations of the key derivation; 0 if the node requires no token. */
+  readonly iterations: number;
+  readonly salt: Uint8Array;
+}
+
+export function readChallenge(input: ByteReader, end: number): StreamChallenge {
+  const challenge = {
+    version: input.uint(),
+    nonce: input.raw(NONCE_BYTES),
+    iterations: input.uint(),
+    salt: input.blob(),
+  };
+  finishFrame(input, end);
+  return challenge;
+}
+
+export interface StreamWelcome {
+  /** Proves that the server knows the token's verifier. Empty if no token is required. */
+  readonly signature: Uint8Array;
+  /** Cluster id as 14 hexadecimal digits; '' before the bootstrap. */
+  readonly history: string;
+  /** Maximum concurrent requests. */
+  readonly maxRequests: number;
+  readonly maxMessageBytes: number;
+  /** Maximum distance between a session's acknowledged sequence and its newest one. */
+  readonly sessionWindow: number;
+  /** Reads and writes may carry a `traceparent`. */
+  readonly traces?: boolean | undefined;
+  /** Timeouts may be marked with `RESTARTS`. */
+  readonly waits?: boolean | undefined;
+  /** A `traceparent` may be followed by a space and a `tracestate`. */
+  readonly traceStates?: boolean | undefined;
+  /** Identifies the user of a token or JWT, across renewals. Absent for the API secret. */
+  readonly user?: string | undefined;
+}
+
+/** Ignores trailing fields from newer servers. */
+export function readWelcome(input: ByteReader, end: number): StreamWelcome {
+  const welcome = {
+    signature: input.blob(),
+    history: input.text(),
+    maxRequests: input.uint(),
+    maxMessageBytes: input.uint(),
+    sessionWindow: input.uint(),
+    traces: (input.at < end && input.uint() === 1) || undefined,
+    waits: (input.at < end && input.uint() === 1) || undefined,
+    traceStates: (input.at < end && input.uint() === 1) || undefined,
+    user: input.at < end ? input.text() : undefined,
+  };
+  restOfFrame(input, end);
+  return welcome;
+}
+
+/** The connected node's view of the cluster. */
+export interface LeaderHint {
+  readonly history: string;
+  /** Id of the connected node. */
+  readonly node: number;
+  /** Node id of the leader; 0 if unknown. */
+  readonly leader: number;
+  /** Members that can be dialled. */
+  readonly members: readonly { readonly id: number; readonly url: string }[];
+  /**
+   * The client may start the flow layer. This is not in `welcome`, because a proxy of an earlier
+   * release forwards that unchanged, whereas it rewrites this frame.
+   */
+  readonly flow?: boolean | undefined;
+}
+
+/** Ignores trailing fields from newer servers. */
+export function readLeader(input: ByteReader, end: number): LeaderHint {
+  const history = input.text();
+  const node = input.uint();
+  const leader = input.uint();
+  const count = input.uint();
+  if (count > end - input.at) throw malformed('member count');
+  const members = Array.from({ length: count }, () => ({ id: input.uint(), url: input.text() }));
+  const flow = input.at < end && input.uint() === 1;
+  restOfFrame(input, end);
+  return { history, node, leader, members, ...(flow && { flow }) };
+}

@@ -1,0 +1,96 @@
+/** The server's side of the requests in `stream-requests.ts`. */
+import { type ByteReader, type ByteWriter, malformed } from '../bytes.ts';
+import { writeColumns, writeRows } from '../result.ts';
+import { type Params, readParams, type SqlInput } from '../value.ts';
+import {
+  FLAG_CALL,
+  FLAG_STREAM,
+  FLAG_TABLES,
+  LEVEL_MAX_LAG,
+  LEVELS,
+  type StreamQuery,
+  type StreamResult,
+  TRACE_MARK,
+} from './requests.ts';
+import { finishFrame } from './stream.ts';
+
+export interface DecodedQuery extends StreamQuery {
+  readonly sql: string;
+  readonly trace?: string | undefined;
+  readonly params: Params<SqlInput> | undefined;
+}
+
+/** Throws `BAD_REQUEST` if the query is malformed or a parameter is a reference. */
+export function readQuery(input: ByteReader, end: number): DecodedQuery {
+  const flags = input.u8();
+  const level = input.u8();
+  const query = {
+    stream: (flags & FLAG_STREAM) !== 0,
+    tables: (flags & FLAG_TABLES) !== 0,
+    call: flags === FLAG_CALL,
+    consistency: level === LEVEL_MAX_LAG ? { maxLagMs: input.f64() } : LEVELS[level],
+    minIndex: input.uint(),
+    history: input.text(),
+    timeoutMs: input.uint(),
+    maxRows: input.uint(),
+    maxBytes: input.uint(),
+    credit: input.uint(),
+    sql: input.text(),
+    params: readParams(input) as Params<SqlInput> | undefined,
+    trace: input.at < end ? input.text() : undefined,
+  };
+  finishFrame(input, end);
+  const { consistency } = query;
+  if (consistency === undefined || flags > FLAG_CALL) throw malformed('flags of a query');
+  if (query.params !== undefined) refuseRefs(query.params);
+  return { ...query, consistency };
+}
+
+/** The `traceparent` before the operation of a write, if there is one. */
+export function readTrace(input: ByteReader, end: number): string | undefined {
+  if (input.at >= end || input.bytes[input.at] !== TRACE_MARK) return undefined;
+  input.at++;
+  return input.text();
+}
+
+function refuseRefs(params: Params<SqlInput>): void {
+  for (const value of Array.isArray(params) ? params : Object.values(params)) {
+    if (value !== null && typeof value === 'object' && '$ref' in value) {
+      throw malformed('a $ref outside a transaction');
+    }
+  }
+}
+
+export function writeResult(out: ByteWriter, result: StreamResult): void {
+  writeResultHead(out, result);
+  writeRows(out, result.rows);
+}
+
+/** Writes the part of a result before its rows. */
+export function writeResultHead(out: ByteWriter, result: StreamResult): void {
+  out.uint(result.index);
+  out.f64(result.lagMs ?? -1);
+  out.uint(result.tables === undefined ? 0 : result.tables.length + 1);
+  if (result.tables) for (const table of result.tables) out.text(table);
+  writeColumns(out, result.columns);
+}
+
+export interface DecodedCall {
+  readonly method: string;
+  readonly timeoutMs: number;
+  readonly waitForLongWrites?: boolean | undefined;
+  readonly credit: number;
+  /** JSON text. */
+  readonly argument: string;
+}
+
+export function readCall(input: ByteReader, end: number): DecodedCall {
+  const call = {
+    method: input.text(),
+    timeoutMs: input.uint(),
+    credit: input.uint(),
+    argument: input.text(),
+  };
+  finishFrame(input, end);
+  return call;
+}
