@@ -4,20 +4,20 @@ import { engineUnderTest } from '../../test/kit/engine.ts';
 import { applyNext, openTestMachine, raiseLevel, run } from '../../test/kit/entries.ts';
 import { eventsBehind } from '../../test/kit/feed-reader.ts';
 import { expectAlive, select, send, setting, start, trio } from '../../test/kit/poison.ts';
-import type { StateMachine } from '../state-machine/contract.ts';
+import type { StateMachine } from './contract.ts';
 import {
   encodeTranscript,
   FLAG_SCRIPT,
   type Recorded,
-} from '../state-machine/interactive/transcript.ts';
-import { View } from '../state-machine/interactive/view.ts';
-import type { ViewResult } from '../state-machine/interactive/view-contract.ts';
-import type { ClusterSettings } from '../state-machine/settings/settings.ts';
-import { Pace, runToCompletion } from '../state-machine/time-slicing.ts';
+} from './interactive/transcript.ts';
+import { View } from './interactive/view.ts';
+import type { ViewResult } from './interactive/view-contract.ts';
+import type { ClusterSettings } from './settings/settings.ts';
+import { Pace, runToCompletion } from './time-slicing.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import { encodeStatement } from '../wire/transaction-steps.ts';
-import { tableChangeAt } from './rebuilds.ts';
+import { tableChangeAt } from '../sql/rebuilds.ts';
 
 function schema(action: string = 'ON DELETE CASCADE'): string[] {
   return [
