@@ -9,6 +9,7 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
+import { lineMap } from './line-map.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
@@ -76,8 +77,12 @@ export const BROWSER_OPTIONS = {
 
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
-  const options = { ...BROWSER_OPTIONS, outdir: folder, sourcemap: true };
-  await Promise.all(BROWSER_BUNDLES.map((bundle) => build({ ...options, ...bundle })));
+  const options = { ...BROWSER_OPTIONS, outdir: folder, sourcemap: true, sourcesContent: false };
+  const builds = BROWSER_BUNDLES.map((bundle) => build({ ...options, ...bundle, write: false }));
+  for (const { outputFiles } of await Promise.all(builds)) {
+    for (const { path, text } of outputFiles)
+      writeFileSync(path, path.endsWith('.map') ? lineMap(text) : text);
+  }
   writeSqlite(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

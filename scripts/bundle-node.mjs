@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { withSharedFiles } from './engine-files.mjs';
+import { lineMap } from './line-map.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -137,6 +138,7 @@ export async function bundleForNode(folder) {
     bundle: true,
     splitting: true,
     sourcemap: true,
+    sourcesContent: false,
     format: 'esm',
     platform: 'node',
     target: 'node20',
@@ -147,7 +149,7 @@ export async function bundleForNode(folder) {
   });
   mkdirSync(folder, { recursive: true });
   for (const { path, text } of outputFiles) {
-    writeFileSync(path, path.endsWith('.js') ? withConstants(text) : text);
+    writeFileSync(path, path.endsWith('.js') ? withConstants(text) : lineMap(text));
   }
   chmodSync(join(folder, 'quorlite.js'), 0o755);
 }

@@ -43,6 +43,7 @@ const UNWANTED = [
   /\.tgz$/,
   /\.built$/,
 ];
+const MAX_UNPACKED_BYTES = 25e6;
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 
@@ -95,7 +96,8 @@ try {
   const { tarball, files } = pack();
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   process.stdout.write(`${files.length} files, ${(bytes / 1000).toFixed(0)} KB unpacked\n`);
-  for (const problem of contentProblems(files)) {
+  const oversize = bytes > MAX_UNPACKED_BYTES ? [`more than ${MAX_UNPACKED_BYTES} bytes`] : [];
+  for (const problem of [...oversize, ...contentProblems(files)]) {
     ok = false;
     process.stdout.write(`FAILED ${problem}\n`);
   }

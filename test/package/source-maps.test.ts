@@ -24,8 +24,8 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
           originalSource: string;
           originalLine: number;
         };
-        const source = payload.sourcesContent[payload.sources.indexOf(entry.originalSource)];
-        if (!source.split('\n')[entry.originalLine].includes(match[1])) {
+        const source = readFileSync(join(folder, entry.originalSource), 'utf8');
+        if (!source.split('\n')[entry.originalLine]!.includes(match[1]!)) {
           wrong.push(`${file}:${line + 1}:${match.index}`);
         }
         checked++;
