@@ -165,6 +165,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
       await memoryBytes();
       return await another().then(Boolean, () => false);
     });
+    // The eviction freed the engine, not the timeout of the oldest idle stream.
+    for (let i = 2; i <= 1000; i++) expect((await streams[2]!.next()).value).toMatchObject({ i });
   });
 
   test('evicted objects leave no memory and no dirty pages behind', async () => {

@@ -13,9 +13,10 @@ import type { Fetcher, WorkerSocket } from './contract.ts';
  * network, or null for other URLs.
  */
 export function createFetchDialer(fetcherOf: (url: URL) => Fetcher | null): Dialer {
+  const open = new Set<Link>();
   return {
     dial(url, events) {
-      const link = new SocketLink(() => {});
+      const link = new SocketLink(open, () => {});
       void upgrade(url, fetcherOf).then(
         (socket) => {
           if (link.bind(socket, events)) events.opened();
@@ -52,16 +53,18 @@ async function upgrade(
  * The hibernation API is not used: a node that serves peers or clients has running timers, which
  * keep the object awake anyway.
  *
+ * @param open Holds the link while it is open. Its socket does not.
  * @param ended Called once, when either side closes the link.
  * @param protocol The chosen subprotocol, whose messages are text.
  */
 export function acceptSocket(
+  open: Set<Link>,
   accept: (link: Link) => LinkEvents,
   ended: () => void,
   protocol?: string,
 ): Response {
   const pair = new (globalThis as unknown as PairConstructor).WebSocketPair();
-  const link = new SocketLink(ended, protocol !== undefined);
+  const link = new SocketLink(open, ended, protocol !== undefined);
   link.bind(pair[1], accept(link));
   const headers = protocol === undefined ? {} : { 'sec-websocket-protocol': protocol };
   return new Response(null, { status: 101, headers, webSocket: pair[0] } as ResponseInit);
@@ -75,13 +78,16 @@ class SocketLink implements Link {
   /** The platform does not expose it. */
   readonly bufferedBytes = 0;
   #socket: WorkerSocket | null = null;
+  #events: LinkEvents | null = null;
   #limit: number | null = null;
   #received = 0;
   #closed = false;
+  readonly #open: Set<Link>;
   readonly #ended: () => void;
   readonly #isText: boolean;
 
-  constructor(ended: () => void, isText: boolean = false) {
+  constructor(open: Set<Link>, ended: () => void, isText: boolean = false) {
+    this.#open = open;
     this.#isText = isText;
     this.#ended = ended;
   }
@@ -95,20 +101,18 @@ class SocketLink implements Link {
       return false;
     }
     this.#socket = socket;
-    socket.addEventListener('message', ({ data }: { readonly data: unknown }) => {
-      if (this.#closed) return;
-      const bytes = fromMessage(data, this.#isText);
-      if (bytes === null) this.#end(events, 'unexpected text message');
-      else if (this.#admit(bytes.length)) events.message(bytes);
-      else this.#end(events, `more than ${this.#limit} bytes before authentication`);
-    });
-    socket.addEventListener('close', ({ code, reason }: { code: number; reason: string }) =>
-      this.#end(events, reason || `closed with code ${code}`),
-    );
-    socket.addEventListener('error', ({ message }: { readonly message?: unknown }) =>
-      this.#end(events, typeof message === 'string' ? message : 'the connection broke'),
-    );
+    this.#events = events;
+    this.#open.add(this);
+    listen(socket, new WeakRef(this));
     return true;
+  }
+
+  receive(data: unknown): void {
+    if (this.#closed) return;
+    const bytes = fromMessage(data, this.#isText);
+    if (bytes === null) this.end('unexpected text message');
+    else if (this.#admit(bytes.length)) this.#events!.message(bytes);
+    else this.end(`more than ${this.#limit} bytes before authentication`);
   }
 
   /** Reports a failed dial. */
@@ -143,19 +147,33 @@ class SocketLink implements Link {
     return this.#limit === null || this.#received <= this.#limit;
   }
 
-  #end(events: LinkEvents, reason: string): void {
+  end(reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#closeSocket('');
     this.#ended();
-    events.closed(reason);
+    this.#events!.closed(reason);
   }
 
   #closeSocket(reason: string): void {
+    this.#open.delete(this);
     try {
       this.#socket?.close(CLOSE_CODE, truncateReason(reason));
     } catch {
       // The socket is already closed.
     }
   }
+}
+
+/** The platform retains the listeners of an evicted object's sockets, so they must not keep its node in memory. */
+function listen(socket: WorkerSocket, link: WeakRef<SocketLink>): void {
+  socket.addEventListener('message', ({ data }: { readonly data: unknown }) =>
+    link.deref()?.receive(data),
+  );
+  socket.addEventListener('close', ({ code, reason }: { code: number; reason: string }) =>
+    link.deref()?.end(reason || `closed with code ${code}`),
+  );
+  socket.addEventListener('error', ({ message }: { readonly message?: unknown }) =>
+    link.deref()?.end(typeof message === 'string' ? message : 'the connection broke'),
+  );
 }

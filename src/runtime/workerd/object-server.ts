@@ -14,7 +14,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Consistency, NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
 import type { Platform } from '../../platform/contract.ts';
-import type { LinkEvents } from '../../platform/links.ts';
+import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
@@ -108,6 +108,7 @@ class ObjectServer implements ObjectNode {
   readonly #basePath: string;
   readonly #origins: OriginPolicy;
   readonly #options: ObjectServerOptions;
+  readonly #links = new Set<Link>();
   readonly #api: ApiServers;
 
   /** Pending while a woken node catches up. Resolves on success or timeout. */
@@ -213,12 +214,14 @@ class ObjectServer implements ObjectNode {
     const remote = headers.get('cf-connecting-ip') ?? 'a Worker';
     if (path === STREAM_PATH) {
       return acceptSocket(
+        this.#links,
         (link) => this.#trackActivity(this.#api.stream.accept(link, remote)),
         () => {},
       );
     }
     this.peers++;
     return acceptSocket(
+      this.#links,
       (link) => must(this.#options.raft).accept(link, remote),
       () => this.peers--,
     );
@@ -229,6 +232,7 @@ class ObjectServer implements ObjectNode {
     loaderOf(HRANA);
     requireVersion(offer);
     return acceptSocket(
+      this.#links,
       (link) => this.#trackActivity(this.#api.hrana.accept(link, offer)),
       () => {},
       offer.protocol,
