@@ -15,11 +15,15 @@ function tests(patterns: string): string[] {
 const SLOW_UNIT_TESTS = `
   src/adapters/limited-writes
   src/client/modules/cache/get-or-set
-  src/state-machine/modules/changes/rebuild
-  src/state-machine/{database/fuel,observed,database/poison-limits}
-  src/storage/checkpoint/snapshot-store.faults
-  test/unit/{endless-reads,read-fairness,reader-thread-bounds,cluster-recover}
-  wasm/sqljs/engine
+  src/node/replica/apply-thread
+  src/state-machine/{history,observed,rebuilds,workload}
+  src/state-machine/database/{foreign-keys,fuel,poison,poison-limits,temp-objects}
+  src/state-machine/{interactive/replay,modules/changes/rebuild,sessions/deferral}
+  src/storage/**/*.faults
+  test/offline/!(writes|exactly-once)
+  test/unit/{client-failover,cluster-recover,endless-reads,large-statements,read-fairness}
+  test/unit/{reader-thread-bounds,reader-threads,transaction-threads}
+  wasm/{sqlite/linear,sqlite/temp-files,sqljs/engine,vector/search}
 `;
 
 /** A file belongs to the first tier that matches it, so the last tier takes all that remain. */
@@ -35,7 +39,7 @@ const TIERS = {
     test/docs/{clustering,production,snippets}
     test/faults/!(kill)
     src/runtime/node/{mounted,pages}
-    test/sim/!(simulator)
+    test/sim/!(seeds)
     ${SLOW_UNIT_TESTS}
   `),
   core: tests('src/ wasm/ test/'),

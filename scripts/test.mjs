@@ -1,7 +1,7 @@
 /**
- * Runs test tiers: `node scripts/test.mjs [TIER…] [--slowest]`. The default tier is `core`, and `all` selects every
+ * Runs test tiers: `node scripts/test.mjs [TIER…] [--slowest] [--verbose]`. The default tier is `core`, and `all` selects every
  * tier. Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
- * `N passed, N failed, N skipped`. `--slowest` also lists the slowest test files.
+ * `N passed, N failed, N skipped`. `--slowest` also lists the slowest test files, and `--verbose` every file.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -68,6 +68,7 @@ const TIERS = {
     packages: ['test/runtimes', 'test/frameworks'],
     campaigns: {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
+      'more seeds': ['scripts/more-seeds.mjs'],
       mutants: ['scripts/proof.mjs'],
       fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
       soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],
@@ -132,7 +133,11 @@ async function install(directory) {
 async function runTests(tiers) {
   const scratch = mkdtempSync(join(tmpdir(), 'quorlite-test-'));
   const file = join(scratch, 'report.json');
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
+  const reporters = [
+    `--reporter=${flags.verbose ? 'default' : 'minimal'}`,
+    '--reporter=json',
+    `--outputFile.json=${file}`,
+  ];
   const projects = tiers.map((tier) => `--project=${tier}`);
   const ok = await run('tests', [VITEST, 'run', ...projects, ...reporters], { live: true });
   try {
@@ -200,7 +205,7 @@ function listTests({ testResults }, title, matches) {
 }
 
 const { values: flags, positionals } = parseArgs({
-  options: { slowest: { type: 'boolean' } },
+  options: { slowest: { type: 'boolean' }, verbose: { type: 'boolean' } },
   allowPositionals: true,
 });
 const names = positionals.length === 0 ? ['core'] : positionals;

@@ -23,15 +23,24 @@ import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 const TIMEOUT_MS = 900_000;
 
-/** The first full-node seed that exercises many features. */
+/** The first full-node seed that exercises many features. Slow disks keep its number of events low. */
 function richSeed(): number {
-  const isRich = ({ backups, upgrade, voters, workloads, faults, faultsMs }: Swarm): boolean =>
+  const isRich = ({
+    backups,
+    upgrade,
+    voters,
+    workloads,
+    faults,
+    faultsMs,
+    syncMs,
+  }: Swarm): boolean =>
     backups &&
     upgrade &&
     voters === 3 &&
     workloads.length === 3 &&
     faults.length === FAULTS.length &&
-    faultsMs < 10_000;
+    faultsMs < 10_000 &&
+    syncMs[1] >= 10;
   let seed = 1;
   while (!isRich(swarmOf(seed, {}))) seed += 2;
   return seed;

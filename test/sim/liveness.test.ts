@@ -10,7 +10,7 @@ import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
 import { startWrite } from '../kit/cluster-setup.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 
-const SEEDS = Number(process.env['LIVENESS_SEEDS'] ?? 8);
+const SEEDS = Number(process.env['LIVENESS_SEEDS'] ?? 4);
 const FROM = Number(process.env['LIVENESS_FROM'] ?? 1);
 const ONE = process.env['LIVENESS_SEED'];
 

@@ -14,7 +14,7 @@ import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { type Copy, RestoringCluster } from '../kit/virtual-restores.ts';
 import { Dice } from './random.ts';
 
-const SEEDS = Number(process.env['RESTORE_SEEDS'] ?? 8);
+const SEEDS = Number(process.env['RESTORE_SEEDS'] ?? 4);
 const FILL = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
   INSERT INTO t (era, v) SELECT ?, randomblob(1500) FROM n`;
 const ERAS = 'SELECT era, count(*) FROM t GROUP BY era';

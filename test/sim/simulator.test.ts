@@ -1,9 +1,5 @@
-/**
- * Runs a sample of the simulator's seeds, and tests that the simulator is deterministic, makes
- * progress and classifies failures.
- */
+/** The simulator is deterministic, makes progress and classifies failures. */
 import { describe, expect, test } from 'vitest';
-import { type CampaignPlan, runCampaign } from '../../src/simulator/campaign.ts';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
 import { FAULTS } from '../../src/simulator/faults/registry.ts';
@@ -12,7 +8,6 @@ import { type SimulateOptions, simulate } from '../../src/simulator/simulate.ts'
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
-const SAMPLE = 24;
 const LONG = { timeout: 900_000 };
 const engine = engineUnderTest();
 
@@ -49,18 +44,6 @@ function small(options: Partial<SimulateOptions> = {}): SimulateOptions {
   const calm = { engine, kind: 'node', faults: [], workloads: [trickle()] } as const;
   return { ...calm, ...options, swarm: { ...swarm, ...options.swarm } };
 }
-
-test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
-  const plan: CampaignPlan = {
-    from: 1,
-    shouldContinue: ({ seeds }: { seeds: number }) => seeds < SAMPLE,
-  };
-  const { failures, tallies } = await runCampaign(plan, { engine });
-  expect(failures).toEqual([]);
-  expect([tallies.node.runs, tallies.core.runs]).toEqual([SAMPLE / 2, SAMPLE / 2]);
-  expect(tallies.node.counts['cluster entries']).toBeGreaterThan(SAMPLE * 20);
-  expect(tallies.node.counts['cluster pages compared']).toBeGreaterThan(SAMPLE);
-});
 
 test.each(FAULTS)('the cluster survives the fault $name', LONG, async (fault) => {
   const checkpoint = { bytes: 1000, ms: 300 };

@@ -19,7 +19,7 @@ import {
   valuesAt,
 } from '../kit/volatile.ts';
 
-const SEEDS = Number(process.env['VOLATILE_SEEDS'] ?? 8);
+const SEEDS = Number(process.env['VOLATILE_SEEDS'] ?? 4);
 const FAULTS = 25;
 const CALL_EVERY_MS = 25;
 const KEYS = Array.from({ length: 30 }, (_, i) => `${i}`);

@@ -11,7 +11,7 @@ import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedNode } from '../kit/released-node.ts';
 
 const FROM = Number(process.env['UPGRADE_FROM'] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env['UPGRADE_SEEDS'] ?? 6) }, (_, i) => FROM + i);
+const SEEDS = Array.from({ length: Number(process.env['UPGRADE_SEEDS'] ?? 2) }, (_, i) => FROM + i);
 
 describe.each(RELEASES)('from %s', (commit) => {
   const upgradeFrom = RELEASED_LEVELS[commit]!;

@@ -20,7 +20,7 @@ import { EMPTY_MEMBERSHIP } from '../../../wire/membership.ts';
 import type { Operation } from '../../../wire/operation.ts';
 import type { StateMachine } from '../../contract.ts';
 
-const SEEDS = Number(process.env['FEED_SEEDS'] ?? 8);
+const SEEDS = Number(process.env['FEED_SEEDS'] ?? 3);
 const ENTRIES = 150;
 
 /** Each has the columns k, a and b. */
