@@ -6,9 +6,9 @@ import type { ClusterStatus } from '../node/contract.ts';
 import { BASELINE, sectionError, upSectionOf } from '../sql/migration-sections.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { Migration } from '../wire/operation.ts';
+import * as Since from '../wire/since.ts';
 import type { CallLimits, Driver } from './driver.ts';
 
-const LEVEL = 3;
 const HAS_TABLE = "SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'";
 
 export interface MigrationTarget {
@@ -60,7 +60,7 @@ export function needsLevel({ id, sql }: Migration): boolean {
 }
 
 async function hasLevel(target: MigrationTarget): Promise<boolean> {
-  return ((await target.status()).features?.level ?? 1) >= LEVEL;
+  return ((await target.status()).features?.level ?? 1) >= Since.migrationSections;
 }
 
 function refusal({ id, name, sql }: Migration): QuorliteError {
@@ -70,7 +70,7 @@ function refusal({ id, name, sql }: Migration): QuorliteError {
     id === 0 ? ['the id 0', 'number the migrations from 1'] : ['a Down section', 'delete it'];
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `migration ${id} "${name}" has ${what}, which needs feature level ${LEVEL}`,
+    `migration ${id} "${name}" has ${what}, which needs feature level ${Since.migrationSections}`,
     { hint: `nothing was applied; ${remedy}, or upgrade all nodes to Quorlite 0.3 or newer` },
   );
 }

@@ -14,6 +14,7 @@ import {
 } from '../wire/import-steps.ts';
 import { writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
+import * as Since from '../wire/since.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { LiveSchema } from './plan/survey.ts';
 import type { Target, TargetColumn } from './source.ts';
@@ -198,5 +199,8 @@ function isTransient(error: unknown): error is QuorliteError {
 
 /** Nodes of release 0.1 reject the page count PRAGMAs, and parse an import request as SQL. */
 function tooOld(): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `import needs ${releaseOf(Since.imports)} on all nodes`,
+  );
 }

@@ -8,7 +8,7 @@ import { bestSuccessor } from '../raft/successor.ts';
 import { selectsEngine } from '../state-machine/database/engines.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import type { ReplicaId } from '../wire/entry.ts';
-import { DEMOTES_FROM_LEVEL } from '../wire/membership.ts';
+import * as Since from '../wire/since.ts';
 import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
 import type { NodeInside } from './inside.ts';
 import { cannotSwitch, type EngineSwitch } from './members/engine-switch.ts';
@@ -121,7 +121,7 @@ export class Admin {
     const { role, leader } = this.#raft;
     const hello = this.#node.peers.connected(leader)?.peer.hello;
     if (role === 'leader') this.lead(request, deadline, retry);
-    else if (request.op === 'transfer' || !hello || levelsOf(hello)[1] >= DEMOTES_FROM_LEVEL) {
+    else if (request.op === 'transfer' || !hello || levelsOf(hello)[1] >= Since.demotions) {
       this.#forward(leader, request, deadline, retry);
     } else if (request.op === 'switchEngine') done(cannotSwitch());
     else this.#forwardToOlder(leader, request, deadline, retry);

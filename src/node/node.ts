@@ -9,6 +9,7 @@ import { NODE_STOPPING, type Peer, REPLACED, SILENT } from '../transport/contrac
 import { QuorliteError } from '../util/error.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
+import * as Since from '../wire/since.ts';
 import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus, NodeService } from './contract.ts';
@@ -301,7 +302,8 @@ export class Node implements NodeParts {
   /** Null unless another node leads, and the feature level guarantees that it can read these calls. */
   #leaderReads(): LeaderReads | null {
     const { raft, stateMachine } = this.replica;
-    if (raft.leader === 0 || raft.role === 'leader' || stateMachine.level < 3) return null;
+    if (raft.leader === 0 || raft.role === 'leader' || stateMachine.level < Since.forwardedReads)
+      return null;
     return this.peering?.traffic.leaderReads ?? null;
   }
 

@@ -10,6 +10,7 @@ import { ByteReader } from '../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../wire/entry.ts';
 import { releaseOf } from '../wire/feature-level.ts';
+import * as Since from '../wire/since.ts';
 import type { Callback } from './contract.ts';
 import type { NodeInside } from './inside.ts';
 import { levelsOf } from './members/feature-levels.ts';
@@ -27,8 +28,6 @@ const MAX_LISTED = 200;
 const MAX_SQL_LENGTH = 500;
 /** A node that takes longer is reported as missing, so that it does not hold up the list. */
 const PEER_TIMEOUT_MS = 2000;
-/** Peers whose newest feature level is lower do not know the request. */
-const FIRST_LEVEL = 3;
 const ID_BYTES = 4;
 
 /** The statements of one node or observer. */
@@ -178,8 +177,11 @@ function askMember(
     const isMember = node.status().members.some(({ id }) => id === member);
     if (isMember) refuse('NOT_READY', `is not connected to node ${node.options.node}`);
     else refuse('NOT_FOUND', 'is not a member of the cluster');
-  } else if (levelsOf(hello)[1] < FIRST_LEVEL) {
-    refuse('NOT_SUPPORTED', `needs ${releaseOf(FIRST_LEVEL)}, at feature level ${FIRST_LEVEL}`);
+  } else if (levelsOf(hello)[1] < Since.maintenanceRequests) {
+    refuse(
+      'NOT_SUPPORTED',
+      `needs ${releaseOf(Since.maintenanceRequests)}, at feature level ${Since.maintenanceRequests}`,
+    );
   } else {
     node.requests.ask(hello.replica, { op: 'statements', cancel }, timeoutMs, (error, list) => {
       if (error) refuse('TIMEOUT', 'did not respond', 'unknown');

@@ -20,6 +20,7 @@ import { hexOf } from '../util/hex.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import { Op } from '../wire/operation.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
+import * as Since from '../wire/since.ts';
 import {
   epochPrefix,
   NO_POSITION,
@@ -184,7 +185,8 @@ export class Device implements ObserverFollower {
       try {
         this.#admit();
         const seed = seeds.subarray(at * WRITE_SEED_BYTES, (at + 1) * WRITE_SEED_BYTES);
-        if (this.#overlay.level > 3 && operation[0] !== Op.execute) seedEachStatement(seed);
+        if (this.#overlay.level >= Since.statementSeeds && operation[0] !== Op.execute)
+          seedEachStatement(seed);
         // Ids also increase across a loss of the storage, because clients use them as cursors.
         const id = Math.max(outbox.lastId + 1, 1000 * time);
         const write = { id, key, time, seed, operation: operation.slice() };
@@ -213,8 +215,11 @@ export class Device implements ObserverFollower {
         },
       );
     }
-    if (overlay.level < 3)
-      throw new QuorliteError('NOT_SUPPORTED', `offline writes need ${releaseOf(3)} on all nodes`);
+    if (overlay.level < Since.offlineWrites)
+      throw new QuorliteError(
+        'NOT_SUPPORTED',
+        `offline writes need ${releaseOf(Since.offlineWrites)} on all nodes`,
+      );
     const count = pending.size + rejected.size;
     if (count >= MAX_WRITES || liveBytes > MAX_BYTES || overlay.bytes > MAX_OVERLAY_BYTES) {
       throw new QuorliteError(

@@ -10,6 +10,7 @@ import { REPORT_AFTER_MS, wholePercent } from '../util/progress.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
+import * as Since from '../wire/since.ts';
 import { MAX_UPLOAD_WRITES, OUTCOMES, resultBlob } from '../wire/upload.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
@@ -107,7 +108,7 @@ export class Uploader {
       const [first = write] = writes;
       bytes += (write.uploaded ?? write.operation).length;
       if (write.id > durableId || write.epoch !== first.epoch) break;
-      if (needsFrom(first, write) && this.#options.level() < 4) break;
+      if (needsFrom(first, write) && this.#options.level() < Since.dependentOfflineWrites) break;
       if (write !== first && (writes.length === this.#maxWrites || bytes > this.#maxBytes)) break;
       writes.push(write);
     }

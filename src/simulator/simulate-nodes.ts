@@ -5,6 +5,7 @@
 import type { Engine } from '../../wasm/engine.ts';
 import { createRandom } from '../runtime/virtual/random.ts';
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
+import * as Since from '../wire/since.ts';
 import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
 import { Cluster } from './cluster/cluster.ts';
@@ -36,7 +37,6 @@ import { WORKLOADS } from './workloads/registry.ts';
  */
 const STEP_TIMEOUT_MS = 120_000;
 const [, NEWEST_LEVEL] = FEATURE_LEVELS;
-const TOKENS_LEVEL = 2;
 
 export interface NodeRunOptions {
   readonly engine: Engine;
@@ -147,7 +147,7 @@ class Scenario {
   async #beginLoad(from: number, to: number): Promise<void> {
     const isNew = (level: number): boolean => level > from && level <= to;
     await this.#waitFor('the feature level does not rise', () => this.#level === to);
-    if (this.#cluster.swarm.access === 'token' && isNew(TOKENS_LEVEL))
+    if (this.#cluster.swarm.access === 'token' && isNew(Since.modules))
       await this.#withTimeout('no token is created', this.#load.useToken());
     const workloads = this.#options.workloads.filter(({ level }) => isNew(level));
     await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));

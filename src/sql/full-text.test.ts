@@ -4,6 +4,7 @@ import { SqlError } from '../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../wasm/limits.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
+import { sourceAtLevel } from '../state-machine/legacy/virtual-tables.ts';
 import { contentTableOf, fullTextOption, shadowTablesOf, sourceOf } from './full-text.ts';
 import { foldCase, quotedName, quotedText } from './names.ts';
 
@@ -28,8 +29,8 @@ test('content_rowid is not confused with content', () => {
 test('sourceOf ignores comments from feature level 3 on', () => {
   const index = 'CREATE VIRTUAL TABLE i USING fts5 (v, /* content=a */ content=b)';
   const vocabulary = "CREATE VIRTUAL TABLE v USING fts5vocab ('b' /* , a */, row)";
-  expect([sourceOf(index, 3), sourceOf(vocabulary, 3)]).toEqual(['b', 'b']);
-  expect([sourceOf(index, 2), sourceOf(vocabulary, 2)]).toEqual(['a', 'a */']);
+  expect([sourceAtLevel(index, 3), sourceAtLevel(vocabulary, 3)]).toEqual(['b', 'b']);
+  expect([sourceAtLevel(index, 2), sourceAtLevel(vocabulary, 2)]).toEqual(['a', 'a */']);
 });
 
 test('generated definitions are read as SQLite reads them', () => {
@@ -92,7 +93,7 @@ test('generated definitions are read as SQLite reads them', () => {
       const [name = '', ...shadows] = column(`SELECT name ${added} ORDER BY rootpage`);
       const [sql = ''] = column(`SELECT sql ${added} AND rootpage = 0`);
       const shown = column(`SELECT * FROM ${quotedName(name)}`);
-      const source = sourceOf(sql, 3);
+      const source = sourceOf(sql);
       const wanted = shown.map((i) => (module === 'fts5' ? names : indexes)[Number(i)]!);
       expect(source === null ? [] : [foldCase(source)], given).toEqual(wanted.map(foldCase));
       expect(shadowTablesOf(name, sql), given).toEqual(

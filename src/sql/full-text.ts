@@ -64,9 +64,8 @@ export function contentTableOf(sql: string): string | null {
   return foldCase(fullTextOption(sql, 'content') ?? '') || null;
 }
 
-/** The other table whose rows a virtual table shows at a feature level, or null. */
-export function sourceOf(definition: string, level: number): string | null {
-  if (level < 3) return sourceAtLevel2(definition);
+/** The other table whose rows a virtual table shows, or null. */
+export function sourceOf(definition: string): string | null {
   const { module, args } = moduleOf(definition);
   return module === 'fts5vocab' ? dequoted(args.at(-2) ?? '') : contentTableOf(definition);
 }
@@ -84,18 +83,6 @@ export function shadowTablesOf(name: string, definition: string): string[] {
   return suffixes
     .filter((suffix) => !isExternal || suffix !== 'content')
     .map((suffix) => `${foldCase(name)}_${suffix}`);
-}
-
-/** Frozen, because it decides the results of log entries. It misreads comments and some quoted names. */
-function sourceAtLevel2(definition: string): string | null {
-  if (/\busing\W+fts5vocab\b/i.test(definition)) {
-    return /[(,]\s*['"`[]?([^'"`\],(]+?)['"`\]]?\s*,[^,]*$/.exec(definition)?.[1] ?? '';
-  }
-  const found =
-    /\b(?:c|co|con|cont|conte|content?)\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(
-      definition,
-    );
-  return foldCase(found?.[1] ?? found?.[2] ?? '') || null;
 }
 
 /**

@@ -24,6 +24,7 @@ import { decodeEngineChange } from '../wire/engine-change.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
+import * as Since from '../wire/since.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { Checkpoints, pagesOf, restoreModules } from './checkpoint.ts';
 import type {
@@ -176,7 +177,7 @@ class ReplicatedStateMachine implements StateMachine {
 
   databaseHash(): string {
     const pages = this.#store.hash();
-    if (this.level < 2) return pages;
+    if (this.level < Since.featureLevels) return pages;
     return pages + this.#settings.digest() + (this.acting?.digest() ?? '');
   }
 

@@ -3,6 +3,7 @@
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { FIRST_LEVELS } from '../wire/feature-level.ts';
+import * as Since from '../wire/since.ts';
 import type { Hello } from './contract.ts';
 
 const FLAG_RECOVERING = 1;
@@ -105,7 +106,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(engineBytes > 0 && { engineBytes }),
     ...(wakeMs > 0 && { wakeMs }),
     ...(lineage.length > 0 && { lineage }),
-    ...(levels[1] > FIRST_LEVELS[1] && { levels }),
+    ...(levels[1] >= Since.featureLevels && { levels }),
     ...(engines.length > 0 && { engines }),
     ...(note !== '' && { note }),
     ...(messageBytes > 0 && { messageBytes }),

@@ -2,9 +2,6 @@
 import { ByteReader, ByteWriter } from './bytes.ts';
 import type { LogIndex } from './entry.ts';
 
-/** Releases that support only lower feature levels cannot read the entry. */
-export const SWITCHES_FROM_LEVEL = 3;
-
 export interface EngineChange {
   /** Engine names: name, version and hash, joined by `/`. */
   readonly from: string;

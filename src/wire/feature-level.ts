@@ -1,25 +1,12 @@
 /**
  * Feature levels. The level is a replicated number that defines how log entries are applied. During
  * a rolling upgrade, replicas of different releases must compute the same results, so new behaviour
- * is tied to a level that all members support.
- *
- * | level | since | adds |
- * | --- | --- | --- |
- * | 1 | 0.1 | |
- * | 2 | 0.2 | per-statement row ids and counts, foreign keys off in every script, barred node ids,
- * guards that see through every join, module operations, feature levels |
- * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only,
- * `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU
- * cache eviction, cache reservations, UPDATE and DELETE with LIMIT, TEMP objects, writes to
- * `sqlite_sequence`, larger values on servers, demotions, long writes, `cpuMs`, engine switches,
- * vectors and the added SQL functions, offline uploads, the `edit` right |
- * | 4 | 0.4 | fuel, transcripts with the entry's time and final row ids, a random series for each
- * statement of an offline write, dependent offline writes, the cluster id in webhook messages,
- * a VACUUM that keeps rowids |
+ * is tied to a level that all members support. `since.ts` lists what each level adds.
  */
 
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
+import * as Since from './since.ts';
 
 /** Oldest and newest level that a release can apply. */
 export type LevelRange = readonly [oldest: number, newest: number];
@@ -55,7 +42,10 @@ const FLAG_ON_SERVERS = 2;
 export function encodeLevelChange({ level, founding, onServers }: LevelChange): Uint8Array {
   const out = new ByteWriter(8);
   out.uint(level);
-  out.u8((founding ? FLAG_FOUNDING : 0) | (onServers && level > 2 ? FLAG_ON_SERVERS : 0));
+  out.u8(
+    (founding ? FLAG_FOUNDING : 0) |
+      (onServers && level >= Since.largerLimits ? FLAG_ON_SERVERS : 0),
+  );
   return out.take();
 }
 

@@ -31,12 +31,6 @@ export interface Membership {
   readonly barred?: readonly number[] | undefined;
 }
 
-/** The feature level that introduced barred node ids. */
-export const BARS_FROM_LEVEL = 2;
-
-/** The feature level that introduced demotions. */
-export const DEMOTES_FROM_LEVEL = 3;
-
 /** A change to one replica. */
 export type MemberChange =
   | { readonly type: 'voter'; readonly member: MemberInfo }

@@ -9,6 +9,7 @@ import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from '.
 import { EXPECTATION, type Expectation } from './expectation.ts';
 import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { errorAtStatement } from './parameter-input.ts';
+import * as Since from './since.ts';
 import {
   readUploadedWrite,
   UPLOAD_HEAD,
@@ -61,8 +62,8 @@ export function isStep(code: number | undefined): boolean {
 }
 
 /** Whether the database runs the operation. Below feature level 3, `upload` is an unknown code. */
-export function runsSql(code: number, level: number = 3): boolean {
-  return code <= Op.migrate || (code === Op.upload && level > 2);
+export function runsSql(code: number, level: number = Since.offlineWrites): boolean {
+  return code <= Op.migrate || (code === Op.upload && level >= Since.offlineWrites);
 }
 
 /** One statement with its parameters. */

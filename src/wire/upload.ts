@@ -13,6 +13,7 @@ import { QuorliteError } from '../util/error.ts';
 import { type ByteReader, ByteWriter, malformed } from './bytes.ts';
 import { type Layout, list, record, TEXT, UINT } from './layout.ts';
 import { encodeOutcome, type OperationResult } from './result.ts';
+import * as Since from './since.ts';
 
 export const WRITE_SEED_BYTES = 16;
 export const MAX_UPLOAD_WRITES = 1024;
@@ -118,7 +119,7 @@ export function readUploadedWrite(input: ByteReader, level: number = Infinity): 
   const time = input.uint();
   const seed = input.raw(WRITE_SEED_BYTES);
   const kind = input.u8();
-  const isDependent = kind === KIND.dependent && level > 3;
+  const isDependent = kind === KIND.dependent && level >= Since.dependentOfflineWrites;
   const isRejected = kind !== KIND.ordinary && !isDependent;
   return { sequence, time, seed, isRejected, isDependent, body: input.blob() };
 }

@@ -3,6 +3,8 @@
  * authorizer while it compiles. The few cases that it does not report are detected in the SQL.
  * Every refusal names what was refused and an alternative.
  */
+
+import * as Since from '../../src/wire/since.ts';
 import { leadingWords, statementEnd } from './sql-text.ts';
 
 /** Action codes of `sqlite3_set_authorizer`. */
@@ -219,7 +221,10 @@ export function refuse(
   const tempRefusal = allowsTemp ? null : refuseTemp(database);
   switch (action) {
     case ACTION.PRAGMA:
-      return refusePragma(first) ?? (featureLevel > 2 ? refuseTempHeader(first, database) : null);
+      return (
+        refusePragma(first) ??
+        (featureLevel >= Since.tempObjects ? refuseTempHeader(first, database) : null)
+      );
     case ACTION.TRANSACTION:
     case ACTION.SAVEPOINT:
       return transactionRefusal(first);
@@ -230,7 +235,7 @@ export function refuse(
     case ACTION.INSERT:
     case ACTION.UPDATE:
     case ACTION.DELETE:
-      if (featureLevel > 2 && first === 'sqlite_sequence') return null;
+      if (featureLevel >= Since.sequenceWrites && first === 'sqlite_sequence') return null;
       return refuseWrite(rights, first, tempRefusal);
     case ACTION.CREATE_VTABLE:
       if (allowsTemp && database === 'temp')

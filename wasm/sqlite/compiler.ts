@@ -4,6 +4,7 @@
  */
 import { quotedText } from '../../src/sql/names.ts';
 import { parseVectorIndex } from '../../src/sql/vector-index-syntax.ts';
+import * as Since from '../../src/wire/since.ts';
 import type { SqlValue } from '../engine.ts';
 import { GENERATED_COLUMNS_MAX, NAMED_PARAMETERS_MAX, PLANNER_STEPS_MAX } from '../limits.ts';
 import { withColumnOption } from '../vector/definition.ts';
@@ -109,7 +110,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
           : compile();
       if (generated > 0) this.#checkAltered(compiled.statement);
       if (this.hasTemp && rights.schema && !trusted) checkTempDefinition(script, from, compiled);
-      if (!rights.schema || trusted || this.featureLevel < 3) return compiled;
+      if (!rights.schema || trusted || this.featureLevel < Since.extensions) return compiled;
       return this.#completeVectorIndex(script, from, compiled, persistent);
     } finally {
       restoreLimits?.();
@@ -246,7 +247,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     instance.meter.enter(true);
     instance.meter.hasCompiled = true;
     try {
-      if (this.featureLevel < 3) return prepare();
+      if (this.featureLevel < Since.stableRandomness) return prepare();
       // SQLite draws random suffixes for duplicate column names. Another replica may have the statement cached.
       if (!unlimited) instance.forgetRandomness();
       return instance.withoutSeeding(prepare);

@@ -12,6 +12,7 @@ import {
 import { endOfStatement } from '../../src/sql/statements.ts';
 import { skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
 import { assert } from '../../src/util/assert.ts';
+import * as Since from '../../src/wire/since.ts';
 import {
   type Connection as Contract,
   type EngineLimits,
@@ -111,7 +112,7 @@ export abstract class Connection extends Compiler implements Contract {
 
   /** Whether `NAME_WORK_MAX` applies. */
   protected get limitsNames(): boolean {
-    return this.featureLevel > 2;
+    return this.featureLevel >= Since.nameLimits;
   }
 
   /** One of `INLINE_PREPARE_BYTES` if a thread can take a larger statement over, otherwise Infinity. */
@@ -184,7 +185,7 @@ export abstract class Connection extends Compiler implements Contract {
 
   /** Compiles a statement that SQLite rejected with `error`, if it is one that Quorlite rewrites. Otherwise throws `error`. */
   #compileRewritten(sql: string, from: number, error: unknown): Compiled {
-    if (this.featureLevel < 3) throw error;
+    if (this.featureLevel < Since.rewrittenStatements) throw error;
     return (
       this.#compileNeedlessDrop(sql, from, error) ??
       compileLimitedWrite(this, { sql, from, maxLength: this.#sqlBytes }, error)

@@ -3,6 +3,7 @@
  * SQL functions.
  */
 import { must } from '../../src/util/assert.ts';
+import * as Since from '../../src/wire/since.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
@@ -151,7 +152,11 @@ export class LinkedInstance {
       collector?.columns?.push([name, instance.text(second) ?? '', instance.text(trigger) ?? '']);
     if (action === ACTION.INSERT && !connection.isCompiling && name.endsWith('_config'))
       connection.wroteOptions = true;
-    if (action === ACTION.INSERT && schema === 'temp' && connection.featureLevel > 2) {
+    if (
+      action === ACTION.INSERT &&
+      schema === 'temp' &&
+      connection.featureLevel >= Since.tempObjects
+    ) {
       // This includes privileged statements, because ANALYZE can create a TEMP table.
       connection.refusal ??= refuseTempInsert(connection);
       if (!connection.allowsTemp) return DENY;

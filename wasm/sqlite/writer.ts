@@ -3,6 +3,7 @@
  * replica.
  */
 import { assert } from '../../src/util/assert.ts';
+import * as Since from '../../src/wire/since.ts';
 import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
@@ -212,7 +213,7 @@ export class WriterConnection extends Connection implements Writer {
 
   beginStatement(): void {
     // Compiling may have advanced the generator, and only on some replicas.
-    if (this.featureLevel > 2) this.instance.forgetRandomness();
+    if (this.featureLevel >= Since.stableRandomness) this.instance.forgetRandomness();
     const words = this.instance.i32;
     const at = this.#counters.lastInsertRowid;
     if ((words[at] === 0 && words[at + 1] === 0) || this.#insertedNothing) return;
@@ -323,7 +324,7 @@ export class WriterConnection extends Connection implements Writer {
 
   /** Below feature level 4, false in a canonical attempt. From then on, it must not need more fuel than another attempt. */
   protected override get mayNumberParameters(): boolean {
-    return this.featureLevel > 3 || this.#prepareBytes < PREPARE_BYTES.hard;
+    return this.featureLevel >= Since.fuel || this.#prepareBytes < PREPARE_BYTES.hard;
   }
 
   /** Only an attempt that a thread can repeat has both a watch and a step limit for single statements. */

@@ -19,6 +19,7 @@ import {
   type TokenVerifier,
   UNSTRETCHED,
 } from '../../wire/access/token-proof.ts';
+import * as Since from '../../wire/since.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
 import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secrets.ts';
@@ -210,7 +211,7 @@ export class NodeGate implements Gate {
   async #isOwn(holder: BoundHolder): Promise<boolean> {
     if (holder.realm !== undefined) return holder.realm === (await this.#realmOf(holder));
     const { role, members, features } = await this.#readyStatus();
-    return role !== 'observer' && members.length > 1 && features!.level < 4;
+    return role !== 'observer' && members.length > 1 && features!.level < Since.ticketRealms;
   }
 
   /** Until a node is ready, it may know neither its cluster nor the current feature level. */

@@ -9,6 +9,7 @@ import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
 import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Call } from '../context.ts';
 import { hasColumns, ResponseBudget } from '../json/response-budget.ts';
@@ -44,14 +45,14 @@ export class Executor {
   get mayBeSlow(): boolean {
     const { timeMs, writeSteps } = this.call.caller.holder.grant.limits ?? {};
     if (writeSteps === undefined) return timeMs === undefined;
-    return (this.call.api.service.status().features?.level ?? 1) >= 3;
+    return (this.call.api.service.status().features?.level ?? 1) >= Since.longWrites;
   }
 
   /**
    * Whether the cluster preserves child rows in table rebuilds, which it does from feature level 3.
    */
   get protectsRebuilds(): boolean {
-    return (this.call.api.service.status().features?.level ?? 1) >= 3;
+    return (this.call.api.service.status().features?.level ?? 1) >= Since.safeRebuilds;
   }
 
   /** Throws if the statement is too long or the response is already full. */

@@ -7,10 +7,10 @@ import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
-import { SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
+import * as Since from '../../wire/since.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { FeedPart, type ObserveRequest, RESUMES_FROM_LEVEL } from '../../wire/stream/observe.ts';
+import { FeedPart, type ObserveRequest } from '../../wire/stream/observe.ts';
 import { readObserve, writePosition } from '../../wire/stream/observe-server.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 import type { PinReader } from './pinned-snapshots.ts';
@@ -147,7 +147,7 @@ class FeedStream implements StartedRequest, PinReader {
   }
 
   get #canResume(): boolean {
-    return this.#client.level >= RESUMES_FROM_LEVEL;
+    return this.#client.level >= Since.resumedSnapshots;
   }
 
   #openSnapshot(): SnapshotFeed {
@@ -290,7 +290,7 @@ function checkObserver(observe: ObserveRequest, source: FeedSource, level: numbe
   if (history === '') {
     throw new QuorliteError('NOT_READY', 'this node has not joined a cluster yet');
   }
-  if (level < SWITCHES_FROM_LEVEL && observe.engine !== source.engine) {
+  if (level < Since.engineSwitches && observe.engine !== source.engine) {
     throw new QuorliteError(
       'ENGINE_MISMATCH',
       `the observer runs ${observe.engine}, but this node runs ${source.engine}`,

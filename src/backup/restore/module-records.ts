@@ -21,6 +21,7 @@ import { topics } from '../../state-machine/modules/topics/state.ts';
 import { must } from '../../util/assert.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import * as Since from '../../wire/since.ts';
 import { recordsIn } from './fast-forward.ts';
 import { stagedRecords } from './staged-bytes.ts';
 
@@ -46,7 +47,7 @@ const STAGED_ENTRY = {
 
 /** Yields the module records to stage in a running cluster. */
 export function* stagedModules(machine: StateMachine, to: Destination): Generator<Uint8Array> {
-  if (machine.level < 2) return;
+  if (machine.level < Since.modules) return;
   yield* stagedRecords(counters, allShifted(recordsIn(machine, counters).all(), to));
   yield* stagedRecords(STAGED_ENTRY, allShifted(entriesOf(cachesOf(machine)), to));
   yield* stagedRecords(topics, restoredTopics(machine, to));

@@ -18,6 +18,7 @@ import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { soleVoter } from '../../wire/membership.ts';
 import { RESERVED_VERSIONS } from '../../wire/modules/volatile.ts';
+import * as Since from '../../wire/since.ts';
 import { fastForward, indexFloor, recordsIn, versionFloor } from './fast-forward.ts';
 import { orphanLocks, renewVersions } from './module-records.ts';
 import type { Replayed } from './replay.ts';
@@ -48,7 +49,7 @@ export async function bootstrapFromReplay(
   replaceMissingEngine(machine);
   await fastForward(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
-  if (machine.level > 1) renewModules(machine, first.index);
+  if (machine.level >= Since.modules) renewModules(machine, first.index);
   if (options.withoutWebhooks) dropAll(machine, webhooks);
   if (!options.withTokens) dropAll(machine, tokens);
   const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);

@@ -18,6 +18,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../wire/modules/restore.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { fastForward, versionFloor } from './fast-forward.ts';
 import { stagedModules } from './module-records.ts';
@@ -86,7 +87,7 @@ export async function replaceWith(
 
 function requireCompatible(restored: StateMachine, current: StateMachine): void {
   const hint = 'restore into a data directory instead';
-  if (current.level < 2) {
+  if (current.level < Since.modules) {
     const message = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
     throw new QuorliteError('NOT_SUPPORTED', message, { hint });
   }

@@ -14,6 +14,7 @@ import { BASELINE } from '../../sql/migration-sections.ts';
 import { SETTINGS } from '../../state-machine/settings/settings.ts';
 import { oneLine } from '../../util/control-characters.ts';
 import { amendError, badRequest, QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import { loadStartNode } from '../runtime.ts';
@@ -207,7 +208,7 @@ async function check(job: Job, client: Client | null): Promise<number> {
 
 async function baseline(job: Job, client: Client): Promise<number> {
   const { features } = await client.status();
-  if ((features?.level ?? 1) < 2) {
+  if ((features?.level ?? 1) < Since.migrationBaselines) {
     throw new QuorliteError('NOT_SUPPORTED', 'a baseline needs feature level 2', {
       hint: 'nothing was recorded; quorlite cluster status shows what blocks the feature level',
     });

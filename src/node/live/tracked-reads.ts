@@ -8,15 +8,13 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import { CACHED, LIVE, withHead } from '../../wire/live.ts';
 import { MeteredReader, STATEMENT_OVERHEAD_BYTES } from '../../wire/metered-reader.ts';
 import { valuesText } from '../../wire/row-diff.ts';
+import * as Since from '../../wire/since.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { ADMIN } from '../pools.ts';
 import { changedAt, Dependencies, type Query, type Sources } from './dependencies.ts';
 import { LiveQueries } from './live-queries.ts';
 import type { QueryDeps } from './query-deps.ts';
-
-/** The first feature level at which all nodes support these reads. */
-const SINCE = 2;
 
 export class TrackedReads {
   readonly #deps: QueryDeps;
@@ -31,8 +29,8 @@ export class TrackedReads {
   /** Runs a `LIVE` or `CACHED` request that has passed the read gate. Returns a cancel function. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
-      if (this.#deps.stateMachine().level < SINCE) {
-        const what = `${request.sql} needs ${releaseOf(SINCE)} on all nodes`;
+      if (this.#deps.stateMachine().level < Since.liveQueries) {
+        const what = `${request.sql} needs ${releaseOf(Since.liveQueries)} on all nodes`;
         throw new QuorliteError('NOT_SUPPORTED', what);
       }
       const [sql, encoded, version, wait] = argumentsOf(request);

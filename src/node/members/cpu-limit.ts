@@ -6,6 +6,7 @@ import { exceedsCpu, isLongEntry } from '../../state-machine/settings/cpu-budget
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import type { NodeInside } from '../inside.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
@@ -40,7 +41,7 @@ export class CpuLimit {
   step(): void {
     const node = this.#node;
     const { raft, stateMachine, proposals } = node.replica;
-    if (!raft.ready || stateMachine.level < 3 || node.now() < this.#notBefore) return;
+    if (!raft.ready || stateMachine.level < Since.cpuLimit || node.now() < this.#notBefore) return;
     const cpuMs = this.#wanted();
     if (cpuMs === this.#setting) return;
     const out = new ByteWriter();
@@ -80,7 +81,7 @@ export class CpuLimit {
     const { replica, checkpointer } = this.#node;
     const { raft, stateMachine } = replica;
     const isMember = raft.membership.members.some((member) => member.replica === id);
-    if (cpuMs === 0 || isMember || stateMachine.level < 3) return true;
+    if (cpuMs === 0 || isMember || stateMachine.level < Since.cpuLimit) return true;
     this.#joiner = { cpuMs, until: this.#node.now() + JOIN_MS };
     if (exceedsCpu(this.#setting, cpuMs)) return false;
     if (!raft.entries(raft.firstIndex, raft.lastIndex, Infinity).some(isLongEntry)) return true;

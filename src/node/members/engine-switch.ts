@@ -15,14 +15,11 @@ import {
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
-import {
-  decodeEngineChange,
-  encodeEngineChange,
-  SWITCHES_FROM_LEVEL,
-} from '../../wire/engine-change.ts';
+import { decodeEngineChange, encodeEngineChange } from '../../wire/engine-change.ts';
 import { EntryKind, entryPayload, type LogIndex, makeEntry } from '../../wire/entry.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
+import * as Since from '../../wire/since.ts';
 import type { EngineStatus } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
@@ -73,7 +70,7 @@ export function engineRefusal(node: NodeInside, hello: Hello): string | null {
 export function cannotSwitch(): QuorliteError {
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `switching the engine requires feature level ${SWITCHES_FROM_LEVEL}: run ${releaseOf(SWITCHES_FROM_LEVEL)} on all members. Nothing was changed`,
+    `switching the engine requires feature level ${Since.engineSwitches}: run ${releaseOf(Since.engineSwitches)} on all members. Nothing was changed`,
   );
 }
 
@@ -193,7 +190,7 @@ export class EngineSwitch {
   }
 
   #refusal(to: string): QuorliteError | null {
-    if (this.#node.replica.stateMachine.level < SWITCHES_FROM_LEVEL) return cannotSwitch();
+    if (this.#node.replica.stateMachine.level < Since.engineSwitches) return cannotSwitch();
     const refuse = (code: QuorliteError['code'], why: string): QuorliteError =>
       new QuorliteError(code, `cannot switch to ${to}: ${why}. Nothing was changed`, {
         retryable: false,
@@ -214,8 +211,8 @@ export class EngineSwitch {
 
   /** Why the cluster cannot upgrade to `to`, apart from its schema; otherwise ''. */
   #upgradeObstacle(to: string): string {
-    if (this.#node.replica.stateMachine.level < SWITCHES_FROM_LEVEL) {
-      return `feature level ${SWITCHES_FROM_LEVEL} is not in force`;
+    if (this.#node.replica.stateMachine.level < Since.engineSwitches) {
+      return `feature level ${Since.engineSwitches} is not in force`;
     }
     const others = this.#membersWithout(([configured]) => configured === to);
     return this.#describe(others, 'is configured with another engine');

@@ -10,6 +10,7 @@ import { encodeLevelChange, FIRST_LEVELS } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { writeOperation } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import { ownHello } from '../peers/hello.ts';
 import { formatId } from '../reports/format-id.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
@@ -117,7 +118,7 @@ export class Joining {
     const payload = encodeMembershipEntry({ type: 'found', members });
     const entries = [makeEntry(1, 1, EntryKind.membership, payload)];
     const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)));
-    if (level > FIRST_LEVELS[1]) {
+    if (level >= Since.featureLevels) {
       const onServers = hellos.every((hello) => hello?.server);
       const change = encodeLevelChange({ level, founding: true, onServers });
       entries.push(makeEntry(1, 2, EntryKind.level, change));
@@ -135,7 +136,7 @@ export class Joining {
     const bounds = hellos.map((hello) => hello?.engineBytes);
     const cpuMs = lowestCpuMs(hellos.map((hello) => hello?.cpuMs));
     const patch = {
-      ...(level > 2 && cpuMs > 0 && { cpuMs }),
+      ...(level >= Since.cpuLimit && cpuMs > 0 && { cpuMs }),
       ...bootstrapSettings(bounds.map((bytes) => bytes ?? 0)),
       ...(hellos.every((hello) => hello?.large) && { maxPageCount: LARGE_PAGE_COUNT }),
     };

@@ -8,13 +8,8 @@ import { bestSuccessor } from '../../raft/successor.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
-import {
-  BARS_FROM_LEVEL,
-  DEMOTES_FROM_LEVEL,
-  type MemberChange,
-  type MemberInfo,
-  onlyVoter,
-} from '../../wire/membership.ts';
+import { type MemberChange, type MemberInfo, onlyVoter } from '../../wire/membership.ts';
+import * as Since from '../../wire/since.ts';
 import type { MemberRequest } from '../contract.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
@@ -180,7 +175,7 @@ export class MembershipManager {
   #leaver({ op, id }: MemberRequest): MemberInfo {
     const { voters } = this.#raft.membership;
     const isDemotion = op === 'demote';
-    if (isDemotion && this.#node.replica.stateMachine.level < DEMOTES_FROM_LEVEL) {
+    if (isDemotion && this.#node.replica.stateMachine.level < Since.demotions) {
       throw cannotDemote();
     }
     // Prefer the lost replica to the new one that is about to replace it.
@@ -328,7 +323,7 @@ export class MembershipManager {
 
   #proposeNext(raft: Raft): void {
     // Older feature levels cannot bar a node id from rejoining.
-    const bars = this.#node.replica.stateMachine.level >= BARS_FROM_LEVEL;
+    const bars = this.#node.replica.stateMachine.level >= Since.barredNodeIds;
     for (const tasks of [this.#removing, this.#demoting]) {
       for (const task of tasks.values()) {
         const { member } = task;
@@ -492,7 +487,7 @@ function isLeaving({ node }: MemberInfo): QuorliteError {
 export function cannotDemote(): QuorliteError {
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `demoting a voter requires feature level ${DEMOTES_FROM_LEVEL}: run ${releaseOf(DEMOTES_FROM_LEVEL)} on all members. Nothing was changed`,
+    `demoting a voter requires feature level ${Since.demotions}: run ${releaseOf(Since.demotions)} on all members. Nothing was changed`,
   );
 }
 

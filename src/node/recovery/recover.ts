@@ -26,7 +26,7 @@ import type {
 } from '../../storage/contract.ts';
 import { OBSERVER_MARKER } from '../../storage/observer-marker.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { decodeEngineChange, SWITCHES_FROM_LEVEL } from '../../wire/engine-change.ts';
+import { decodeEngineChange } from '../../wire/engine-change.ts';
 import {
   type Entry,
   EntryKind,
@@ -36,6 +36,7 @@ import {
 } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
+import * as Since from '../../wire/since.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import { openMachine } from '../replica/open-machine.ts';
 import type { Timing } from '../replica/timing.ts';
@@ -259,7 +260,7 @@ function checkEngines({ stateMachine, start }: Recovered, options: RecoverOption
     isAlone &&
     name === stateMachine.engineName &&
     isUpgrade(name, engineOf(options.engine)) &&
-    Math.max(stateMachine.level, options.featureLevel ?? Infinity) >= SWITCHES_FROM_LEVEL;
+    Math.max(stateMachine.level, options.featureLevel ?? Infinity) >= Since.engineSwitches;
   if (isReplayable && (isHeld || canUpgrade)) return;
   stateMachine.close();
   throw missingEngine('this data directory', name, options);

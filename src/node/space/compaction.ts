@@ -8,6 +8,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { BackupEntry } from '../backup-contract.ts';
 import type { Callback, NodeService } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
@@ -141,7 +142,7 @@ export class Compaction {
       );
     };
     const run = (): void => execute('VACUUM', () => done(null));
-    if (this.#node.replica.stateMachine.level > 3) {
+    if (this.#node.replica.stateMachine.level >= Since.vacuumKeepsRowids) {
       run();
       return;
     }
@@ -158,7 +159,7 @@ export class Compaction {
     const hello = peers.connected(replica)?.peer.hello;
     if (replica === self) compactMember(this.#node, index, done);
     else if (hello === undefined) done(new QuorliteError('NOT_READY', 'it is unreachable'), null);
-    else if (levelsOf(hello)[1] < 3) {
+    else if (levelsOf(hello)[1] < Since.maintenanceRequests) {
       done(new QuorliteError('NOT_SUPPORTED', 'it does not support feature level 3'), null);
     } else {
       const timeoutMs = index === null ? RESPONSE_MS : STEP_MS;

@@ -10,6 +10,7 @@ import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { engineLimits } from '../../state-machine/settings/state.ts';
 import { STAGED } from '../../wire/import-steps.ts';
 import { writeOperation } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import type { NodeInside } from '../inside.ts';
 import type { NodeSession } from '../writes/node-session.ts';
 import { pageUsage } from './page-usage.ts';
@@ -57,7 +58,7 @@ export class PlannerStatistics {
     const { autoAnalyzeBytes } = options.limits;
     // Entries of earlier terms are not new writes.
     const isLeading = raft.role === 'leader' && stateMachine.applied.term === raft.term;
-    if (!isLeading || stateMachine.level < 3 || autoAnalyzeBytes === 0) {
+    if (!isLeading || stateMachine.level < Since.autoAnalyze || autoAnalyzeBytes === 0) {
       this.#hash = '';
       this.#dueAt = Number.POSITIVE_INFINITY;
       return;

@@ -8,6 +8,7 @@ import {
   FLAG_ANY_ID,
   FLAG_ENTRY_TIME,
 } from '../../state-machine/interactive/transcript.ts';
+import * as Since from '../../wire/since.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Transaction } from './transaction.ts';
 
@@ -33,7 +34,7 @@ export function encodeCommit(commit: Commit, replica: Replica): Uint8Array {
   const { transaction, isSlow, isOvertaken, takesAnyIds } = commit;
   // Below level 4, this is the closest that a transcript gets to the time of its entry.
   if (isOvertaken) restamp(transaction, replica);
-  const mayMove = isOvertaken && replica.stateMachine.level > 3;
+  const mayMove = isOvertaken && replica.stateMachine.level >= Since.commitTime;
   const flags = mayMove ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
   return encodeTranscript(transaction.seed, transaction.transcript, isSlow, flags);
 }

@@ -19,6 +19,7 @@ import {
   runsSql,
   STEP_CODE,
 } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import {
   decodeStep,
   FLAG_BRIEF,
@@ -274,7 +275,9 @@ export class TransactionGate implements WriteGate {
     const { limits, platform } = this.#node.options;
     const mode = action === 'deferred' && flags & FLAG_CONCURRENT ? 'concurrent' : action;
     // From level 3 on, every future leader supports pipelining.
-    const pipelines = (flags & FLAG_PIPELINED) !== 0 && this.#node.replica.stateMachine.level > 2;
+    const pipelines =
+      (flags & FLAG_PIPELINED) !== 0 &&
+      this.#node.replica.stateMachine.level >= Since.pipelinedTransactions;
     const owner = ownerOf(id);
     // Read-only transactions may use only half of the slots, and tokens leave a reserve.
     const part = (mode === 'readonly' ? 1 / 2 : 1) * (owner === ADMIN ? 1 : 7 / 8);

@@ -13,6 +13,7 @@ import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
 import { must } from '../../util/assert.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import {
   PIPELINE_MAX,
   State,
@@ -73,7 +74,7 @@ export class OpenTransactions {
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   get hasLongWrites(): boolean {
     const { level, engine } = this.#node.replica.stateMachine;
-    return level > 2 && engine.capabilities.stepLimit;
+    return level >= Since.longWrites && engine.capabilities.stepLimit;
   }
 
   begin(transaction: Transaction): void {
@@ -353,7 +354,12 @@ export function outcomeOf(transaction: Transaction | undefined, results: Answer)
 /** Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order. */
 function needsLockForTime(transaction: Transaction, hasWritten: boolean): boolean {
   const { draft, snapshot, hasReadClock, needsLog } = transaction;
-  return draft !== null && must(snapshot).level < 4 && hasReadClock && (needsLog || hasWritten);
+  return (
+    draft !== null &&
+    must(snapshot).level < Since.commitTime &&
+    hasReadClock &&
+    (needsLog || hasWritten)
+  );
 }
 
 function snapshotTooOld(when: string): QuorliteError {

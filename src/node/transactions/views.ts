@@ -20,6 +20,7 @@ import { asQuorliteError } from '../../util/error.ts';
 import { tablesPart } from '../../wire/access/scope.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
+import * as Since from '../../wire/since.ts';
 import type { PartOptions } from '../part-options.ts';
 import { threadOf } from '../replica/open-machine.ts';
 import { longWriteSteps } from './long-writes.ts';
@@ -133,7 +134,7 @@ class Lane {
     const past = needsAll ? transcript.slice(draft?.statements) : transaction.settings;
     if (draft) draft.reruns += past.length;
     const slow = transaction.slow || this.#thread !== undefined;
-    const mayBeLong = level > 2 && holdsLock && this.#thread !== undefined;
+    const mayBeLong = level >= Since.longWrites && holdsLock && this.#thread !== undefined;
     const longSteps = mayBeLong ? longWriteSteps(settings, pages.pageCount) : settings.slowSteps;
     const steps = Math.min(
       transaction.isBrief ? settings.hardSteps : longSteps,

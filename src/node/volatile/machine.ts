@@ -31,6 +31,7 @@ import {
   VOLATILE_CODES,
 } from '../../wire/modules/cache.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
 import { type Answer, outcomeOf } from './retained-outcomes.ts';
 import { Senders, writeSender } from './senders.ts';
@@ -53,9 +54,6 @@ const WRITES: ReadonlyMap<number, Write> = new Map([
   [VOLATILE_CODES + TOUCH.code, { rule: touch, since: TOUCH.since, versions: MAX_TOUCHED_KEYS }],
 ]);
 
-/** The first feature level with volatile caches. Entries store it as 0, because release 0.2 reads that field as part of `valueBytes`. */
-const FIRST_LEVEL = 2;
-
 /** The parts of a snapshot, in order. */
 const Part = { sender: 1, entries: 2, end: 3 } as const;
 
@@ -77,7 +75,8 @@ export function writeBounds(out: ByteWriter, bounds: Bounds): void {
   out.u53(bounds.cacheEntries);
   out.u53(bounds.cacheBytes);
   out.u32(bounds.valueBytes);
-  out.u32(bounds.level > FIRST_LEVEL ? bounds.level : 0);
+  // The first level is stored as 0, because release 0.2 reads this field as part of `valueBytes`.
+  out.u32(bounds.level > Since.modules ? bounds.level : 0);
   out.u53(bounds.ceiling);
 }
 
@@ -86,7 +85,7 @@ function readBounds(input: ByteReader): Bounds & CacheContext['settings'] {
     cacheEntries: input.u53(),
     cacheBytes: input.u53(),
     valueBytes: input.u32(),
-    level: input.u32() || FIRST_LEVEL,
+    level: input.u32() || Since.modules,
     ceiling: input.u53(),
     resultBytes: 0,
   };

@@ -37,6 +37,7 @@ import {
   writeOperation,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches } from './batches.ts';
@@ -202,7 +203,8 @@ export class Proposals {
     const { builder } = batch;
     const { writer } = builder;
     const { scope, maxSteps } = request;
-    const extras = maxSteps !== undefined && options.level() > 2 ? { maxSteps } : undefined;
+    const extras =
+      maxSteps !== undefined && options.level() >= Since.longWrites ? { maxSteps } : undefined;
     builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope, extras);
     const bodyAt = writer.length;
     try {
@@ -268,8 +270,8 @@ export class Proposals {
       const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && builder.textBytes === 0;
       if (
         hasCalls(writer.bytes, bodyAt) ||
-        (isScript && options.level() === 1) ||
-        (isLong && options.level() < 3)
+        (isScript && options.level() < Since.emulatedPragmas) ||
+        (isLong && options.level() < Since.nameLimits)
       ) {
         options.validate?.(writer.bytes.subarray(bodyAt, writer.length));
       }

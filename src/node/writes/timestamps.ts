@@ -12,6 +12,7 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
+import * as Since from '../../wire/since.ts';
 
 export interface Stamp {
   readonly wall: number;
@@ -86,7 +87,8 @@ export function newStamper(
   const newest = entries.findLast(({ kind }) => kind === EntryKind.commands);
   const last = newest ? stampOf(newest) : { wall, elapsed };
   // At feature level 1 downtime does not count towards expiry.
-  const isRaised = level > 1 || entries.some(({ kind }) => kind === EntryKind.level);
+  const isRaised =
+    level >= Since.downtimeExpiry || entries.some(({ kind }) => kind === EntryKind.level);
   const sleptMs = isAlone && isRaised && last.wall > 0 ? Math.floor(clock.wallMs()) - last.wall : 0;
   if (sleptMs > 0) return new Stamper(clock, last, sleptMs);
   return new Stamper(clock, { wall: last.wall, elapsed: last.elapsed + Math.floor(idleMs) });

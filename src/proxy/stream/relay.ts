@@ -10,6 +10,7 @@ import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import { Claim } from '../../node/pools.ts';
 import { watchIncomplete } from '../../runtime/node/links.ts';
 import { QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import { type FrameBounds, framesOf } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { LeaderHint } from '../../wire/stream/handshake.ts';
@@ -33,8 +34,6 @@ import {
 import { Peer, type PeerEvents } from './peer.ts';
 import { ReadConnection } from './read-connection.ts';
 
-/** Clients of this feature level or higher respond to a challenge on an open connection. */
-const SECOND_LOGIN_LEVEL = 2;
 /** The request id of the proxy's own `whoami` call. */
 const OWN_REQUEST = Number.MAX_SAFE_INTEGER;
 
@@ -115,7 +114,7 @@ export class Relay implements PeerEvents {
     if (frame?.type !== StreamFrame.hello || more)
       throw new Error('the first message must contain only a hello frame');
     const { level, identity } = readBody(hello, frame, readHello);
-    const logsInAgain = level >= SECOND_LOGIN_LEVEL;
+    const logsInAgain = level >= Since.secondLogin;
     const node = this.#context.pool.choose('leader');
     if (node === null) {
       this.ended(clusterUnreachable());

@@ -5,6 +5,7 @@
  * only a write whose keys would move or are taken is rejected.
  */
 import type { OfflineNode } from '../../offline/contract.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { demand, type SimulatedDevice, type WorkloadContext } from '../contract.ts';
 import { attempt, columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
@@ -161,7 +162,8 @@ export class KeyRounds {
     for (const { statements, error } of await sync.rejected()) {
       if (/device_(names|payments)/.test(statements[0]!.sql)) continue;
       const [round] = Object.values(statements[0]!.params ?? []);
-      const mayMove = this.#reordered.has(round) || firstLevel < 4 || engineSwitches === true;
+      const mayMove =
+        this.#reordered.has(round) || firstLevel < Since.statementSeeds || engineSwitches === true;
       demand(error.code === 'CONFLICT' && mayMove, () => `a needless rejection: ${error.message}`);
     }
   }

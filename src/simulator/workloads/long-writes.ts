@@ -7,6 +7,7 @@
  */
 import { ref } from '../../client/ref.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { type Attempt, columnOf, eventually } from './kit/attempt.ts';
@@ -153,7 +154,7 @@ function create(context: WorkloadContext): WorkloadRun {
   /** Writes that only their fuel makes long, or too long. */
   async function metered(actor: Actor): Promise<void> {
     const status = await actor.attempt('looks', actor.db.status());
-    if (status.ending !== 'ok' || (status.value.features?.level ?? 0) < 4) return;
+    if (status.ending !== 'ok' || (status.value.features?.level ?? 0) < Since.fuel) return;
     const [id, fits] = [ledger.next(), actor.random.chance(0.5)];
     const script = `${insert(id, WEIGHT.short)}; ${OVER_FUEL[id % OVER_FUEL.length]}`;
     const call = fits

@@ -6,6 +6,7 @@
 import type { Client } from '../../client/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { ErrorCode } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { attempt, columnOf, eventually } from './kit/attempt.ts';
@@ -96,7 +97,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const last = await columnOf(context, "SELECT write FROM marks WHERE which = 'last'");
       demandEqual('last marks against first ones', last, first);
       ledger.check(first);
-      if (context.conditions.firstLevel < 4) return;
+      if (context.conditions.firstLevel < Since.vacuumKeepsRowids) return;
       const kept = await columnOf(context, "SELECT rowid FROM marks WHERE which = 'gap'");
       demandEqual('a rowid after VACUUM', kept, [7]);
     },

@@ -7,6 +7,7 @@ import type { ExecuteResult } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import { must } from '../../util/assert.ts';
 import type { ErrorCode, QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { type Seen, SerialReplay } from '../checkers/serial.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
@@ -89,7 +90,7 @@ function create(context: WorkloadContext): WorkloadRun {
       await context.sleep(random.below(12));
     }
     // A TEMP table moves a concurrent transaction under the lock.
-    if (context.conditions.firstLevel > 2 && random.chance(0.1))
+    if (context.conditions.firstLevel >= Since.tempObjects && random.chance(0.1))
       await tx.query('CREATE TEMP TABLE serial_temp (a)');
     await tx.query(append(txn));
   }

@@ -10,6 +10,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { readLongText } from '../../wire/long-text.ts';
 import { FLAG_ATOMIC } from '../../wire/operation.ts';
 import type { OperationResult, StatementFailure, StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
@@ -25,7 +26,10 @@ export function* runBatch(context: CommandContext): Sliced<OperationResult> {
   const flags = context.flags();
   const sql = yield* readText(context);
   context.finish();
-  if (flags & FLAG_ATOMIC || (context.level > 1 && (yield* loosensForeignKeys(context, sql)))) {
+  if (
+    flags & FLAG_ATOMIC ||
+    (context.level >= Since.emulatedPragmas && (yield* loosensForeignKeys(context, sql)))
+  ) {
     const run = () => context.keys.during(() => runScript(context, sql));
     const results = yield* slicedSavepoint(context, 'batch', run);
     return { type: 'statements', results };
@@ -72,7 +76,7 @@ function* runPart(
   try {
     // OR ROLLBACK would make all earlier statements run again.
     const isShort = sql.length <= context.settings.sqlBytes;
-    const text = (context.level > 1 && isShort && withoutRollback(sql)) || sql;
+    const text = (context.level >= Since.cleanRollbacks && isShort && withoutRollback(sql)) || sql;
     return yield* slicedSavepoint(context, 'part', function* () {
       const { result } = yield* runScriptStep(context, text, 0);
       if (result === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');

@@ -23,6 +23,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import { Op, operationIsSlow } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { deferred, postponed } from '../sessions/deferral.ts';
@@ -239,7 +240,7 @@ export class Database {
     if (this.#hasDeferred) return { ok: false, index: this.context.index, error: postponed() };
     const transaction = this.#transaction;
     const failedParts = new Map<number, QuorliteError>();
-    const maxReruns = this.context.level > 1 ? RERUNS_MAX : Infinity;
+    const maxReruns = this.context.level >= Since.cleanRollbacks ? RERUNS_MAX : Infinity;
     let skip: typeof failedParts | null = null;
     let reruns = 0;
     for (let next = failed; ; next = null) {
@@ -293,7 +294,9 @@ export class Database {
   }
 
   get #mayDefer(): boolean {
-    return this.context.level > 2 && this.#hasLimits && this.#admission!.long === null;
+    return (
+      this.context.level >= Since.longWrites && this.#hasLimits && this.#admission!.long === null
+    );
   }
 
   *#attempt(
@@ -437,7 +440,7 @@ export class Database {
     const start = starts[ordinal]!;
     const budget = this.#budget;
     // From feature level 3 on, the flag matters only to a leader without threads.
-    const slow = this.context.level < 3 && operationIsSlow(body, start);
+    const slow = this.context.level < Since.longWrites && operationIsSlow(body, start);
     if (long) budget.steps = long.steps;
     else if (slow) budget.steps = canonical ? hardStepLimit(slowSteps) : slowSteps;
     else budget.steps = canonical ? hardSteps : softSteps;
@@ -453,7 +456,7 @@ export class Database {
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
     budget.watch = mayLeave ? this.context.pace : this.watch;
     const { fuel, writer } = this.#transaction;
-    budget.fuel = this.context.level > 3 ? fuel.limit(writer, long) : undefined;
+    budget.fuel = this.context.level >= Since.fuel ? fuel.limit(writer, long) : undefined;
     budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
     return budget;
   }
@@ -475,7 +478,7 @@ export class Database {
   #leftTriggerRows(ordinal: number, { code }: QuorliteError): boolean {
     const { starts, input } = this.#admission!;
     const context = this.context;
-    if (context.level === 1 || code !== 'SQL_CONSTRAINT') return false;
+    if (context.level < Since.cleanRollbacks || code !== 'SQL_CONSTRAINT') return false;
     return (
       input.bytes[starts[ordinal]!] === Op.execute && this.#partialFailures.mayHaveLeftRows(context)
     );
@@ -512,7 +515,7 @@ export class Database {
       : null;
     if (result === null) {
       if (context.pace.due()) yield;
-      return yield* this.apply(admission, index, context.level > 3 ? 'fresh' : 'local');
+      return yield* this.apply(admission, index, context.level >= Since.fuel ? 'fresh' : 'local');
     }
     this.#offloadedEntries++;
     return result.schemaChanged;
@@ -534,7 +537,7 @@ export class Database {
   #commit(): SqlError | null {
     try {
       const mayHaveWork = this.#transaction.hasCommands && !this.#careful;
-      if (this.context.level > 3 && mayHaveWork) this.#flush();
+      if (this.context.level >= Since.fuel && mayHaveWork) this.#flush();
       this.#transaction.writer.exec('COMMIT');
       return null;
     } catch (error) {
@@ -579,7 +582,7 @@ export class Database {
       } else if (!this.#careful) {
         this.#careful = true;
         // Below level 2, guards see the marks of the first attempt.
-        if (this.context.level > 1) this.tables.revert();
+        if (this.context.level >= Since.exactGuards) this.tables.revert();
         yield* transaction.restart(this.#schemaChanged);
         return false;
       } else {
@@ -641,7 +644,7 @@ export class Database {
     writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
     try {
       const run = (): OperationResult => runToCompletion(this.#run(0));
-      return this.context.level > 3 ? writer.keepingRowids(run) : run();
+      return this.context.level >= Since.vacuumKeepsRowids ? writer.keepingRowids(run) : run();
     } catch (error) {
       // The first attempt of a long command is already canonical.
       throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;

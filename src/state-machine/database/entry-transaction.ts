@@ -16,6 +16,7 @@ import { INSTANCE_WAIT_TICKS, memoryMargin } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { assert } from '../../util/assert.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -150,7 +151,7 @@ export class EntryTransaction {
   begin(): void {
     this.#context.capture?.clear();
     const { writer } = this;
-    if (this.#context.level > 2 && !this.#spills) {
+    if (this.#context.level >= Since.longWrites && !this.#spills) {
       const { pages, step } = ORDINARY_GROWTH;
       const limit = Math.ceil(this.#store.pageCount / step) * step + pages;
       if (limit !== this.#pageLimit) this.#limitPages(limit);
@@ -169,7 +170,7 @@ export class EntryTransaction {
   memoryLeft(canonical: boolean): number {
     const { softMemoryBytes, hardMemoryBytes } = this.#settings;
     let limit = canonical || this.#spills ? hardMemoryBytes : softMemoryBytes;
-    if (this.#context.level > 2 && !this.#spills) {
+    if (this.#context.level >= Since.longWrites && !this.#spills) {
       const margin = canonical ? memoryMargin(engineLimits(this.#settings)) : 0;
       limit = Math.min(limit, ORDINARY_MEMORY_BYTES + margin);
     }
@@ -283,7 +284,7 @@ export class EntryTransaction {
   *#repeat(): Sliced<void> {
     for (const past of this.#finishedCommands) {
       this.host.entropy.start(past.ordinal);
-      this.writer.beginCommand(this.#context.level > 3 ? METERED : UNLIMITED);
+      this.writer.beginCommand(this.#context.level >= Since.fuel ? METERED : UNLIMITED);
       try {
         yield* this.#rerun(past);
       } catch (error) {

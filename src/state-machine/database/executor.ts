@@ -18,6 +18,7 @@ import {
   repeatedColumn,
   type StatementResult,
 } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
@@ -146,7 +147,7 @@ export class CommandContext {
    * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
    */
   obey(pragma: Pragma): string | null {
-    const setsCounters = this.level > 2 && pragma.name === 'quorlite_counters';
+    const setsCounters = this.level >= Since.counterPragma && pragma.name === 'quorlite_counters';
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
     if (counters === null) return this.keys.obey(pragma);
     this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
@@ -225,7 +226,7 @@ export class CommandContext {
   /** Reads the flags of an operation. */
   flags(): number {
     const flags = this.input.u8();
-    this.#distinct = this.level > 1 && (flags & FLAG_DISTINCT) !== 0;
+    this.#distinct = this.level >= Since.statementResults && (flags & FLAG_DISTINCT) !== 0;
     return flags;
   }
 
@@ -249,9 +250,9 @@ export class CommandContext {
     if (this.scope)
       this.modules().enforceScope(writer, statement, this.scope, this.index, this.level);
     this.beforeStatement?.();
-    if (this.level > 1) writer.beginStatement();
+    if (this.level >= Since.statementResults) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
-    if (this.level > 2 && !statement.readonly && !statement.explain)
+    if (this.level >= Since.safeRebuilds && !statement.readonly && !statement.explain)
       this.foreignKeys?.noteWrite(statement, written);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
@@ -263,7 +264,7 @@ export class CommandContext {
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
     this.capture?.after(written, writer.totalChanges() !== before);
-    const all = this.level === 1;
+    const all = this.level < Since.statementResults;
     const counts = (all || effect !== 'none') && writer.totalChanges() !== before;
     const rowsAffected = counts ? writer.changes() : 0;
     const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
@@ -281,7 +282,7 @@ export class CommandContext {
     const { wholeReals } = statement;
     if (wholeReals !== undefined) this.#wholeReals?.set(row, wholeReals);
     // Results are stored in checkpoints, whose bytes at level 1 must match the first release.
-    if (this.level > 1) withWholeReals(row, wholeReals);
+    if (this.level >= Since.statementResults) withWholeReals(row, wholeReals);
     this.#bytes += rowBytes(row);
     this.#rows++;
     const { resultRows, resultBytes } = this.settings;
@@ -316,7 +317,7 @@ export class CommandContext {
   #columns(statement: Statement, text: SqlText | null): readonly Column[] | undefined {
     const columns = text === null ? columnsOf(statement) : text.columns(statement, this.schema);
     if (this.#distinct && columns !== undefined) refuseRepeated(columns);
-    if (this.level > 2 && columns !== undefined) this.#countColumns(columns);
+    if (this.level >= Since.nameLimits && columns !== undefined) this.#countColumns(columns);
     return columns;
   }
 
@@ -402,7 +403,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   const { writer } = context;
   const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
   if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
-  if (context.level > 1) {
+  if (context.level >= Since.emulatedPragmas) {
     const answer = text.pragma === null ? null : context.obey(text.pragma);
     if (answer !== null) {
       refuseMore(text.sql);
@@ -412,7 +413,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   }
   const statement = writer.prepare(text.sql);
   if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');
-  if (context.level > 2 && text.shape(statement).hasDelimiter) {
+  if (context.level >= Since.nameLimits && text.shape(statement).hasDelimiter) {
     throw new QuorliteError(
       'SQL_NOT_ALLOWED',
       'a parameter name must not contain a semicolon, quote or comment',
@@ -430,7 +431,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
  * like one that is slow to run.
  */
 export function refuseOversized(context: CommandContext, sql: string, from: number): void {
-  if (context.level > 1) {
+  if (context.level >= Since.statementChecks) {
     refuseLongStatement(sql, from, context.settings.sqlBytes);
     refuseVerticalTab(sql, from);
   }

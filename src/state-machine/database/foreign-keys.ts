@@ -12,6 +12,7 @@
 import type { Statement } from '../../../wasm/engine.ts';
 import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { Pace, Sliced } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
@@ -218,7 +219,7 @@ export class ForeignKeys {
 
   #check(): void {
     const context = this.#context;
-    if (context.level < 3 || this.#forgotViolations) checkForeignKeys(context);
+    if (context.level < Since.safeRebuilds || this.#forgotViolations) checkForeignKeys(context);
     else if (this.#lastDropped === null) checkKeysOf(context.writer, this.#uncheckedTables);
     else checkKeysAfterDrop(context, this.#uncheckedTables, this.#lastDropped);
   }

@@ -9,15 +9,14 @@ import { QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import { MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
+import { runLegacyMigration } from '../legacy/migrations.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
-import { checkForeignKeys } from './foreign-keys.ts';
 import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migration-text.ts';
-import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
-import { runScript, runScriptStep } from './script.ts';
-import { foreignKeysPragma } from './sql-text.ts';
+import { runScript } from './script.ts';
 
 export const CREATE_MIGRATIONS = `CREATE TABLE IF NOT EXISTS quorlite_migrations (
   id INTEGER PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL, applied_at INTEGER NOT NULL)`;
@@ -65,7 +64,7 @@ function migrationsOf(context: CommandContext): Migration[] {
     if (migrations[i]!.id !== migrations[i - 1]!.id) continue;
     throw new QuorliteError('BAD_REQUEST', `two migrations have the id ${migrations[i]!.id}`);
   }
-  return context.level > 1 ? migrations.map(unmarked) : migrations;
+  return context.level >= Since.migrationBaselines ? migrations.map(unmarked) : migrations;
 }
 
 function unmarked(sent: SentMigration): Migration {
@@ -108,7 +107,7 @@ function* pendingOf(
   for (const migration of migrations) {
     const hash = applied.get(migration.id);
     if (hash === undefined) {
-      const isFirst = context.level >= 3 && applied.size === 0;
+      const isFirst = context.level >= Since.migrationSections && applied.size === 0;
       refuseNew(context, migration, isFirst ? -1 : current);
       pending.push(yield* withUpSection(context, migration));
       continue;
@@ -132,13 +131,13 @@ function* sameHash(
   hash: string,
   { sql }: Migration,
 ): Sliced<string | null> {
-  if (level > 1) return yield* hashOfSame(pace, hash, sql);
+  if (level >= Since.normalizedMigrations) return yield* hashOfSame(pace, hash, sql);
   return hash === (yield* hashOf(pace, sql)) ? hash : null;
 }
 
 /** Throws if a new file is empty or out of order. */
 function refuseNew({ level }: CommandContext, { id, name, sql }: Migration, current: number): void {
-  if (level > 1 && isEmptyMigration(sql)) {
+  if (level >= Since.normalizedMigrations && isEmptyMigration(sql)) {
     throw new QuorliteError('BAD_REQUEST', `migration ${id} "${name}" holds no statement`, {
       hint: 'nothing was applied: write it, or leave it out',
     });
@@ -153,7 +152,7 @@ function refuseNew({ level }: CommandContext, { id, name, sql }: Migration, curr
 
 /** Throws for a file with directives that are not supported. Below feature level 3 they are only comments. */
 function* withUpSection({ level, pace }: CommandContext, migration: Migration): Sliced<Migration> {
-  if (level < 3 || migration.isBaseline) return migration;
+  if (level < Since.migrationSections || migration.isBaseline) return migration;
   const { to, problem } = yield* findUpSection(migration.sql, () => pace.due());
   if (problem !== null) throw sectionError(`${migration.id} "${migration.name}"`, problem);
   return { ...migration, end: to };
@@ -178,7 +177,10 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
     });
   } catch (error) {
     // From feature level 3 on a limit undoes all files, so that the command can be deferred.
-    if (isCrash(error) || (isLimit(error) && (!context.canonical || context.level > 2)))
+    if (
+      isCrash(error) ||
+      (isLimit(error) && (!context.canonical || context.level >= Since.longWrites))
+    )
       throw error;
     if (!isLimit(error) && !context.writer.autocommit()) throw error;
     throw new PartFailed(position, publicError(error));
@@ -190,55 +192,17 @@ function* rowOf(
   { id, name, sql }: Migration,
 ): Sliced<string> {
   const text = hexOf(new TextEncoder().encode(name));
-  const hash = yield* hashOf(pace, level === 1 ? sql : yield* statementsText(pace, sql));
+  const hash = yield* hashOf(
+    pace,
+    level < Since.normalizedMigrations ? sql : yield* statementsText(pace, sql),
+  );
   return `INSERT INTO quorlite_migrations (id, name, hash, applied_at)
     VALUES (${id}, CAST(x'${text}' AS TEXT), '${hash}', ${Math.floor(wall)})`;
 }
 
-/** Runs the statements of a file. Below feature level 2 a `PRAGMA foreign_keys = OFF` anywhere in it holds for all of it. */
-function* runFile(context: CommandContext, sql: string): Sliced<void> {
-  if (context.level > 1) {
-    yield* context.keys.during(() => runScript(context, sql));
-    return;
-  }
-  if (!(yield* turnsForeignKeysOff(context, sql))) {
-    yield* runStatements(context, sql);
-    return;
-  }
-  const { writer } = context;
-  writer.setForeignKeys(false);
-  try {
-    yield* runStatements(context, sql);
-    checkForeignKeys(context);
-  } catch (error) {
-    if (!isCrash(error)) writer.setForeignKeys(true);
-    throw error;
-  }
-  writer.setForeignKeys(true);
-}
-
-function* turnsForeignKeysOff(context: CommandContext, sql: string): Sliced<boolean> {
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
-    if (foreignKeysPragma(sql, from)?.enabled === false) return true;
-    from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
-  }
-  return false;
-}
-
-function* runStatements(context: CommandContext, sql: string): Sliced<void> {
-  let position = 0;
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
-    const pragma = foreignKeysPragma(sql, from);
-    try {
-      from = pragma?.end ?? (yield* runScriptStep(context, sql, from)).next;
-    } catch (error) {
-      if (isCrash(error) || isLimit(error)) throw error;
-      throw publicError(error, position);
-    }
-    position++;
-    from = yield* beginOfNext(context, sql, from);
-    if (context.pace.due()) yield;
-  }
+function runFile(context: CommandContext, sql: string): Sliced<unknown> {
+  if (context.level < Since.emulatedPragmas) return runLegacyMigration(context, sql);
+  return context.keys.during(() => runScript(context, sql));
 }
 
 /** Adds the failed file and the applied ones to the error. */

@@ -3,6 +3,7 @@ import type { Statement } from '../../../wasm/engine.ts';
 import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
@@ -34,7 +35,7 @@ export function* runScriptStep(
 }
 
 function* step(context: CommandContext, sql: string, from: number): Sliced<ScriptStep> {
-  if (context.level > 1) {
+  if (context.level >= Since.emulatedPragmas) {
     const result = runEmulated(context, sql, from);
     if (result !== null) return { result, next: endOfStatement(sql, from) };
     context.keys.before(sql, from);
@@ -71,7 +72,7 @@ function refuseParameters(statement: Statement): void {
 /** The tables that a script rebuilds, by the offset of their DROP TABLE. Empty below feature level 3. */
 export function* rebuildsIn(context: CommandContext, sql: string): Sliced<Map<number, string>> {
   const tables = new Map<number, string>();
-  if (context.level < 3 || !/rename/i.test(sql)) return tables;
+  if (context.level < Since.safeRebuilds || !/rename/i.test(sql)) return tables;
   const finder = new RebuildFinder();
   for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
     const change = tableChangeAt(sql, from);
@@ -96,7 +97,7 @@ export function* runScript(context: CommandContext, sql: string): Sliced<Stateme
   const rebuilds = yield* rebuildsIn(context, sql);
   for (let from = 0; from < sql.length; ) {
     // Below feature level 2, leading semicolons and comments count towards a statement's length.
-    if (context.level > 1) from = yield* beginOfNext(context, sql, from);
+    if (context.level >= Since.statementChecks) from = yield* beginOfNext(context, sql, from);
     if (from === sql.length) break;
     try {
       planStatement(context, rebuilds.get(from));

@@ -5,8 +5,10 @@
  */
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { ownerOfShadow, sourceOf } from '../../sql/full-text.ts';
+import { ownerOfShadow } from '../../sql/full-text.ts';
 import { foldCase } from '../../sql/names.ts';
+import * as Since from '../../wire/since.ts';
+import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
 import { selectAllOf } from './sql-text.ts';
 
@@ -36,7 +38,7 @@ export class TableSources {
 
   constructor(connection: Connection, level: number) {
     this.level = level;
-    this.#hasTopK = level > 2;
+    this.#hasTopK = level >= Since.extensions;
     this.#inspector = new Inspector(connection);
     this.#inspector.each(SCHEMA, (at) => {
       const [page, table, type, sql] = at.row() as [number, string, string, string];
@@ -63,7 +65,7 @@ export class TableSources {
     for (const name of tables) {
       const owner = ownerOfShadow(name);
       if (this.#virtual.has(owner)) tables.add(owner);
-      const source = sourceOf(this.#virtual.get(name)?.[1] ?? '', this.level);
+      const source = sourceAtLevel(this.#virtual.get(name)?.[1] ?? '', this.level);
       if (!source) continue;
       this.#addOpened(selectAllOf(source), tables);
       this.#addSearched(selectAllOf(source), tables);

@@ -3,6 +3,8 @@
  * file, and are dropped at its end whether or not it succeeds. No other command can see them, so a replica that restarts,
  * redoes an entry or applies it in a thread has nothing to restore.
  */
+
+import * as Since from '../../wire/since.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
 import type { Undoable } from './savepoint.ts';
@@ -13,7 +15,7 @@ interface Command extends Undoable {
 
 /** Lets the statements until `dropTemp` create TEMP objects. */
 export function allowTemp({ writer, level }: Command): void {
-  writer.allowsTemp = level > 2;
+  writer.allowsTemp = level >= Since.tempObjects;
 }
 
 export function dropTemp(context: Command): void {

@@ -18,6 +18,7 @@ import {
   STATEMENT_MANY,
 } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../validation/well-formed.ts';
@@ -35,8 +36,9 @@ const RUNS_PER_CLOCK_CHECK = 4;
 export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
-  if (isImport(flags) && context.level > 1) return yield* context.modules().runImport(context);
-  if (flags & FLAG_TRANSCRIPT && context.level > 1)
+  if (isImport(flags) && context.level >= Since.imports)
+    return yield* context.modules().runImport(context);
+  if (flags & FLAG_TRANSCRIPT && context.level >= Since.interactiveTransactions)
     return yield* context.modules().runTranscript(context);
   const guard = readGuard(input, flags);
   if (guard !== undefined) checkGuard(context, guard);
@@ -50,7 +52,7 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
       try {
         const { at } = input;
         const text = context.texts.read(input);
-        if (text.tableChange?.verb === 'drop' && context.level > 2) {
+        if (text.tableChange?.verb === 'drop' && context.level >= Since.safeRebuilds) {
           rebuilds ??= yield* findRebuilds(context, at, count - i);
           context.keys.keepsChildren =
             rebuilds.renames.has(at) && context.keys.enforcesDropOf(text.tableChange.table);
@@ -117,13 +119,13 @@ function underlyingTables(context: CommandContext, table: string): readonly stri
   const sql = selectAllOf(table);
   try {
     const named = context.writer.prepare(sql)?.tables().read ?? [];
-    return context.level > 1 ? context.sources.of(sql, named) : named;
+    return context.level >= Since.exactGuards ? context.sources.of(sql, named) : named;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     // Sources that only reads may use, such as PRAGMA functions and dbstat, have no marks.
     if (error.kind === 'not-allowed') return [];
     if (error.kind !== 'sql') throw error;
-    if (table === 'dbstat' && context.level > 2) return [];
+    if (table === 'dbstat' && context.level >= Since.virtualTableSources) return [];
     throw new QuorliteError('BAD_REQUEST', `guard.tables: ${publicError(error).message}`, {
       hint: 'name tables and views as they are called, without a schema in front',
       cause: error,
@@ -186,7 +188,8 @@ function* runMany(
     context.columnBytes = columnBytes;
     last = runBound(context, text, statement, refs);
     rowsAffected += last.rowsAffected;
-    if (context.level === 1 || last.lastInsertRowid !== 0) lastInsertRowid = last.lastInsertRowid;
+    if (context.level < Since.statementResults || last.lastInsertRowid !== 0)
+      lastInsertRowid = last.lastInsertRowid;
     if (last.rows !== undefined) {
       rows ??= [];
       for (const row of last.rows) rows.push(row);

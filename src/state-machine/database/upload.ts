@@ -15,6 +15,7 @@ import { SEED_BYTES } from '../../wire/command.ts';
 import { list, record, UINT } from '../../wire/layout.ts';
 import { isQueueable, Op } from '../../wire/operation.ts';
 import { decodeOutcome, encodeOutcome, type OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import {
   BLOB,
   encode,
@@ -136,7 +137,7 @@ function* runWrite(
   host.entropy.seed(padded);
   host.entropy.start(0);
   host.idTime = time;
-  const isSplit = context.level > 3 && seedsEachStatement(seed);
+  const isSplit = context.level >= Since.statementSeeds && seedsEachStatement(seed);
   context.beforeStatement = isSplit ? statementSeeder(context) : null;
   // A write must not depend on the writes that it shares an upload with.
   forgetHistory(writer, 0);

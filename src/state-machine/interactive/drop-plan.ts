@@ -8,6 +8,7 @@
 
 import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { ByteReader } from '../../wire/bytes.ts';
+import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { beginOfNext, endOfNext } from '../database/next-statement.ts';
 import { firstTokens } from '../database/sql-text.ts';
@@ -35,7 +36,7 @@ export class DropPlan {
     { position, flags }: StatementInputs,
     bytes: Uint8Array,
   ): Sliced<boolean> {
-    if (context.level < 3) return false;
+    if (context.level < Since.safeRebuilds) return false;
     const { sql } = context.texts.read(new ByteReader(bytes));
     const affected: number[] = [];
     if (flags & FLAG_SCRIPT) {

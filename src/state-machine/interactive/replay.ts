@@ -5,6 +5,7 @@
 import { ByteReader } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { type CommandContext, CommandEntropy } from '../database/executor.ts';
 import { slicedSavepoint } from '../database/savepoint.ts';
@@ -53,9 +54,9 @@ function* replay(
     // A failing statement does not read all its parameters, so find its end first.
     const end = endOfEncoded(input.bytes, input.at, context.end);
     const [flags, ownWall] = [notes.u8(), notes.uint()];
-    const wall = context.level > 3 && flags & FLAG_ENTRY_TIME ? entryWall : ownWall;
+    const wall = context.level >= Since.commitTime && flags & FLAG_ENTRY_TIME ? entryWall : ownWall;
     let answer = yield* statements.run({ position, flags, wall });
-    if (context.level > 3 && flags & FLAG_ANY_ID) {
+    if (context.level >= Since.commitTime && flags & FLAG_ANY_ID) {
       for (const id of rowIdsOf(answer)) finalIds.push({ rowsAffected: 0, lastInsertRowid: id });
       answer = withAnyIds(answer);
     }
@@ -72,7 +73,7 @@ function* replay(
 /** Reads ahead through the whole transcript, without moving `notes` or the context's input. */
 function* planOf(context: CommandContext, notes: ByteReader, count: number): Sliced<DropPlan> {
   const plan = new DropPlan();
-  if (context.level < 3) return plan;
+  if (context.level < Since.safeRebuilds) return plan;
   const { bytes } = context.input;
   const ahead = new ByteReader(notes.bytes, notes.at);
   for (let position = 0, { at } = context.input; position < count; position++) {

@@ -8,6 +8,7 @@ import { type TableChange, tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { type CommandContext, prepareText, refuseUnlessAlone } from '../database/executor.ts';
 import { beginOfNext } from '../database/next-statement.ts';
@@ -86,7 +87,9 @@ export class Statements {
 
   #dropsParent(change: TableChange | null): boolean {
     const { level, keys } = this.#context;
-    return level > 2 && change?.verb === 'drop' && keys.enforcesDropOf(change.table);
+    return (
+      level >= Since.safeRebuilds && change?.verb === 'drop' && keys.enforcesDropOf(change.table)
+    );
   }
 
   /**

@@ -19,6 +19,7 @@ import { must } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { LOOP_STEPS } from '../database/database.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
@@ -157,7 +158,7 @@ export class View {
       memoryBytes: settings.softMemoryBytes,
       prepareBytes: mayLeave ? PREPARE_BYTES.soft : PREPARE_BYTES.hard,
       statementSteps,
-      fuel: opening.level > 3 ? longFuel(opening.steps, settings.cpuMs) : undefined,
+      fuel: opening.level >= Since.fuel ? longFuel(opening.steps, settings.cpuMs) : undefined,
       statementFuel: longFuel(statementSteps, settings.cpuMs),
       watch: mayLeave ? this.#pace : undefined,
     });
@@ -179,12 +180,12 @@ export class View {
   #contextOver(opening: Opening, target: ScratchPages): ViewContext {
     const { settings, level, schemaAt } = opening;
     // A transaction that can move to a thread spills only there.
-    const spill = opening.level >= 3 && !opening.mayLeave;
+    const spill = opening.level >= Since.longWrites && !opening.mayLeave;
     const old = this.#instance;
     if (old?.context.settings !== settings || old.context.level !== level || old.spill !== spill)
       this.close();
     if (this.#instance === null) {
-      const isOnDisk = opening.level >= 3 && target.openScratch !== undefined;
+      const isOnDisk = opening.level >= Since.longWrites && target.openScratch !== undefined;
       const pages = new SwitchedPages(target, isOnDisk ? Infinity : settings.hardMemoryBytes);
       const context = new ViewContext(new TableMarks(), this.#pace, () => MODULES);
       context.settings = settings;
@@ -246,7 +247,7 @@ export class View {
     const { writer, keys, settings } = context;
     try {
       // COMMIT is not metered.
-      if (keep && opening.level > 3 && context.hasWritten) flushVirtualTables(writer);
+      if (keep && opening.level >= Since.fuel && context.hasWritten) flushVirtualTables(writer);
       const isLarge = pages.target.bytesHeld > settings.softMemoryBytes / 2;
       const own = Math.max(writer.endCommand().steps, Math.floor(writer.usedFuel / FUEL_PER_STEP));
       const steps = own + (opening.progress?.steps ?? 0);

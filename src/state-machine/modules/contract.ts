@@ -45,7 +45,7 @@ export interface ModuleResult extends StatementResult {
  */
 export type Operate<V> = (
   args: readonly BoundValue[],
-  level?: number,
+  level: number,
 ) => (
   records: Pick<ModuleRecords<V>, 'get' | 'set' | 'size' | 'list'>,
   at: OperationContext,

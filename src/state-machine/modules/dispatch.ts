@@ -15,6 +15,7 @@ import { HOLD } from '../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
 import { isImport, Op, runsSql } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
 import type { Capture } from '../capture/capture.ts';
 import { publicError } from '../database/errors.ts';
@@ -106,8 +107,11 @@ export function refuseCalls(body: Uint8Array, level: number): void {
     resolveOperation(body[0]!, new ByteReader(body, 1), level);
     return;
   }
-  if (isImport(body[1]!) && level < 2)
-    throw new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
+  if (isImport(body[1]!) && level < Since.imports)
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `import needs ${releaseOf(Since.imports)} on all nodes`,
+    );
   callsOf(body).forEach(({ call, sql, params }, position) => {
     try {
       if (call) resolveOperation(sql, params, level);

@@ -4,6 +4,7 @@ import { decodeBase64 } from '../../util/base64.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
+import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import { integerIn, textIn } from './arguments.ts';
 import { feedIsOff, tablesIn } from './changes/state.ts';
@@ -59,10 +60,10 @@ export interface Webhook {
  * message ids change, because a retry must have the id that an older release gave it.
  */
 function nextMessage(level: number): Pick<Webhook, 'namesCluster'> {
-  return level >= 4 ? { namesCluster: true } : {};
+  return level >= Since.webhookClusterId ? { namesCluster: true } : {};
 }
 
-const set: Operate<Webhook> = ([name, given, key, named = null, from = null], level = 2) => {
+const set: Operate<Webhook> = ([name, given, key, named = null, from = null], level) => {
   const id = nameIn(name);
   const url = textIn(given, 'url', 2048);
   const secret = textIn(key, 'secret', 512);
@@ -74,7 +75,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null], le
       'secret is a text of 16 characters or more, or whsec_ and 18 bytes or more in base64',
     );
   }
-  if (level >= 3 && secret.startsWith(SECRET_PREFIX) && keyOf(secret) === null) {
+  if (level >= Since.webhookOptions && secret.startsWith(SECRET_PREFIX) && keyOf(secret) === null) {
     throw badRequest('secret has invalid base64 after whsec_');
   }
   const tables = tablesIn(named);
@@ -88,7 +89,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null], le
     // Writes that were sent after this one may share its entry.
     const after = (from as string | null) ?? old?.after ?? String(index - 1);
     const fresh = { setAt: index, turn: index, failures: 0, error: null, ...nextMessage(level) };
-    const kept = level >= 3 && {
+    const kept = level >= Since.webhookOptions && {
       // Applications call `set` at every start, which must not end a rotation.
       previous: old?.secret === secret ? old.previous : undefined,
       maxBodyBytes: old === undefined ? DEFAULT_BODY_BYTES : old.maxBodyBytes,
@@ -100,7 +101,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null], le
 
 const update: Operate<Webhook> = (
   [name, key = null, overlap = null, from = null, bytes = null],
-  level = 3,
+  level,
 ) => {
   const id = nameIn(name);
   const secret = key === null ? null : standardSecretIn(key);
@@ -140,13 +141,13 @@ const remove: Operate<Webhook> = ([name]) => {
 };
 
 const list: Operate<Webhook> =
-  (_args, level = 2) =>
+  (_args, level) =>
   (records, { wall = 0 }) => {
     const entries = records.list('', '', MAX_WEBHOOKS, 0).map(([name, webhook]) => {
       const { url, tables, after, failures, error } = webhook;
       // Only the origin is listed, because many services put a token in the path.
       const entry = { name, origin: URL_FORM.exec(url)![1], tables, after, failures, error };
-      if (level < 3) return entry;
+      if (level < Since.webhookOptions) return entry;
       return {
         ...entry,
         disabled: error === GONE,
@@ -159,17 +160,19 @@ const list: Operate<Webhook> =
     return { ...affected(false), columns, rows: [[JSON.stringify(entries)]] };
   };
 
-const tried: Operate<Webhook> = ([name, turn, reached, problem = null, time = null], level = 2) => {
+const tried: Operate<Webhook> = ([name, turn, reached, problem = null, time = null], level) => {
   const id = nameIn(name);
   positionIn(reached ?? '');
   const error = problem === null ? null : textIn(problem, 'what went wrong', 200);
   const retryAt =
-    level < 3 || time === null ? undefined : integerIn(time, 'retryAt', 0, Number.MAX_SAFE_INTEGER);
+    level < Since.webhookOptions || time === null
+      ? undefined
+      : integerIn(time, 'retryAt', 0, Number.MAX_SAFE_INTEGER);
   return (records, { index, wall = 0 }) => {
     const old = records.get(id);
     if (old === undefined || old.turn !== turn) return affected(false);
     const failures = error === null ? 0 : old.failures + 1;
-    const timed = level >= 3 && { retryAt, previous: previousAt(old, wall) };
+    const timed = level >= Since.webhookOptions && { retryAt, previous: previousAt(old, wall) };
     const next = { after: reached as string, ...(error === null && nextMessage(level)) };
     records.set(id, { ...old, ...next, turn: index, failures, error, ...timed });
     return affected(true);

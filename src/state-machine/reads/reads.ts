@@ -14,6 +14,7 @@ import { TOO_MANY_NAMES } from '../../sql/cost.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Column } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
@@ -87,7 +88,7 @@ export class Reads {
     this.#applied = applied;
     this.#limits = () => ({
       ...engineLimits(settings()),
-      hasExtensions: database.context.level >= 3,
+      hasExtensions: database.context.level >= Since.extensions,
     });
     this.pool = new ReaderPool(engine, database.store, {
       host: readHost,

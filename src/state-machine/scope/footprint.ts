@@ -6,10 +6,12 @@
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { shadowTablesOf, sourceOf } from '../../sql/full-text.ts';
+import { shadowTablesOf } from '../../sql/full-text.ts';
 import { foldCase } from '../../sql/names.ts';
+import * as Since from '../../wire/since.ts';
 import { pragmaAt } from '../database/pragmas.ts';
 import { firstTokens, selectAllOf, skipBlank } from '../database/sql-text.ts';
+import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
 
 export interface Footprint {
@@ -57,7 +59,7 @@ export class Footprints {
       if (page) this.#byPage.set(page, table);
       else if (type === 'table') this.#virtual.set(table, sql);
     });
-    for (const [table, sql] of level < 3 ? [] : this.#virtual) {
+    for (const [table, sql] of level < Since.virtualTableSources ? [] : this.#virtual) {
       for (const shadow of shadowTablesOf(table, sql)) this.#owners.set(shadow, table);
     }
   }
@@ -99,7 +101,8 @@ export class Footprints {
       this.#deleteOpened(selectAllOf(table), addresses);
       this.#collectSource(table, found, followed);
     }
-    if (addresses.size > 0 && this.level > 2) this.#collectSearched(sql, written, found, addresses);
+    if (addresses.size > 0 && this.level >= Since.extensions)
+      this.#collectSearched(sql, written, found, addresses);
     if (addresses.size > 0) found.beyond = 'a virtual table of this statement';
   }
 
@@ -128,7 +131,7 @@ export class Footprints {
 
   /** Adds the content table of a virtual table. */
   #collectSource(table: string, found: Footprint, followed: Set<string>): void {
-    const source = sourceOf(this.#virtual.get(table) ?? '', this.level);
+    const source = sourceAtLevel(this.#virtual.get(table) ?? '', this.level);
     if (source === null || followed.has(source)) return;
     this.#collect(selectAllOf(source), found, followed.add(source));
   }

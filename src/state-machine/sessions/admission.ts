@@ -23,6 +23,7 @@ import {
   runsSql,
 } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { Settings } from '../settings/state.ts';
 import { isDeferred, isPostponed, postponed } from './deferral.ts';
 import type { KeyRecord, Keys } from './idempotency-keys.ts';
@@ -173,7 +174,7 @@ export class Admission implements AdmittedEntry {
   }
 
   #checkExtras(resolution: Resolution | undefined): void {
-    if (this.#deps.settings.level < 3) throw malformed('command flags');
+    if (this.#deps.settings.level < Since.longWrites) throw malformed('command flags');
     if (resolution === undefined || 'error' in resolution) return;
     if (this.header.count !== 1) throw malformed('a long command that is not alone');
     this.long = resolution;
@@ -279,7 +280,7 @@ export class Admission implements AdmittedEntry {
    * Whether the operation at `start` is or contains a module operation. Always false below level 2.
    */
   hasCalls(start: number): boolean {
-    return this.#deps.settings.level > 1 && hasCalls(this.input.bytes, start);
+    return this.#deps.settings.level >= Since.modules && hasCalls(this.input.bytes, start);
   }
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */

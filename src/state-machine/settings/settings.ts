@@ -4,6 +4,7 @@
  * Everything that can influence a result is here, and is replicated through the log.
  */
 
+import * as Since from '../../wire/since.ts';
 import { MODULE_SETTINGS, type ModuleSetting } from '../modules/settings.ts';
 import type { SettingSpec } from './spec.ts';
 
@@ -176,7 +177,7 @@ export function settingsAtLevel(
   level: number,
 ): { readonly [name: string]: number } {
   const known = Object.entries(settings).filter(
-    ([name]) => (SETTINGS[name as SettingName]?.since ?? 1) <= Math.max(level, 2),
+    ([name]) => (SETTINGS[name as SettingName]?.since ?? 1) <= Math.max(level, Since.modules),
   );
   return Object.fromEntries(known);
 }

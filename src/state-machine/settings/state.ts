@@ -13,6 +13,7 @@ import { crc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { FIRST_LEVELS, type LevelChange, requireLevel } from '../../wire/feature-level.ts';
+import * as Since from '../../wire/since.ts';
 import { STORED_SETTING_TEXTS } from '../legacy/stored-setting-texts.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 import {
@@ -65,7 +66,11 @@ export class Settings implements StateModule {
     requireLevel(level, 'the cluster');
     if (level <= this.level) return;
     // A value that an operator has changed stays.
-    if (onServers && this.level < 3 && this.next.valueBytes === DEFAULT_SETTINGS.valueBytes)
+    if (
+      onServers &&
+      this.level < Since.largerLimits &&
+      this.next.valueBytes === DEFAULT_SETTINGS.valueBytes
+    )
       this.next = { ...this.next, valueBytes: SERVER_VALUE_BYTES };
     this.level = level;
     this.#version++;
@@ -117,7 +122,7 @@ export class Settings implements StateModule {
       mark: version,
       *changes(since: ModuleMark | null) {
         if (since === version) return;
-        if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];
+        if (level >= Since.featureLevels) yield [encodeName(LEVEL_KEY), encodeValue(level)];
         for (const name of namesAt(level)) {
           if (current[name] !== DEFAULT_SETTINGS[name]) {
             yield [encodeName(name), encodeValue(current[name])];
@@ -210,7 +215,8 @@ function checkTogether(settings: ClusterSettings): void {
 /** A writer that applies entries needs the limits of their `level`. Everything else follows the newest rules. */
 export function engineLimits(settings: ClusterSettings, level: number = Infinity): EngineLimits {
   const { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes } = settings;
-  const { columns, compoundTerms } = level < 3 ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
+  const { columns, compoundTerms } =
+    level < Since.largerLimits ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
   const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
-  return { ...sizes, columns, compoundTerms, hasExtensions: level >= 3 };
+  return { ...sizes, columns, compoundTerms, hasExtensions: level >= Since.extensions };
 }

@@ -5,6 +5,7 @@ import { quotedName } from '../../sql/names.ts';
 import { amendError, badRequest } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { CONFLICTS, GROUP_ROWS, type RowsStep } from '../../wire/import-steps.ts';
+import * as Since from '../../wire/since.ts';
 import { readValue, TAG_TEXT } from '../../wire/value.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import type { CommandContext } from '../database/executor.ts';
@@ -117,7 +118,7 @@ function skipValue(input: ByteReader): void {
 
 /** Whether each value of a row is inserted. */
 function usedOf({ width, unused }: RowsStep, level: number): boolean[] {
-  const columns = level < 3 ? LIMITS_BELOW_LEVEL_3.columns : COLUMNS_MAX;
+  const columns = level < Since.largerLimits ? LIMITS_BELOW_LEVEL_3.columns : COLUMNS_MAX;
   if (width > columns + 1)
     throw badRequest(`a row has ${width} values, a table ${columns} columns at most`);
   return new Array(width).fill(true).map((_, at) => !unused.includes(at));

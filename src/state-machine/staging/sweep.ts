@@ -5,6 +5,7 @@
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../sql/names.ts';
 import { JOURNAL, type Sweep } from '../../wire/import-steps.ts';
+import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { readJournal } from './journal.ts';
@@ -34,7 +35,9 @@ export function* sweep(
   const rowsPerStatement = Math.min(
     ROWS_MAX,
     // From level 3 a command that exceeds its memory runs again as a long write, so the bound can be generous.
-    Math.ceil(((context.level > 2 ? 6 : 1) * STATEMENT_BYTES) / context.settings.valueBytes),
+    Math.ceil(
+      ((context.level >= Since.longWrites ? 6 : 1) * STATEMENT_BYTES) / context.settings.valueBytes,
+    ),
   );
   let rows = 0;
   for (const [table] of sql.run<[string]>(LEFT)) {

@@ -3,22 +3,15 @@
  * never depends on this check.
  */
 
-import { hasTooManyNames, NAME_WORK_MIN_LENGTH, TOO_MANY_NAMES } from '../../sql/cost.ts';
-import * as statements from '../../sql/statements.ts';
+import { NAME_WORK_MIN_LENGTH } from '../../sql/cost.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import {
-  type DecodedOperation,
-  decodeOperation,
-  hasCalls,
-  isStep,
-  Op,
-} from '../../wire/operation.ts';
-import { isLoosening, type Pragma, pragmaAt } from '../database/pragmas.ts';
-import { endOfStatement } from '../database/sql-text.ts';
+import { decodeOperation, hasCalls, isStep, Op } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
+import { refuseLoosened, refuseManyNames } from '../legacy/validation.ts';
 import { refuseCalls } from '../modules/dispatch.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import { longSqlOf, refuseMalformed } from './well-formed.ts';
+import { refuseMalformed } from './well-formed.ts';
 
 /**
  * Throws `BAD_REQUEST` for a malformed operation, `ENTRY_TOO_LARGE` above `entryBytes`,
@@ -38,48 +31,20 @@ export function validateOperation(
       { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
     );
   }
-  if (body[0] === Op.upload && level < 3)
-    throw new QuorliteError('NOT_SUPPORTED', `offline writes need ${releaseOf(3)} on all nodes`);
+  if (body[0] === Op.upload && level < Since.offlineWrites)
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `offline writes need ${releaseOf(Since.offlineWrites)} on all nodes`,
+    );
   if (isStep(body[0])) {
-    if (level === 1)
-      throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);
+    if (level < Since.interactiveTransactions)
+      throw new QuorliteError(
+        'NOT_SUPPORTED',
+        `begin needs ${releaseOf(Since.interactiveTransactions)} on all nodes`,
+      );
   } else if (hasCalls(body, 0)) refuseCalls(body, level);
-  else if (level === 1 && body[0] === Op.batch) refuseLoosened(decodeOperation(body));
+  else if (level < Since.emulatedPragmas && body[0] === Op.batch)
+    refuseLoosened(decodeOperation(body));
   else refuseMalformed(body);
-  if (level < 3 && body.length >= NAME_WORK_MIN_LENGTH) refuseManyNames(body);
-}
-
-/** Every replica compiles a logged write. From feature level 3 on, the engine enforces this limit when it applies the entry. */
-function refuseManyNames(body: Uint8Array): void {
-  for (const sql of longSqlOf(body, NAME_WORK_MIN_LENGTH)) {
-    for (let from = 0, end = 0; from < sql.length; from = end) {
-      end = statements.endOfStatement(sql, from);
-      if (end - from >= NAME_WORK_MIN_LENGTH && hasTooManyNames(sql.slice(from, end)))
-        throw new QuorliteError('SQL_NOT_ALLOWED', TOO_MANY_NAMES, { sqliteCode: 'SQLITE_AUTH' });
-    }
-  }
-}
-
-/**
- * Below feature level 2, a PRAGMA that loosens foreign keys fails in a non-atomic batch, but later
- * statements still run. A DROP TABLE among them would delete child rows.
- */
-function refuseLoosened(operation: DecodedOperation): void {
-  if (operation.op !== 'batch' || operation.atomic) return;
-  const pragma = looseningIn(operation.sql);
-  if (pragma === null) return;
-  throw new QuorliteError(
-    'SQL_NOT_ALLOWED',
-    `PRAGMA ${pragma.name} is not allowed: in a batch it requires Quorlite 0.2 on all nodes`,
-    { sqliteCode: 'SQLITE_AUTH' },
-  );
-}
-
-function looseningIn(sql: string): Pragma | null {
-  if (!/foreign_keys/i.test(sql)) return null;
-  for (let from = 0; from < sql.length; from = endOfStatement(sql, from)) {
-    const pragma = pragmaAt(sql, from);
-    if (pragma !== null && isLoosening(pragma)) return pragma;
-  }
-  return null;
+  if (level < Since.nameLimits && body.length >= NAME_WORK_MIN_LENGTH) refuseManyNames(body);
 }

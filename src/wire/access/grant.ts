@@ -4,6 +4,7 @@ import { foldCase } from '../../sql/names.ts';
 import { didYouMean } from '../../util/did-you-mean.ts';
 import { badRequest } from '../../util/error.ts';
 import type { Role } from '../module-operation.ts';
+import * as Since from '../since.ts';
 
 /**
  * A right of a token. Every right includes `read`, and `admin` includes all rights. `edit` inserts, updates and deletes rows,
@@ -93,11 +94,16 @@ export function coversAll(patterns: readonly string[] | undefined, prefix: strin
 }
 
 /** Validates an untrusted grant, for a log entry of this feature level. Throws `BAD_REQUEST`. */
-export function readGrant(given: unknown, level: number = 3): Grant {
-  const fields = ['rights', ...SCOPE_NAMES, 'limits', ...(level >= 3 ? ['begin'] : [])];
+export function readGrant(given: unknown, level: number = Infinity): Grant {
+  const fields = [
+    'rights',
+    ...SCOPE_NAMES,
+    'limits',
+    ...(level >= Since.tokenBeginMode ? ['begin'] : []),
+  ];
   const grant = withFields<Grant>(given, 'a token', fields);
   const { rights, limits = {} } = grant;
-  const known = RIGHTS.filter((right) => level >= 3 || right !== 'edit');
+  const known = RIGHTS.filter((right) => level >= Since.editRight || right !== 'edit');
   if (
     !Array.isArray(rights) ||
     rights.length === 0 ||
@@ -140,7 +146,7 @@ function checkNames(list: ScopeName, names: unknown = []): void {
 }
 
 function checkLimits(given: unknown, level: number): void {
-  const known = TOKEN_LIMITS.filter((name) => level >= 3 || name !== 'writeSteps');
+  const known = TOKEN_LIMITS.filter((name) => level >= Since.longWrites || name !== 'writeSteps');
   const limits = withFields<TokenLimits>(given, 'limits', known);
   for (const [name, value = 1] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1) {

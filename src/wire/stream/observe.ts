@@ -16,9 +16,6 @@ export const FLAG_SNAPSHOT = 1;
 /** Flag of an `observe`: page hashes follow. */
 export const FLAG_HASHES = 2;
 
-/** Observers that support this feature level resume interrupted snapshots. */
-export const RESUMES_FROM_LEVEL = 4;
-
 /** The sections that can be large. Append only. The others are always sent. */
 const RESUMED_SECTIONS = ['cache', 'changes', 'counters', 'locks', 'topics'];
 
@@ -31,7 +28,7 @@ export interface ObserveRequest {
   /** The cluster id of the observer's data; '' if it has none. */
   readonly history: string;
   /**
-   * The last entry that it has applied. With `snapshot`, from `RESUMES_FROM_LEVEL` on, `index` is
+   * The last entry that it has applied. With `snapshot`, from `Since.resumedSnapshots` on, `index` is
    * instead that of an interrupted snapshot or 0, and `term` has the `sectionBit` of each section
    * that arrived. Earlier nodes ignore both in such a request.
    */

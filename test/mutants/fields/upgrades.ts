@@ -38,7 +38,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'the level is not in a checkpoint',
     file: 'src/state-machine/settings/state.ts',
-    find: 'if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];',
+    find: 'if (level >= Since.featureLevels) yield [encodeName(LEVEL_KEY), encodeValue(level)];',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
   },

@@ -17,6 +17,7 @@ import {
   type TokenLimits,
 } from '../../../wire/access/grant.ts';
 import { type TableScope, tableScopeOf, writtenTablesOf } from '../../../wire/access/scope.ts';
+import * as Since from '../../../wire/since.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { ApiPools } from '../pools.ts';
@@ -127,7 +128,7 @@ export class Guard {
   get isBrief(): boolean {
     const { timeMs, writeSteps } = this.limits;
     if (writeSteps === undefined) return timeMs !== undefined;
-    return (this.context.service.inside?.replica.stateMachine.level ?? 1) < 3;
+    return (this.context.service.inside?.replica.stateMachine.level ?? 1) < Since.longWrites;
   }
 
   get isBounded(): boolean {

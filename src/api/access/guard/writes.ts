@@ -26,6 +26,7 @@ import {
   readTransaction,
 } from '../../../wire/operation.ts';
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
+import * as Since from '../../../wire/since.ts';
 import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
@@ -235,20 +236,20 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
   }
   if (!guard.writeScope) return;
   const level = guard.context.service.inside?.replica.stateMachine.level ?? 1;
-  if (level < 3 && editsOnly(guard.grant)) {
+  if (level < Since.editRight && editsOnly(guard.grant)) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
-      `the edit right requires ${releaseOf(3)} on all nodes`,
+      `the edit right requires ${releaseOf(Since.editRight)} on all nodes`,
       {
         hint: 'finish the upgrade, so that the cluster reaches feature level 3',
       },
     );
   }
   // Older nodes cannot decode a command with a scope.
-  if (level < 2) {
+  if (level < Since.scopes) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
-      `a write with a restricted token requires ${releaseOf(2)} on all nodes`,
+      `a write with a restricted token requires ${releaseOf(Since.scopes)} on all nodes`,
     );
   }
 }

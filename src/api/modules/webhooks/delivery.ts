@@ -25,6 +25,7 @@ import { asQuorliteError } from '../../../util/error.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';
 import { TRIED } from '../../../wire/modules/webhooks.ts';
 import { writeOperation } from '../../../wire/operation.ts';
+import * as Since from '../../../wire/since.ts';
 import { changeJson } from '../changes/json.ts';
 import { type Failure, type Message, type Post, post } from './post.ts';
 
@@ -142,7 +143,8 @@ export class Delivery {
 
   async #step(webhook: Webhook): Promise<void> {
     // An idle webhook from before level 4 reports immediately, so that its next message names the cluster.
-    const isOutdated = !webhook.namesCluster && this.#node.replica.stateMachine.level >= 4;
+    const isOutdated =
+      !webhook.namesCluster && this.#node.replica.stateMachine.level >= Since.webhookClusterId;
     const batch = await this.#next(webhook, isOutdated ? 0 : QUIET_MS);
     // A new leader may have applied more meanwhile.
     if (this.#webhook?.turn !== webhook.turn) return;
@@ -280,7 +282,8 @@ export class Delivery {
     error: string | null,
     retryAt?: number,
   ): Promise<void> {
-    const hasTime = retryAt !== undefined && this.#node.replica.stateMachine.level >= 3;
+    const hasTime =
+      retryAt !== undefined && this.#node.replica.stateMachine.level >= Since.webhookOptions;
     const params = [this.#name, turn, reached, error, ...(hasTime ? [retryAt] : [])];
     const call = { op: 'call', code: TRIED.code, params } as const;
     return this.#until((resolve, reject) => {

@@ -5,6 +5,7 @@
 import type { Client } from '../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
 import type { ErrorCode } from '../../../util/error.ts';
+import * as Since from '../../../wire/since.ts';
 import type { WorkloadContext } from '../../contract.ts';
 
 /**
@@ -31,5 +32,5 @@ export async function inTransaction<T>(
  */
 export function transactionErrors({ conditions }: WorkloadContext): ErrorCode[] {
   const ends: ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];
-  return conditions.firstLevel === 1 ? [...ends, 'NOT_SUPPORTED'] : ends;
+  return conditions.firstLevel < Since.interactiveTransactions ? [...ends, 'NOT_SUPPORTED'] : ends;
 }

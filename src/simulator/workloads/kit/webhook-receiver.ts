@@ -4,6 +4,7 @@
  */
 import type { ChangeEvent } from '../../../client/modules/changes/client.ts';
 import type { Random } from '../../../runtime/virtual/random.ts';
+import * as Since from '../../../wire/since.ts';
 import { demand, type Receiver, Violation, type WorkloadContext } from '../../contract.ts';
 import { demandEqual } from './oracles.ts';
 
@@ -31,7 +32,7 @@ export class WebhookReceiver {
     if (this.#isChecked) return true;
     demandEqual(`the body of message ${id}`, body, this.#bodies.get(id) ?? body);
     this.#bodies.set(id, body);
-    if (context.conditions.firstLevel >= 4)
+    if (context.conditions.firstLevel >= Since.webhookClusterId)
       demand(id.includes(`_${JSON.parse(body).cluster}_`), () => `message ${id} names no cluster`);
     const fails = context.running && random.chance(0.2);
     if (!fails || random.chance(0.5)) {

@@ -1,0 +1,91 @@
+/**
+ * The feature level that introduced each capability. Import it as `Since` and write `level >= Since.fuel`. Bundlers
+ * inline these constants as long as this file has nothing else. A released number never changes.
+ *
+ * Module operations and cluster settings declare their own level, in their `since` field.
+ */
+
+// Release 0.2
+
+/** Level entries, and the level in checkpoints and hellos. The state hash covers settings and modules. */
+export const featureLevels = 2;
+/** Module operations and their settings, including tokens and restores into a running cluster. */
+export const modules = 2;
+export const imports = 2;
+export const interactiveTransactions = 2;
+export const liveQueries = 2;
+/** A command can be restricted to the tables of its token. */
+export const scopes = 2;
+/** A client responds to a challenge on an open connection. */
+export const secondLogin = 2;
+export const barredNodeIds = 2;
+/** The downtime of a single node counts towards expiry. */
+export const downtimeExpiry = 2;
+/** Row ids and counts are per statement, whole REALs keep their type, and column names can be required to differ. */
+export const statementResults = 2;
+/** Every script can set PRAGMAs such as `foreign_keys`. */
+export const emulatedPragmas = 2;
+/** The state machine checks the length and white space of a statement before SQLite sees it. */
+export const statementChecks = 2;
+/** A failed statement leaves no rows of its triggers, and causes a bounded number of reruns. */
+export const cleanRollbacks = 2;
+/** Guards see through every join, and ignore attempts that were rolled back. */
+export const exactGuards = 2;
+/** The hash of a migration ignores its formatting, and an empty migration is refused. */
+export const normalizedMigrations = 2;
+export const migrationBaselines = 2;
+
+// Release 0.3
+
+/** A write that exceeds the ordinary budget is deferred and tried by the leader. Tokens have `writeSteps`. */
+export const longWrites = 3;
+/** Table rebuilds keep child rows, and foreign keys are checked only in the affected tables. */
+export const safeRebuilds = 3;
+/** Up sections and the id 0. */
+export const migrationSections = 3;
+/** `PRAGMA quorlite_counters`. */
+export const counterPragma = 3;
+export const tempObjects = 3;
+/** Writes to `sqlite_sequence`. */
+export const sequenceWrites = 3;
+/** Some statements that SQLite rejects are rewritten, such as UPDATE and DELETE with LIMIT. */
+export const rewrittenStatements = 3;
+/** Vectors and the added SQL functions. */
+export const extensions = 3;
+/** More columns and compound terms, and larger values on servers. */
+export const largerLimits = 3;
+/** Limits on the names of columns and parameters. */
+export const nameLimits = 3;
+/** Compiling a statement does not affect random numbers. */
+export const stableRandomness = 3;
+/** Guards and scopes read the definitions of virtual tables as SQLite does, and know shadow tables and `dbstat`. */
+export const virtualTableSources = 3;
+export const offlineWrites = 3;
+export const editRight = 3;
+/** The `begin` field of a token. */
+export const tokenBeginMode = 3;
+/** Webhooks have retry times, secret rotation and a body limit. */
+export const webhookOptions = 3;
+export const pipelinedTransactions = 3;
+export const forwardedReads = 3;
+export const demotions = 3;
+export const engineSwitches = 3;
+export const cpuLimit = 3;
+export const autoAnalyze = 3;
+/** A peer lists and cancels its statements, and compacts its files, on request. */
+export const maintenanceRequests = 3;
+
+// Release 0.4
+
+export const fuel = 4;
+/** A transcript can take the time of its entry, and return its final row ids. */
+export const commitTime = 4;
+/** Each statement of an offline write has its own random series. */
+export const statementSeeds = 4;
+export const dependentOfflineWrites = 4;
+export const webhookClusterId = 4;
+export const vacuumKeepsRowids = 4;
+/** A ticket names the cluster and provider for which it is valid. */
+export const ticketRealms = 4;
+/** An observer resumes an interrupted snapshot. */
+export const resumedSnapshots = 4;
